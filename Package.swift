@@ -23,11 +23,17 @@ func core(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(name: name, dependencies: dependencies, swiftSettings: settings)
 }
 
+func inspection(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
+    .target(
+        name: name, dependencies: dependencies, path: "Simulations/\(name)", swiftSettings: settings
+    )
+}
+
 /// The test targets that simulate whole clusters in their own code.
 ///
 /// Optimising any other would take longer than it saves when its tests run. So would LLVM's passes for
 /// these: most of the gain comes from specialising generics.
-let optimisedTests: Set = ["RaftTests", "ClusterTests"]
+let optimisedTests: Set = ["RaftTests", "TableTests"]
 
 /// The virtual cluster of a test target, in a module of its own so that it is optimised.
 func harness(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
@@ -138,7 +144,17 @@ let package = Package(
         core("Gossip", ["Model", "Sodium"]),
         core("Raft", ["Model"]),
         core("Lock", ["Model", "Raft"]),
-        core("Cluster", ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock"]),
+
+        // The rules of a node, from the bottom up (ARCHITECTURE.md). A target may also import what its
+        // dependencies may.
+        core("Messaging", ["Gossip"]),  // What a node says to peers and clients.
+        core("Table", ["CRDT", "Gossip"]),  // Which tasks exist, and their state.
+        core("Content", ["Messaging", "Table"]),  // Files and images.
+        core("Execution", ["Content", "Lock"]),  // Containers, checkpoints and logs.
+        core("Scheduling", ["Execution", "Cron"]),  // Which task may start, and who claims it when.
+        core("Administration", ["Execution"]),  // Join, evict, drain and leave.
+        core("Reports", ["Scheduling", "Administration"]),  // Status, waits and health.
+        core("Cluster", ["Reports"]),  // `Node`, which routes between them.
 
         // The surroundings of a real node.
         .target(
@@ -176,9 +192,6 @@ let package = Package(
             dependencies: [
                 "Model", "Gossip", "Cluster", "NodeIO", "Runner", "ControlAPI", "CShims", "Sodium",
                 "Secrets", "FileTrees", "Cron", "EmbeddedFiles",
-                // Not imported, but parts of a `Node`: where one of them changes its layout, a build that
-                // goes on from an earlier one must compile the daemon, too.
-                "CRDT", "Raft", "Lock",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
@@ -207,12 +220,13 @@ let package = Package(
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
             ], swiftSettings: settings),
 
+        // What simulator, benchmarks and tests read of the core's insides; no shipped program has it.
+        inspection("ProtocolInspection", ["Cron", "Gossip", "Lock"]),
+        inspection("NodeInspection", ["Cluster", "ProtocolInspection"]),
+
         // The other interpreter of the core: virtual network, disk and clock.
         .target(
-            name: "SimulationHarness",
-            dependencies: [
-                "Model", "Cron", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "Mutations",
-            ],
+            name: "SimulationHarness", dependencies: ["Cluster", "NodeInspection", "Mutations"],
             path: "Simulations/Harness", swiftSettings: settings),
         program("SimulateProgram", of: "Simulate"),
         .target(
@@ -226,9 +240,7 @@ let package = Package(
         .executableTarget(
             name: "Benchmarks",
             dependencies: [
-                "Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "NodeIO", "Runner",
-                "ControlAPI",
-                "CShims",
+                "Cluster", "NodeInspection", "NodeIO", "Runner", "ControlAPI", "CShims",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -251,31 +263,39 @@ let package = Package(
             name: "Fuzzing",
             dependencies: [
                 "Model", "Gossip", "Raft", "Lock", "Cluster", "FileTrees", "Runner", "ControlAPI",
-                "Cron",
+                "Cron", "ProtocolInspection",
             ],
             path: "Tests/Fuzzing", swiftSettings: settings),
         tests("FuzzTests", ["Model", "Fuzzing"], exclude: ["Corpus"]),
         tests("CRDTTests", ["CRDT", "LatticeLaws"]),
         tests("GossipFixtures", ["Model", "Gossip"]),
-        harness("GossipHarness", ["Model", "Gossip"]),
+        harness("GossipHarness", ["Model", "Gossip", "ProtocolInspection"]),
         tests("GossipTests", ["Model", "Gossip", "GossipFixtures", "GossipHarness"]),
         tests("RaftTests", ["Model", "Raft"], exclude: ["Transcripts"]),
-        harness("LockHarness", ["Model", "Raft", "Lock"]),
+        harness("LockHarness", ["Model", "Raft", "Lock", "ProtocolInspection"]),
         tests("LockTests", ["Model", "Raft", "Lock", "LockHarness"]),
-        tests(
-            "ClusterTests",
-            ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "LatticeLaws"]),
+        harness("ClusterHarness", ["Cluster", "NodeInspection"]),
+        tests("MessagingTests", ["ClusterHarness"]),
+        tests("TableTests", ["ClusterHarness", "LatticeLaws"]),
+        tests("ContentTests", ["ClusterHarness"]),
+        tests("ExecutionTests", ["ClusterHarness"]),
+        tests("SchedulingTests", ["ClusterHarness"]),
+        tests("AdministrationTests", ["ClusterHarness"]),
+        tests("ReportsTests", ["ClusterHarness"]),
+        tests("ClusterTests", ["ClusterHarness"]),
         .target(
             name: "TreeFixtures", dependencies: ["Model", "FileTrees"], path: "Tests/TreeFixtures",
             swiftSettings: settings),
         tests("FileTreesTests", ["Model", "FileTrees", "TreeFixtures"]),
-        tests("RunnerTests", ["CShims", "Model", "FileTrees", "Runner", "TreeFixtures"]),
+        tests(
+            "RunnerTests",
+            ["CShims", "Model", "FileTrees", "Runner", "TreeFixtures", "ProtocolInspection"]),
         tests("ControlAPITests", ["Model", "ControlAPI"]),
         tests(
             "DaemonTests",
             [
                 "Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "Daemon", "NodeIO", "Runner",
-                "ControlAPI", "Secrets", "FileTrees", "Cron", "TreeFixtures",
+                "ControlAPI", "Secrets", "FileTrees", "Cron", "TreeFixtures", "ProtocolInspection",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),
@@ -322,6 +342,21 @@ let package = Package(
             ]),
     ]
 )
+
+// Each target lists all of ours that it is made of, imported or not: where one of them changes a layout, a
+// build that goes on from an earlier one must compile that target, too.
+for target in package.targets where target.type != .system {
+    var seen: Set<String> = []
+    var pending = target.dependencies
+    while let dependency = pending.popLast() {
+        guard case .byNameItem(let name, _) = dependency, seen.insert(name).inserted else {
+            continue
+        }
+        pending += package.targets.first { $0.name == name }?.dependencies ?? []
+    }
+    let own = target.dependencies.filter { if case .byNameItem = $0 { false } else { true } }
+    target.dependencies = seen.sorted().map { .byName(name: $0) } + own
+}
 
 // MARK: Building a part
 

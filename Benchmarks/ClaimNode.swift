@@ -7,6 +7,7 @@ import Model
 import NIOCore
 import NIOPosix
 import NodeIO
+import NodeInspection
 
 /// A node that does nothing but claim: the shipped membership, lock, transport and store, on one
 /// event loop, with real sockets and a real disk; no table and no containers.

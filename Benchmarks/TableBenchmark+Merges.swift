@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import NodeInspection
 
 /// How fast changes are joined, and what the memory allows.
 extension TableBenchmark {

@@ -4,6 +4,7 @@ import Cluster
 import Foundation
 import Glibc
 import Model
+import NodeInspection
 
 /// The task table alone: replicas in one process and on one thread, without sockets or disks.
 struct TableBenchmark: ParsableCommand {

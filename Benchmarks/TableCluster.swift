@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import NodeInspection
 
 /// Replicas of the task table in one process, over a network that loses nothing and disks that
 /// answer at once.

@@ -11,6 +11,8 @@ let settings: [SwiftSetting] = [
     .enableUpcomingFeature("MemberImportVisibility"),
     // Not optimised it is built in a third of the time, and runs half as fast.
     .unsafeFlags(["-sanitize=fuzzer", "-Onone"]),
+    // The lists of decoders name internal types.
+    .unsafeFlags(["-enable-testing"]),
 ]
 
 let fuzzer: [LinkerSetting] = [.unsafeFlags(["-sanitize=fuzzer", "-use-ld=lld"])]
@@ -40,7 +42,20 @@ let package = Package(
         core("Gossip", ["Model", "Sodium"]),
         core("Raft", ["Model"]),
         core("Lock", ["Model", "Raft"]),
-        core("Cluster", ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock"]),
+        core("Messaging", ["Gossip"]),
+        core("Table", ["CRDT", "Gossip"]),
+        core("Content", ["Messaging", "Table"]),
+        core("Execution", ["Content", "Lock"]),
+        core("Scheduling", ["Execution", "Cron"]),
+        core("Administration", ["Execution"]),
+        core("Reports", ["Scheduling", "Administration"]),
+        core("Cluster", ["Reports"]),
+        .target(
+            name: "ProtocolInspection", dependencies: ["Cron", "Gossip", "Lock"],
+            path: "ProtocolInspection", swiftSettings: settings),
+        .target(
+            name: "NodeInspection", dependencies: ["Cluster", "ProtocolInspection"],
+            path: "NodeInspection", swiftSettings: settings),
         .target(name: "Secrets", path: "Core/Secrets", swiftSettings: settings),
         core(
             "FileTrees",
@@ -56,13 +71,13 @@ let package = Package(
             exclude: ["openapi.json"], swiftSettings: settings),
         .target(
             name: "SimulationHarness",
-            dependencies: ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock", "Cluster"],
+            dependencies: ["Cluster", "NodeInspection"],
             path: "Harness", swiftSettings: settings),
         .target(
             name: "Fuzzing",
             dependencies: [
                 "Model", "Gossip", "Raft", "Lock", "Cluster", "FileTrees", "Runner", "ControlAPI",
-                "Cron",
+                "Cron", "ProtocolInspection",
             ], path: "Table", swiftSettings: settings),
         .executableTarget(
             name: "Fuzz", dependencies: ["Fuzzing", "LibFuzzer", "Model"], swiftSettings: settings,

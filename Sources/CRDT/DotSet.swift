@@ -136,11 +136,6 @@ package struct DotSet: Lattice, Sendable {
         return rest.count > limit ? Array(rest.prefix(limit)) : rest
     }
 
-    /// Whether every dot of this set is in the other.
-    package func isSubset(of other: DotSet) -> Bool {
-        subtracting(other, limit: 1).isEmpty
-    }
-
     /// Calls `body` for each interval, sorted.
     package func forEach(_ body: (UInt64, ClosedRange<UInt64>) -> Void) {
         ranges.forEach(from: 0, to: nil) { origin, own in

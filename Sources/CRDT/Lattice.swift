@@ -20,11 +20,6 @@ package struct RaisedFlag: Lattice, Hashable, Sendable {
         self.isRaised = isRaised
     }
 
-    /// Raises the flag.
-    package mutating func raise() {
-        isRaised = true
-    }
-
     /// Raised when either is.
     @discardableResult
     package mutating func join(_ other: RaisedFlag) -> Bool {
@@ -32,30 +27,6 @@ package struct RaisedFlag: Lattice, Hashable, Sendable {
         return other.isRaised && !isRaised
     }
 }
-
-/// The largest of all values that were ever written; absent before the first.
-package struct MaxRegister<Value: Comparable>: Lattice {
-    /// The largest value so far.
-    package private(set) var value: Value?
-
-    /// Makes a register.
-    package init(_ value: Value? = nil) {
-        self.value = value
-    }
-
-    /// The larger of both.
-    @discardableResult
-    package mutating func join(_ other: MaxRegister) -> Bool {
-        guard let theirs = other.value else { return false }
-        if let value, value >= theirs { return false }
-        value = theirs
-        return true
-    }
-}
-
-extension MaxRegister: Equatable where Value: Equatable {}
-extension MaxRegister: Hashable where Value: Hashable {}
-extension MaxRegister: Sendable where Value: Sendable {}
 
 /// A lattice that knows under which key it is kept; joins do not change the key.
 public protocol KeyedLattice: Lattice {

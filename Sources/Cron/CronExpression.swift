@@ -48,11 +48,6 @@ package struct CronExpression: Hashable, Sendable {
         }
     }
 
-    /// Tells whether the expression names a time.
-    package func matches(_ minute: LocalMinute) -> Bool {
-        latest(atOrBefore: minute) == minute
-    }
-
     /// The first match after a time.
     package func next(after start: LocalMinute) -> LocalMinute? {
         match(1, after: start)

@@ -8,12 +8,6 @@ extension LocalMinute {
         let days = CalendarMonth(year: year, number: month).day(day)
         self.init(Int64(days * Self.perDay + hour * 60 + minute))
     }
-
-    /// The date and time, such as `2026-03-29 02:30`.
-    package var text: String {
-        let written = ZoneRules.utc.instant(of: self).description
-        return "\(written.prefix(10)) \(written.dropFirst(11).prefix(5))"
-    }
 }
 
 extension Comparable {

@@ -1,5 +1,5 @@
 package import Model
-package import Raft
+import Raft
 
 /// What other modules can ask about the lock.
 extension LockNode {
@@ -28,12 +28,6 @@ extension LockNode {
     ///
     /// Without a current log, a leader's latest report.
     package var voters: [NodeID] { tracker.voters(log.engine.members) }
-
-    /// The sets that each need a majority, as far as this node knows: two during a change of voters.
-    package var voterSets: [[NodeID]] {
-        guard isLogMember else { return [] }
-        return [log.engine.members.voters, log.engine.members.outgoingVoters].filter { !$0.isEmpty }
-    }
 
     /// The leader, as far as this node knows.
     package var leader: NodeID? { tracker.leader(of: log.engine, isSuspended: isSuspended) }
@@ -102,16 +96,6 @@ extension LockNode {
 
     /// The last entry that this node has applied; 0 when it is not a member of the log.
     package var appliedIndex: UInt64 { log.isUnreadable ? 0 : log.engine.appliedIndex }
-
-    /// The committed entries after `index` that this node still has, in order.
-    package func committedEntries(after index: UInt64) -> [RaftEngine.CommittedEntry] {
-        log.engine.committedEntries(after: index)
-    }
-
-    /// The node's copy of the table as bytes.
-    ///
-    /// Equal on all voters that have applied the same entries.
-    package var tableBytes: [UInt8] { log.table.encoded }
 
     /// The key-ring changes in this node's copy of the table, the earliest first.
     package var amendments: [Amendment] { log.table.amendments.all }

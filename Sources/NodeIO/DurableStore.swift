@@ -89,15 +89,6 @@ package final class DurableStore: @unchecked Sendable {
         return failure
     }
 
-    /// Everything on disk.
-    ///
-    /// - Throws: `StartFailure` when the file can't be read, or a row is not what was written.
-    package func load() throws -> DurableImage {
-        let (image, damage) = try salvage()
-        guard damage.isNone else { throw StartFailure(damage.sentences.joined(separator: "; ")) }
-        return image
-    }
-
     /// How long news of members may wait for more of it.
     private static let newsWait: DispatchTimeInterval = .milliseconds(250)
 

@@ -14,9 +14,22 @@ struct CoreTarget: Sendable, CustomTestStringConvertible {
         CoreTarget(name: "Gossip", mayImport: ["Model", "Sodium"]),
         CoreTarget(name: "Raft", mayImport: ["Model"]),
         CoreTarget(name: "Lock", mayImport: ["Model", "Raft"]),
-        CoreTarget(
-            name: "Cluster", mayImport: ["Model", "Cron", "Gossip", "CRDT", "Raft", "Lock"]),
+        CoreTarget(name: "Messaging", mayImport: ["Model", "Gossip"]),
+        CoreTarget(name: "Table", mayImport: ["Model", "Gossip", "CRDT"]),
+        CoreTarget(name: "Content", mayImport: ["Model", "Gossip", "Messaging", "Table"]),
+        CoreTarget(name: "Execution", mayImport: belowExecution),
+        CoreTarget(name: "Scheduling", mayImport: belowExecution.union(["Execution", "Cron"])),
+        CoreTarget(name: "Administration", mayImport: belowExecution.union(["Execution"])),
+        CoreTarget(name: "Reports", mayImport: belowReports),
+        CoreTarget(name: "Cluster", mayImport: belowReports.union(["Reports", "Cron", "Raft"])),
     ]
+
+    private static let belowExecution: Set = [
+        "Model", "Gossip", "CRDT", "Lock", "Messaging", "Table", "Content",
+    ]
+    private static let belowReports = belowExecution.union([
+        "Execution", "Scheduling", "Administration",
+    ])
 }
 
 @Suite struct CorePurityTests {

@@ -3,10 +3,8 @@ import Testing
 
 /// Nothing is made from bytes that fuzzing does not know.
 @Suite struct DecoderTests {
-    /// The lists of decoders, one in each target that has some.
-    private static let lists = SourceTree.files(below: "Sources").filter {
-        $0.path.hasSuffix("Decoders.swift")
-    }
+    /// The lists of decoders, one for each target that has some.
+    private static let lists = SourceTree.files(below: "Tests/Fuzzing/Decoders")
 
     private static let listed = lists.flatMap(\.lines).joined(separator: "\n")
 
@@ -30,7 +28,7 @@ import Testing
             "ByteReader(", "JSONDecoder()", "JSONSerialization.jsonObject", "JSONText.object(",
         ]
         for file in SourceTree.files(below: "Sources") {
-            guard !file.path.hasSuffix("Decoders.swift"), !file.path.contains("/Codec/"),
+            guard !file.path.contains("/Codec/"),
                 file.lines.contains(where: { line in
                     words.contains(where: line.contains) && !line.contains("static func object(")
                 })
@@ -73,14 +71,14 @@ import Testing
         "Runner/UnpackedTrees": "",
         "Runner/GrowingFiles": "",
         "Runner/WorkerRecord": "",
-        "Cluster/ImageMessage": "Cluster.ImageMessage",
-        "Cluster/AttemptRow": "AttemptRow.self",
-        "Cluster/ResultPage": "ResultPage.self",
-        "Cluster/RunningTime": "",
-        "Cluster/TableRow": "Cluster.TableRow",
-        "Cluster/TaskDelta": "TaskDelta.self",
-        "Cluster/UnknownFields": "Cluster.UnknownFields",
-        "Cluster/PeerMessage": "Cluster.PeerMessage",
+        "Content/ImageMessage": "Content.ImageMessage",
+        "Table/AttemptRow": "AttemptRow.self",
+        "Table/ResultPage": "ResultPage.self",
+        "Table/RunningTime": "",
+        "Table/TableRow": "Table.TableRow",
+        "Table/TaskDelta": "TaskDelta.self",
+        "Table/UnknownFields": "Table.UnknownFields",
+        "Messaging/PeerMessage": "Messaging.PeerMessage",
         "ControlAPI/StreamLines": "ControlAPI.FrameLines",
         "Daemon/APIContext": "SubmitRequest.self",
         "Daemon/APICertificate": "",

@@ -3,12 +3,8 @@ import Testing
 
 /// No code reads prose: a cause is a case, and an error has a code.
 @Suite struct ProseTests {
-    /// The files that may: they know what released versions write.
-    private static let readers: Set<String> = [
-        "Model/OutcomeReason", "Model/OutcomeReason+Causes", "Client/ServerError",
-        // It only labels a log line with the task that the line names.
-        "Daemon/JSONLogHandler",
-    ]
+    /// The folder that may: it knows what released versions write.
+    private static let readers = "Sources/Model/Compatibility/"
 
     /// Regular expressions are slow, so only lines with one of these get them.
     private static let starts = ["eason", "message"].flatMap { name in
@@ -21,11 +17,10 @@ import Testing
         ) || line.contains(/(?:[rR]eason(?:\??\.text)?|message) [=!]= "[^"]/)
     }
 
-    @Test func `only the reason's own type and the client's error type look into their texts`() {
+    @Test func `only the folder for compatibility looks into reasons and messages`() {
         // The runner has to read what runtimes and image tools print.
         for file in SourceTree.files(below: "Sources")
-        where !Self.readers.contains(file.moduleAndName) && !file.path.hasPrefix("Sources/Runner/")
-        {
+        where !file.path.hasPrefix(Self.readers) && !file.path.hasPrefix("Sources/Runner/") {
             for line in file.lines where Self.starts.contains(where: line.contains) {
                 #expect(!Self.readsProse(line), "\(file.path): ask for a cause or a code: \(line)")
             }

@@ -29,7 +29,7 @@ struct SourceFile: Sendable, CustomTestStringConvertible {
 
     private static let importModifiers: Set<String> = [
         "package", "public", "internal", "private", "fileprivate", "@preconcurrency",
-        "@testable",
+        "@testable", "@_exported",
     ]
 }
 

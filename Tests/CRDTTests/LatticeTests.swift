@@ -31,14 +31,14 @@ import Testing
     /// A number under a key.
     private struct Numbered: KeyedLattice, Equatable {
         let key: Int
-        var number: MaxRegister<Int>
+        var number: Int
 
-        init(key: Int, _ number: Int) {
-            self.key = key
-            self.number = MaxRegister(number)
+        init(key: Int, _ number: Int) { (self.key, self.number) = (key, number) }
+
+        mutating func join(_ other: Numbered) -> Bool {
+            defer { number = max(number, other.number) }
+            return other.number > number
         }
-
-        mutating func join(_ other: Numbered) -> Bool { number.join(other.number) }
     }
 
     @Test func `all lattices obey the laws`() {
@@ -47,11 +47,6 @@ import Testing
             LatticeLaws(
                 hasDeltas: true, draw: { Bool.random(using: &$0) },
                 build: { RaisedFlag(isRaised: $0.contains(true)) }))
-        expectLaws(
-            "MaxRegister",
-            LatticeLaws(
-                hasDeltas: true, draw: { Int.random(in: 0..<5, using: &$0) },
-                build: { MaxRegister($0.max()) }))
         expectLaws(
             "TopMap",
             LatticeLaws(hasDeltas: true) { generator in

@@ -1,8 +1,16 @@
 import Model
 import Testing
 
+@testable import Administration
 @testable import Cluster
+@testable import ClusterHarness
+@testable import Content
+@testable import Execution
 @testable import Lock
+@testable import Messaging
+@testable import Reports
+@testable import Scheduling
+@testable import Table
 
 /// A disk that comes up on another machine: what its node had there may go on.
 @Suite struct CopyTests {

@@ -1,6 +1,17 @@
 import Cron
 import Model
+import ProtocolInspection
 import Testing
+
+@testable import Administration
+@testable import Cluster
+@testable import ClusterHarness
+@testable import Content
+@testable import Execution
+@testable import Messaging
+@testable import Reports
+@testable import Scheduling
+@testable import Table
 
 /// Cron expressions and time zone rules.
 @Suite struct CronTests {

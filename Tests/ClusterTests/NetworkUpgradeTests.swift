@@ -1,7 +1,15 @@
 import Model
 import Testing
 
+@testable import Administration
 @testable import Cluster
+@testable import ClusterHarness
+@testable import Content
+@testable import Execution
+@testable import Messaging
+@testable import Reports
+@testable import Scheduling
+@testable import Table
 
 /// Forwarding and outbound networks while a member runs an older release.
 @Suite struct NetworkUpgradeTests {
@@ -13,7 +21,7 @@ import Testing
             throw Refusal(.invalid, "the task was not refused")
         }
         #expect(refusal.code == .conflict)
-        #expect(try !cluster.node(0) { $0.takesOutboundTasks })
+        #expect(try !cluster.node(0) { $0.isOpen(.release3) })
         let upgraded = try FileCluster(2)
         _ = upgraded.submit(1, spec)
         #expect(upgraded.state(1) == .queued)

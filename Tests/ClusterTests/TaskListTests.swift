@@ -1,7 +1,15 @@
 import Model
 import Testing
 
+@testable import Administration
 @testable import Cluster
+@testable import ClusterHarness
+@testable import Content
+@testable import Execution
+@testable import Messaging
+@testable import Reports
+@testable import Scheduling
+@testable import Table
 
 /// The list of all tasks, of which a node makes a bounded part at a time.
 @Suite struct TaskListTests {

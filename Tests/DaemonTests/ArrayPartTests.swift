@@ -5,9 +5,11 @@ import HummingbirdCore
 import Model
 import NIOCore
 import NIOEmbedded
+import ProtocolInspection
 import Testing
 
 @testable import Daemon
+@testable import Reports
 
 /// What a real node seldom shows: damaged chunk logs, and a flood of changes.
 @Suite struct ArrayPartTests {

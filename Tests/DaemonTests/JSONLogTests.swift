@@ -1,5 +1,6 @@
 import Foundation
 import Logging
+import Model
 import Synchronization
 import Testing
 
@@ -15,7 +16,8 @@ import Testing
             JSONLogHandler(node: "n") { line in lines.withLock { $0.append(line) } }
         }
         logger.info("\(Self.odd)", metadata: ["node": "other", "level": "forged"])
-        logger.warning("task \(Self.task): late")
+        logger.warning(
+            "task \(Self.task): late", metadata: TaskID(Self.task).map(JSONLogHandler.fields))
         AuditLog(logger).write([("action", "submit"), ("name", Self.odd), ("error", nil)])
         let written = lines.withLock { $0 }
         let entries = try written.map {

@@ -1,5 +1,5 @@
 package import Foundation
-package import Model
+import Model
 
 /// Encodings that are kept in the repository: one file for each decoder, one line for each encoding.
 ///

@@ -1,4 +1,4 @@
-package import Model
+import Model
 
 extension ByteDecoder {
     /// Lets the decoder read bytes, and looks at what it makes of them.

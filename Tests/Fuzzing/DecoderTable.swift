@@ -4,7 +4,7 @@ import Cron
 import FileTrees
 import Gossip
 import Lock
-package import Model
+import Model
 import Raft
 import Runner
 

@@ -1,5 +1,5 @@
 package import Foundation
-package import Model
+import Model
 
 /// Encodings as libFuzzer wants them: one folder for each decoder, one file for each encoding.
 package struct EncodingFolder {

@@ -1,3 +1,4 @@
+import ProtocolInspection
 import Model
 import Testing
 

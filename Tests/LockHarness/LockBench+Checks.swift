@@ -1,4 +1,5 @@
 import Model
+import ProtocolInspection
 
 @testable import Lock
 

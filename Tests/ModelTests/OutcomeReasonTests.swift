@@ -61,11 +61,13 @@ import Testing
 
     @Test(arguments: [(1, ""), (17, " (17 preemptions so far)")] as [(UInt32, String)])
     func `a preemption has fixed bytes, and is found before a note`(count: UInt32, tail: String) {
-        let preempted = OutcomeReason.Preempted(for: TaskID(Wide128(high: 1, low: 2)), count: count)
+        let task = TaskID(Wide128(high: 1, low: 2))
         let stored = "preempted for 00000000-0000-0001-0000-000000000002" + tail
-        #expect(preempted.text == stored)
+        #expect(OutcomeReason(.preempted(for: task, count: count)).text == stored)
         for text in [stored, stored + "; 3 limits are not enforced", stored + "\0u"] {
-            #expect(OutcomeReason(stored: text).preempted == preempted)
+            let reason = OutcomeReason(stored: text)
+            #expect(reason.preempted?.task == task && reason.preempted?.count == count)
+            #expect(reason.message == reason.text)
         }
         #expect(OutcomeReason("preempted for nobody").preempted == nil)
     }
@@ -135,12 +137,11 @@ import Testing
     func `a skip has its released bytes, and no others`(skip: OutcomeReason.Skip, stored: String) {
         let label = "; later runs skipped with it: "
         for (count, text) in [(0, stored), (178, stored + label + "178")] as [(UInt64, String)] {
-            #expect(OutcomeReason(skip: skip, laterRuns: count).bytes == Array(text.utf8))
-            let read = OutcomeReason(stored: text).skip
-            #expect(read?.cause == skip && read?.laterRuns == count)
+            #expect(OutcomeReason(.skipped(skip, laterRuns: count)).bytes == Array(text.utf8))
+            #expect(OutcomeReason(stored: text).cause == .skipped(skip, laterRuns: count))
         }
         for end in [".", "\0u", label, label + "0", label + "01", label + "+1", " 1"] {
-            #expect(OutcomeReason(stored: stored + end).skip == nil, "\(end)")
+            #expect(OutcomeReason(stored: stored + end).cause == nil, "\(end)")
         }
     }
 

@@ -1,6 +1,7 @@
 import FileTrees
 import Glibc
 import Model
+import ProtocolInspection
 import Testing
 
 @testable import Runner

@@ -3,6 +3,8 @@ import Model
 import SimulationHarness
 import Testing
 
+@testable import Reports
+
 /// A checker that can't fail is worth nothing: each check is shown what it must notice.
 @Suite struct CheckerTests {
     private let task = TaskID(Wide128(high: 0, low: 1))

@@ -3,6 +3,8 @@ import Model
 import SimulationHarness
 import Testing
 
+@testable import Reports
+
 /// The checks on outputs and history are shown what they must notice, and what they must allow.
 @Suite struct FileCheckerTests {
     private static let task = TaskID(Wide128(high: 0, low: 1))

@@ -1,4 +1,5 @@
 import Cluster
+import Model
 import SimulationHarness
 import Testing
 

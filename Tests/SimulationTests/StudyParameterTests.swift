@@ -2,6 +2,8 @@ import Cluster
 import SimulationHarness
 import Testing
 
+@testable import Scheduling
+
 /// Studies are told by name and in text what they consist of.
 @Suite struct StudyParameterTests {
     @Test(arguments: FairnessStudy.parameters.map(\.name))

@@ -3,6 +3,8 @@ import Model
 import SimulationHarness
 import Testing
 
+@testable import Scheduling
+
 /// A small study from end to end.
 @Suite struct StudyTests {
     static let study = FairnessStudy(seed: 3, nodeCount: 4, taskCount: 60, load: 0.6)

@@ -3,6 +3,8 @@ import Model
 import SimulationHarness
 import Testing
 
+@testable import Reports
+
 /// The harness as a whole: what it does to nodes, and what it makes of what they do.
 @Suite struct WorldTests {
     private func scenario(

@@ -2,6 +2,7 @@ import ControlAPI
 import Foundation
 import Fuzzing
 import Gossip
+import ProtocolInspection
 import Model
 import SimulationHarness
 

@@ -1,6 +1,8 @@
 import Cluster
 import Lock
 import Model
+import NodeInspection
+import ProtocolInspection
 
 /// Remembers the lock's closes, which chunk each task is, and what nodes owe their clients.
 struct ArrayChecker {

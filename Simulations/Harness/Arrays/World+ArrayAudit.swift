@@ -1,6 +1,8 @@
 import Cluster
 import Lock
 import Model
+import NodeInspection
+import ProtocolInspection
 
 /// What nodes show of arrays agrees with the lock's closes, and what they keep of them is bounded.
 extension World {

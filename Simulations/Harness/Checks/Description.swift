@@ -1,6 +1,7 @@
 import Cluster
 import Gossip
 import Model
+import NodeInspection
 
 /// Events and effects in a line each, for people who read a trace.
 enum Description {

@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import NodeInspection
 
 /// What must become of the trees once the cluster has settled.
 extension World {

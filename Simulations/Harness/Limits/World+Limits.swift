@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import NodeInspection
 
 /// An admin who sets and unsets limits through any member, whatever else goes wrong.
 struct LimitWorkload {

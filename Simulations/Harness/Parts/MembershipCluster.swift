@@ -1,4 +1,5 @@
 package import Gossip
+import ProtocolInspection
 package import Model
 
 /// The production membership of many nodes on a virtual network, and nothing else of them.

@@ -1,5 +1,6 @@
 import Cluster
 package import Model
+import NodeInspection
 
 /// The production task tables of many nodes, and nothing else of them: what dissemination does by
 /// itself, without anti-entropy and disks.

@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import NodeInspection
 
 /// Only preemptible tasks are stopped, no node is over its capacity, and kept room stays free.
 ///

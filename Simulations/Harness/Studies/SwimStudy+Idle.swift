@@ -1,4 +1,5 @@
 import Gossip
+import ProtocolInspection
 import Model
 
 /// What happens when nothing does, and what happens when packets are lost.

@@ -1,6 +1,8 @@
 import Cluster
 import Lock
 import Model
+import NodeInspection
+import ProtocolInspection
 import Raft
 
 /// Measures what a machine keeps, by name.

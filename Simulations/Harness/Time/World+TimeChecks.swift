@@ -1,6 +1,10 @@
 import Cluster
 import Lock
 import Model
+import NodeInspection
+import ProtocolInspection
+
+@testable import Reports
 
 /// The promises about time, judged by true time, containers and the lock's closes.
 extension World {

@@ -1,5 +1,7 @@
 import Cluster
 import Model
+import NodeInspection
+import ProtocolInspection
 import Raft
 
 /// What the world asks of its nodes.

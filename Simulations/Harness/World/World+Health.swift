@@ -1,4 +1,5 @@
 import Cluster
+import NodeInspection
 
 /// The rules that a node announces a full disk at once, and that no node shows it for ever.
 extension World {

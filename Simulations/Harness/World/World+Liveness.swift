@@ -1,6 +1,8 @@
 import Cluster
 import Gossip
 import Model
+import NodeInspection
+import ProtocolInspection
 import Raft
 
 /// The faults end, first for a majority, then for all: whatever was promised must come true.

@@ -2,6 +2,7 @@ import Cluster
 import Gossip
 import Lock
 import Model
+import NodeInspection
 
 /// Disks that are lost, old copies of disks that come back, daemons of another version.
 extension World {

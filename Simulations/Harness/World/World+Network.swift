@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import NodeInspection
 
 /// What nodes send, and how it arrives.
 extension World {

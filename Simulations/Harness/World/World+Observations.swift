@@ -1,6 +1,8 @@
 import Cluster
 import Gossip
 import Model
+import NodeInspection
+import ProtocolInspection
 import Raft
 
 /// What nodes tell people is what the checks look at.
@@ -48,12 +50,12 @@ extension World {
         case .lockLeader(let leader):
             machine.isLeader = leader != nil && leader == machine.node?.id
             machine.lifeOfLeaderNews = machine.life
-        case .notice(.error, let text):
+        case .notice(.error, let text, _):
             if text.contains("this node's key"), !wasCopyAround {
                 checker.fail(
                     "\(machine.name) reported a duplicate that does not exist: \(text)", at: now)
             }
-        case .notice(.warning, let text) where text.contains("its clock is"):
+        case .notice(.warning, let text, _) where text.contains("its clock is"):
             count(.clockWarning)
         case .memberChanged(let node, .evicted):
             shutOut(node)

@@ -1,6 +1,8 @@
 import Cluster
 import Gossip
 import Model
+import NodeInspection
+import ProtocolInspection
 
 /// A majority of the voters is lost for good, and a person forces a new quorum.
 ///

@@ -1,6 +1,8 @@
 import Cluster
 import Gossip
 import Model
+import NodeInspection
+import ProtocolInspection
 
 /// What must hold once nothing goes wrong any more.
 extension World {

@@ -1,5 +1,6 @@
 import Cluster
 import Model
+import NodeInspection
 
 /// Submitters and priorities in the workload, and the check of the shares that nodes keep.
 ///

@@ -232,7 +232,7 @@ struct Attachment {
     static func words(on task: TaskView) -> String? {
         if task.outOfMemory {
             // The node gives details when it was the shared memory that ran out.
-            if case .outOfMemory = OutcomeReason(task.reason).cause { return "ran \(task.reason)" }
+            if case .outOfMemory = task.cause { return "ran \(task.reason)" }
             return "ran out of memory; request more with --memory"
         }
         let isPassive = ["canceled", "lost"].contains(task.state)
@@ -262,7 +262,7 @@ struct Attachment {
         case "failed":
             // A program may end well when it is asked to because its time is up.
             if let code = task.exitCode, code != 0 { return code }
-            if case .timedOut = OutcomeReason(task.reason).cause { return timeoutCode }
+            if case .timedOut = task.cause { return timeoutCode }
             return 1
         case "canceled": return task.exitCode.map { $0 == 0 ? 143 : $0 } ?? 143
         // A program that ended well when its node stopped it has not done its work.

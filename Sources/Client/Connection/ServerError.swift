@@ -1,8 +1,9 @@
 import ControlAPI
+import Model
 
 /// The node refused.
 ///
-/// Versions 0.1.0 and 0.2.0 send no subcode, and none names a field. Only this type reads messages instead.
+/// Versions 0.1.0 and 0.2.0 send no subcode, and none names a field. `ReleasedError` reads their messages instead.
 struct ServerError: Error {
     var status: Int
     var code: String
@@ -11,24 +12,28 @@ struct ServerError: Error {
 
     /// Whether the node has no such route.
     var isUnknownPath: Bool {
-        subcode == ErrorBody.unknownPath || status == 404 && wasWorded(APIPaths.description)
+        subcode == ErrorBody.unknownPath || status == 404 && wasWorded(.unknownPath)
     }
 
     /// Whether the task takes no input, or takes none any more.
-    var isNoInput: Bool { subcode == ErrorBody.noInput || code == "conflict" && wasWorded("input") }
+    var isNoInput: Bool {
+        subcode == ErrorBody.noInput || code == "conflict" && wasWorded(.noInput)
+    }
 
     /// Whether the node knows no arrays or dependencies, and so refuses their fields.
     var lacksArrays: Bool {
-        wasWorded("field spec.array;") || wasWorded("field spec.dependencies;")
+        wasWorded(.unknownField("array")) || wasWorded(.unknownField("dependencies"))
     }
 
     /// Whether the node refuses the field of `--delete`, which is new in 0.4.0.
-    var lacksDelete: Bool { message.contains("field spec.delete;") }
+    var lacksDelete: Bool { ReleasedError.unknownField("delete").isSaid(by: message) }
 
     /// The same for those that describe the submitter's folder and shell.
-    var lacksLocalFields: Bool { message.contains("field spec.local_") }
+    var lacksLocalFields: Bool { ReleasedError.unknownLocalField.isSaid(by: message) }
 
-    private func wasWorded(_ words: String) -> Bool { subcode == nil && message.contains(words) }
+    private func wasWorded(_ error: ReleasedError) -> Bool {
+        subcode == nil && error.isSaid(by: message)
+    }
 }
 
 extension Connection {
@@ -54,4 +59,9 @@ extension SpecView {
     var hasLocalFields: Bool { localPaths != nil || localHome != nil || localVariables != nil }
 
     mutating func dropLocalFields() { (localPaths, localHome, localVariables) = (nil, nil, nil) }
+}
+
+extension TaskView {
+    /// Why it ended, where code acts on that; no released API has a key for it.
+    var cause: OutcomeReason.Cause? { OutcomeReason.Cause(text: reason) }
 }

@@ -19,7 +19,7 @@ enum ShellHint {
     static func text(
         for command: [String], exitCode: Int32?, reason: String, invocation: String
     ) -> String? {
-        guard OutcomeReason(reason).isProgramMissing(exitCode: exitCode),
+        guard exitCode == 127, ReleasedError.programMissing.isSaid(by: reason),
             let program = command.first,
             builtins.contains(program) || program.utf8.contains(where: isShellSyntax)
         else { return nil }

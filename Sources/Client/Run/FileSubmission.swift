@@ -154,7 +154,8 @@ struct FileSubmission {
 
     /// Says why the program was not sent, if the task has failed for lack of it.
     func explanation(for task: TaskView) -> String? {
-        guard let omission, OutcomeReason(task.reason).isProgramMissing(exitCode: task.exitCode)
+        guard let omission, task.exitCode == 127,
+            ReleasedError.programMissing.isSaid(by: task.reason)
         else { return nil }
         return "\(plan.command[0]) could not be sent along: \(omission)"
     }

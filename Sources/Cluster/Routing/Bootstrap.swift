@@ -1,4 +1,4 @@
-import Gossip
+package import Gossip
 import Model
 
 extension Membership {
@@ -47,7 +47,7 @@ extension NodeOrigin {
 
 extension NodeConfiguration {
     /// What the node tells about itself.
-    var metadata: NodeMetadata {
+    package var metadata: NodeMetadata {
         var metadata = NodeMetadata(
             name: name, version: version, capacity: capacity, labels: labels,
             isEligible: takesTasks, profile: profile)

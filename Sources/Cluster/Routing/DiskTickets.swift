@@ -1,4 +1,3 @@
-import Gossip
 import Lock
 import Model
 
@@ -10,14 +9,7 @@ struct DiskTickets: Sendable {
         case lock(LockTicket)
         case images(RegisterTicket)
         case limits(RegisterTicket)
-        /// The rows of a rotated key; the driver then stores the key itself.
-        case key(PublicKey)
-        /// The row of this node's drain.
-        case drain
-        /// A client, which then gets this reply.
-        case client(RequestID, NodeReply)
-        /// The rows that make the node a member, and the client that asked it to join, if any.
-        case membership(RequestID?)
+        case admin(AdminWrite)
     }
 
     private var owners: [PersistTicket: Owner] = [:]

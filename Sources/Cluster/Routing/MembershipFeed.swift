@@ -43,3 +43,26 @@ struct MembershipFeed: Sendable {
         return self.digest != digest
     }
 }
+
+extension LockMember {
+    /// The label by which an operator says what fails together.
+    private static let zoneLabel = "zone="
+
+    /// What the choice of voters needs to know of a member, its zone from its label.
+    init(
+        _ member: NodeID, _ state: MembershipState, since: Instant, labels: [String]
+    ) {
+        let state: LockMember.State =
+            switch state {
+            case .alive: .alive
+            case .suspect: .suspect
+            case .dead: .dead
+            // For the lock, an evicted member has left.
+            case .left, .evicted: .left
+            }
+        let zone = labels.first { $0.hasPrefix(LockMember.zoneLabel) }
+        self.init(
+            id: member, state: state, since: since,
+            zone: zone.map { String($0.dropFirst(LockMember.zoneLabel.count)) })
+    }
+}

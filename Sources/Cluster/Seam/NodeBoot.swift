@@ -5,24 +5,24 @@ package import Model
 /// What a node starts from: its disk, its configuration and fresh randomness.
 package struct NodeBoot: Sendable {
     /// What its disk holds; empty in a new data directory.
-    package var image: DurableImage
+    var image: DurableImage
     /// Its Ed25519 key pair; the driver draws it once and keeps it.
-    package var key: NodeKey
+    var key: NodeKey
     /// The key that was to take its place when the node last ran, if there is one; the disk tells
     /// whether it has.
     package var nextKey: NodeKey?
     /// Drawn anew at each start, never loaded.
     package var bootID: BootID
     /// The seed of all the randomness in this life of the core, drawn anew at each start.
-    package var seed: UInt64
+    var seed: UInt64
     /// Containers of an earlier life, found by the runner.
     package var containers: [AdoptedContainer]
     /// The machine and the place on it: another one for each copy of the data directory.
-    package var machine: MachineID
+    var machine: MachineID
     /// The machine's own start: `Instant`s on disk mean something as long as it is the same.
-    package var machineBoot: MachineBoot
+    var machineBoot: MachineBoot
     /// What the wall clock shows.
-    package var wallTime: WallTime
+    var wallTime: WallTime
     /// Whether a part of what the lock had written is gone: the node can't vote any more, since it
     /// does not know what it has promised.
     package var hasLostLock = false
@@ -57,7 +57,7 @@ package enum NodeOrigin: Hashable, Sendable {
 }
 
 /// What an operator sets for a node.
-package struct NodeConfiguration: Sendable {
+package struct NodeConfiguration: ReportSettings {
     /// The node's name; 1…63 characters.
     package var name: String
     /// The address that others use to reach this node.

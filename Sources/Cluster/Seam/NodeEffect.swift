@@ -18,7 +18,7 @@ package enum NodeEffect: Sendable {
     /// without the earlier ones.
     case persist([DurableWrite], PersistTicket)
     /// Do something with a container.
-    case container(ContainerID, ContainerCommand)
+    indirect case container(ContainerID, ContainerCommand)
     /// Have every container whose task stops on a partition end at this instant, whatever becomes of
     /// the daemon; until the first one is given, no such container may be made.
     case armGuard(until: Instant)

@@ -75,107 +75,12 @@ package enum NodeRequest: Sendable {
     case changeLimits(LimitChange)
     /// The daemon is about to stop: take no more work; running tasks go on. Answered by `accepted`.
     case shutDown
-}
 
-/// How many disks must hold a task before its submission is acknowledged.
-package enum AckLevel: Hashable, Sendable {
-    /// This many, 1 or more; fewer when fewer nodes are in reach within `NodeConfiguration.ackWait`.
-    case copies(UInt32)
-    /// More than half of the members that are not dead or left.
-    case majority
-}
-
-/// What a node answers to a request.
-package enum NodeReply: Sendable {
-    /// The task is taken in, and on this many disks.
-    case submitted(TaskID, copies: Int)
-    /// This many disks are known to hold the image and its name.
-    case imageCopies(Int)
-    /// This many disks are known to hold the tree.
-    case treeCopies(Int)
-    /// Members that store the tree; empty when no reachable one does.
-    case treeHolders([BlobPeer])
-    /// A running task's files, which its node keeps for a while.
-    case snapshot(FileTree)
-    /// These tasks and arrays are canceled, in rising order.
-    case canceled([TaskID])
-    /// Done, or under way.
-    case accepted
-    /// An excerpt of a log, and the attempt that it belongs to (`nil`: the task has not run yet;
-    /// ask again from the same cursor).
-    case log(LogChunk, attempt: FencingToken?)
-    /// What a running task uses at this moment.
-    case usage(UsageSample)
-    /// What the tasks of each node use, where that is known; with `awaitsAnswers`, more may be known
-    /// in a moment.
-    case nodeUse([NodeID: Resources], awaitsAnswers: Bool)
-    /// The mean CPU and the peak memory of each interval.
-    case useHistory(TimeSeries<Resources>)
-    /// Which call it is, and what the node that runs the task says.
-    case call(Call, ExecSessionReply)
-    /// How far a member has come with its drain.
-    indirect case drain(DrainReport)
-    /// This node now belongs to the cluster.
-    case joined
-    /// These are shut out.
-    case evicted([NodeID])
-    /// A join token, and the name by which it is taken back.
-    case token(String, name: String)
-    /// The request can't be granted; nothing was changed.
-    case refused(Refusal)
-}
-
-/// A call as the node that its client asks knows it.
-package struct Call: Hashable, Sendable {
-    /// Its number at this node.
-    package var number: UInt64
-    /// The attempt whose program or container it goes to.
-    package var container: ContainerID
-    /// The node that runs it.
-    package var holder: NodeID
-
-    /// Makes a call.
-    package init(number: UInt64, container: ContainerID, holder: NodeID) {
-        self.number = number
-        self.container = container
-        self.holder = holder
-    }
-}
-
-/// Why a request was not granted.
-package struct Refusal: Error, Hashable, Sendable {
-    /// What kind of obstacle it is, for programs.
-    package enum Code: String, Sendable {
-        /// The request makes no sense as it stands.
-        case invalid
-        /// There is no such task, node or log.
-        case notFound
-        /// The state of the thing forbids it.
-        case conflict
-        /// A conflict: the task takes no input, or takes none any more.
-        case noInput
-        /// A queue or table is at its bound; try again later.
-        case overloaded
-        /// The disk refused the write.
-        case storage
-        /// The token is malformed, expired or of another cluster.
-        case badToken
-        /// No seed answered.
-        case unreachable
-        /// The node that could answer can't be reached now.
-        case unavailable
-        /// The node is about to end, and takes in nothing more: another one may.
-        case leaving
-    }
-
-    /// What kind of obstacle it is.
-    package var code: Code
-    /// Subject, operation, cause and remedy, in words for a person.
-    package var message: String
-
-    /// Makes a refusal.
-    package init(_ code: Code, _ message: String) {
-        self.code = code
-        self.message = message
+    /// Whether an evicted node still serves it: shutting down needs no cluster.
+    var isServedAfterEviction: Bool {
+        switch self {
+        case .shutDown, .readLog, .readChunkLog: true
+        default: false
+        }
     }
 }

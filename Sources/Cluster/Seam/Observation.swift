@@ -28,16 +28,6 @@ package enum Observation: Sendable {
     case lockLeader(NodeID?)
     /// The set of voters changed.
     case votersChanged([NodeID])
-    /// Something that an operator should read.
-    case notice(Severity, String)
-
-    /// How urgent a notice is.
-    package enum Severity: String, Sendable {
-        /// Good to know.
-        case info
-        /// Something does not work as it should, and is being worked around.
-        case warning
-        /// A person is needed.
-        case error
-    }
+    /// Something that an operator should read, and the task that it is about.
+    case notice(Severity, String, task: TaskID? = nil)
 }

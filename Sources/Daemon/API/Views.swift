@@ -144,7 +144,6 @@ struct AttemptCursor: Equatable {
     var attempt: FencingToken?
     var place: LogCursor
 
-    static let beginning = AttemptCursor(attempt: nil, place: .beginning)
     /// The largest offset that a file can have.
     private static let offsetMax = UInt64(Int64.max)
 

@@ -19,7 +19,7 @@ struct SubmissionRules: Sendable {
         var spec = try view.spec()
         guard view.container.network == nil, spec.ranks == nil else { return (spec, []) }
         let (network, isKnown) = try await driver.read {
-            ($0.configuration.defaultNetwork, $0.takesOutboundTasks)
+            ($0.configuration.defaultNetwork, $0.isOpen(.release3))
         }
         guard network == .none || isKnown else {
             let notice =

@@ -65,11 +65,12 @@ struct NodeJournal {
         case .votersChanged(let voters):
             let list = voters.map { names()[$0] }.joined(separator: ", ")
             logger.info("voters changed", metadata: ["voters": "\(list)"])
-        case .notice(let severity, let text):
+        case .notice(let severity, let text, let task):
+            let fields = task.map(JSONLogHandler.fields)
             switch severity {
-            case .info: logger.info("\(text)")
-            case .warning: logger.warning("\(text)")
-            case .error: logger.error("\(text)")
+            case .info: logger.info("\(text)", metadata: fields)
+            case .warning: logger.warning("\(text)", metadata: fields)
+            case .error: logger.error("\(text)", metadata: fields)
             }
         }
     }

@@ -33,7 +33,6 @@ struct JSONLogHandler: LogHandler {
         var texts = fields.mapValues(\.description)
         let message = texts.removeValue(forKey: "message") ?? event.message.description
         texts["error"] = event.error.map { "\($0)" } ?? texts["error"]
-        texts["task"] = texts["task"] ?? Self.task(in: message)
         // `node` is the node that logs.
         texts["member"] = texts.removeValue(forKey: "node") ?? texts["member"]
         let head = [
@@ -47,9 +46,6 @@ struct JSONLogHandler: LogHandler {
         write(TerminalText.escapedJSON("{\(members.joined(separator: ","))}"))
     }
 
-    /// The task of a message that begins with `task ID`, as the core's notices do.
-    private static func task(in message: String) -> String? {
-        guard message.hasPrefix("task ") else { return nil }
-        return TaskID(message.dropFirst(5).prefix(36))?.description
-    }
+    /// The metadata of a message that names a task.
+    static func fields(about task: TaskID) -> Logger.Metadata { [fieldsKey: ["task": "\(task)"]] }
 }

@@ -64,7 +64,9 @@ final class RemoteShellService: Sendable {
                 .withBoundSocket(try folder.listen()).wait()
             listeners.withLock { $0[id] = listener }
         } catch {
-            driver.logger.warning("task \(attempt.task) cannot reach its other ranks: \(error)")
+            driver.logger.warning(
+                "task \(attempt.task) cannot reach its other ranks: \(error)",
+                metadata: JSONLogHandler.fields(about: attempt.task))
         }
     }
 

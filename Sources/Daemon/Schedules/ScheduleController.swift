@@ -61,8 +61,8 @@ struct ScheduleController: Sendable {
         let (expression, zone) = try read(
             ScheduleSpec(
                 cron: cron, zone: parameters.get("time_zone") ?? "UTC"))
-        if let refusal = try await driver.read({ $0.schedulesRefusal }) { throw refusal }
-        let mayRepeat = try await driver.read { $0.mayRepeatRuns }
+        if let refusal = try await driver.read({ $0.refusal(of: .schedules) }) { throw refusal }
+        let mayRepeat = try await driver.read { $0.isOpen(.release3) }
         let now = NodeDriver.wallTime
         let timetable = Timetable(
             expression, in: zone, repeatsAfter: mayRepeat && expression.isWildcard ? now : nil)

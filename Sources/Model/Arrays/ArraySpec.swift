@@ -42,11 +42,6 @@ package struct ArraySpec: Hashable, Sendable {
     package func indices(ofChunks chunks: ClosedRange<Int>) -> MemberIndices {
         indices.part(chunks.lowerBound * chunkSize..<(chunks.upperBound + 1) * chunkSize)
     }
-
-    /// The number of the chunk that has a member; `nil` if the array has no such member.
-    package func chunk(of index: UInt32) -> Int? {
-        indices.position(of: index).map { $0 / chunkSize }
-    }
 }
 
 /// How an array's entries lie in a file tree, so that a node reads only those of one chunk.

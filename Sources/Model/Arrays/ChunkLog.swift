@@ -91,9 +91,6 @@ package struct ChunkLog: Sendable {
         return events
     }
 
-    /// The line in which `magpie-chunk` would write some records.
-    package static func frame(_ records: [UInt8]) -> [UInt8] { ChunkLogLines.line(of: records) }
-
     private mutating func apply(_ record: ChunkLogRecord, _ events: inout [Event]) {
         let position = record.position
         switch record.content {

@@ -9,13 +9,13 @@ struct ChunkLogLines: Sendable {
     /// More than the longest line that is written; a longer one is dropped.
     private static let sizeBytesMax = 32 << 10
     private static let hashDigitCount = 8
-    private static var mark: UInt8 { 0x1E }
-    private static var newline: UInt8 { 0x0A }
+    static var mark: UInt8 { 0x1E }
+    static var newline: UInt8 { 0x0A }
     /// Stands for a newline of the output.
-    private static var innerNewline: UInt8 { 0x1F }
+    static var innerNewline: UInt8 { 0x1F }
     /// Precedes itself, `mark` or `innerNewline`, with `escapedBit` set in that byte.
-    private static var escape: UInt8 { 0x1D }
-    private static var escapedBit: UInt8 { 0x40 }
+    static var escape: UInt8 { 0x1D }
+    static var escapedBit: UInt8 { 0x40 }
 
     /// Takes the next bytes; returns the records of each intact line that they complete.
     mutating func read(_ bytes: [UInt8]) -> [[UInt8]] {
@@ -35,18 +35,6 @@ struct ChunkLogLines: Sendable {
         }
     }
 
-    static func line(of records: [UInt8]) -> [UInt8] {
-        var escaped: [UInt8] = []
-        for byte in records {
-            switch byte {
-            case newline: escaped.append(innerNewline)
-            case escape, mark, innerNewline: escaped += [escape, byte | escapedBit]
-            default: escaped.append(byte)
-            }
-        }
-        return [mark] + escaped + hash(of: escaped[...]) + [newline]
-    }
-
     private static func records(in line: [UInt8]) -> [UInt8]? {
         let escaped = line.dropLast(hashDigitCount)
         guard line.suffix(hashDigitCount).elementsEqual(hash(of: escaped)) else { return nil }
@@ -63,7 +51,7 @@ struct ChunkLogLines: Sendable {
         }
     }
 
-    private static func hash(of bytes: ArraySlice<UInt8>) -> [UInt8] {
+    static func hash(of bytes: ArraySlice<UInt8>) -> [UInt8] {
         var hash: UInt32 = 0x811C_9DC5
         for byte in bytes { hash = (hash ^ UInt32(byte)) &* 0x0100_0193 }
         return Array(String(UInt64(hash) | 1 << 32, radix: 16).utf8.dropFirst())

@@ -174,7 +174,9 @@ extension ExecSessionReply: WireCodable {
             else { throw .malformed }
             let text = try reader.string(max: ExecSessionReply.textSizeBytesMax)
             // Released nodes have no byte for `noInput`: it is a `gone` that has this word.
-            self = .refused(refusal == .gone && text.contains("input") ? .noInput : refusal, text)
+            self = .refused(
+                refusal == .gone && ReleasedError.noInput.isSaid(by: text) ? .noInput : refusal,
+                text)
         default: throw .malformed
         }
     }

@@ -53,9 +53,9 @@ enum JobState: String, CaseIterable, Sendable {
         case .canceled: self = .canceled
         case .lost: self = .nodeFailure
         case .failed:
-            if case .timedOut = OutcomeReason(task.reason).cause {
+            if case .timedOut = task.cause {
                 self = .timeout
-            } else if case .memberCanceled = OutcomeReason(task.reason).cause {
+            } else if case .memberCanceled = task.cause {
                 self = .canceled
             } else if task.outOfMemory {
                 self = .outOfMemory

@@ -38,7 +38,7 @@ struct FileController: Sendable {
         let digests = try list.digests.map { try BlobDigest($0, in: "digests") }
         // Every upload begins here, so nothing is sent for a task that would be refused.
         let refusal = try await driver.read {
-            list.software == true ? $0.softwareRefusal : $0.filesRefusal
+            $0.refusal(of: list.software == true ? .release3 : .files)
         }
         if let refusal { throw refusal }
         // A user must not learn what others have stored.

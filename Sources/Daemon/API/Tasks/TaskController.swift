@@ -175,7 +175,7 @@ struct TaskController: Sendable {
                 $0.state == .running || $0.state.isTerminal || $0.isCancelRequested
             }
             guard let chunk else { throw Refusal.removed(member.chunk.array) }
-            if case .memberCanceled = OutcomeReason(chunk.reason).cause { return }
+            if case .memberCanceled = chunk.cause { return }
             switch chunk.state {
             case .complete, .failed, .lost:
                 throw Refusal(

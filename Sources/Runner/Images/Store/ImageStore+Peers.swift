@@ -10,15 +10,6 @@ extension ImageStore {
 
     // MARK: The giving side
 
-    /// The bytes of an image's manifest.
-    ///
-    /// - Throws: `.notFound`, or `.corrupt` when it was damaged on disk and is removed now.
-    package func manifest(_ image: ImageDigest) async throws(ImageError) -> [UInt8] {
-        try await perform(on: light) { [self] () throws(ImageError) in
-            try blobs.images.verified(image, sizeBytesMax: limits.manifestSizeBytesMax)
-        }
-    }
-
     /// Reads a part of a blob.
     ///
     /// - Parameters:

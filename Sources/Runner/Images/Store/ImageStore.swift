@@ -130,19 +130,6 @@ package final class ImageStore: @unchecked Sendable {
 
     // MARK: Names
 
-    /// What a name stands for; `nil` when there is no such name.
-    package func resolve(_ name: ImageName) -> ImageDigest? {
-        lock.withLock { catalog.names[name] }
-    }
-
-    /// Gives an image a name, on disk when this returns; the name is taken from whatever had it.
-    ///
-    /// - Throws: `.notFound` for an image that is not here, `.tooLarge` when there are too many names.
-    package func setName(_ name: ImageName, to image: ImageDigest) async throws(ImageError) {
-        try await withCatalog { (catalog) throws(ImageError) in try catalog.setName(name, to: image)
-        }
-    }
-
     // MARK: Queries
 
     /// What one image is and takes.
@@ -175,11 +162,6 @@ package final class ImageStore: @unchecked Sendable {
         try await perform(on: light) { [self] () throws(ImageError) in
             try readConfiguration(of: readManifest(image))
         }
-    }
-
-    /// Notes that an image is used; cheap: on disk at most once a minute.
-    package func touch(_ image: ImageDigest) async throws(ImageError) {
-        try await withCatalog { $0.touch(image) }
     }
 
     /// Keeps an image from being removed until `letGo` is called as often.

@@ -1,0 +1,73 @@
+package import Model
+
+@testable package import Cluster
+@testable import Scheduling
+@testable import Table
+
+/// What the simulator checks a node's limits against; it recounts the table, past the ledger.
+package struct LimitAudit {
+    fileprivate let limits: LimitTable
+    fileprivate let ledger: LimitLedger
+    fileprivate let table: TaskTable
+    /// The queued tasks that the lock is being asked for, by submitter.
+    package let asked: [String: Resources]
+
+    /// The limits as bytes: equal on nodes that know the same.
+    package var bytes: [UInt8] { limits.rows.flatMap(\.encoded) }
+    /// Whether anybody has a limit.
+    package var isInForce: Bool { limits.isInForce }
+
+    /// Who has a setting, in rising order; `nil` stands for the default.
+    package var owners: [String?] {
+        Set(limits.rows.filter { $0.setting != .unset }.map(\.key.submitter)).sorted()
+            .map { $0.isEmpty ? nil : $0 }
+    }
+
+    /// What each submitter's tasks reserve, by the table.
+    package var held: [String: Resources] {
+        let specs = table.records.filter { $0.state == .claimed || $0.state == .running }.map(
+            \.spec)
+        return Dictionary(
+            specs.filter(\.isLimited).map { ($0.submitter ?? "", $0.total($0.resources)) },
+            uniquingKeysWith: +)
+    }
+
+    /// The same, as the node has kept it.
+    package var counted: [String: Resources] { ledger.reserved }
+
+    /// A submitter's limit; `nil` when there is none.
+    package func limit(_ kind: LimitKind, of submitter: String) -> UInt64? {
+        limits.limit(kind, of: submitter)
+    }
+
+    /// How many single tasks of a submitter are neither preemptible, canceled nor over.
+    package func unfinishedCount(of submitter: String?) -> Int {
+        table.records.count {
+            $0.isListed && !$0.state.isTerminal && !$0.isCancelRequested && $0.kind.runs
+                && !$0.spec.isPreemptible && $0.spec.submitter == submitter
+        }
+    }
+}
+
+extension RunningNode {
+    /// The node's limits, and what they apply to.
+    package var limitAudit: LimitAudit {
+        ask { node in
+            let stealer = node.dispatcher.scheduler.stealer
+            var asked: [String: Resources] = [:]
+            for task in stealer.askedTasks {
+                guard let record = node.dispatcher.arrays.candidate(task, node.table),
+                    record.state == .queued,
+                    record.spec.isLimited, stealer.key(of: task) != .closing
+                else { continue }
+                let submitter = record.spec.submitter ?? ""
+                asked[submitter] =
+                    (asked[submitter] ?? .zero) + record.spec.total(record.spec.resources)
+            }
+            return LimitAudit(
+                limits: node.dispatcher.limits.table, ledger: node.dispatcher.ledger,
+                table: node.table, asked: asked
+            )
+        }
+    }
+}

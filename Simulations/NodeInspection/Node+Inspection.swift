@@ -1,0 +1,79 @@
+package import Gossip
+package import Model
+package import ProtocolInspection
+package import Raft
+
+@testable package import Cluster
+@testable import Content
+@testable package import Lock
+@testable import Scheduling
+@testable package import Table
+
+/// What the simulator's checks read from a node.
+extension Node {
+    /// The trees that the task table names, in rising order.
+    package var namedTrees: [BlobDigest] { content.trees.index.uses.keys.sorted() }
+
+    /// The last entry of the lock's log that this node has applied, 0 when it has none.
+    package var lockAppliedIndex: UInt64 { lock.appliedIndex }
+
+    /// The lock's replicated table and how far it is applied: equal bytes for equal indices.
+    package var lockState: (appliedIndex: UInt64, bytes: [UInt8]) {
+        (lock.appliedIndex, lock.tableBytes)
+    }
+
+    /// The committed entries of the lock's log after `index`, in order: equal on all voters.
+    package func lockEntries(after index: UInt64) -> [RaftEngine.CommittedEntry] {
+        lock.committedEntries(after: index)
+    }
+
+    /// Every set of voters of which this node knows that a majority is needed.
+    package var lockVoterSets: [[NodeID]] { lock.voterSets }
+
+    /// The table as bytes: equal on nodes that know the same.
+    package func tableBytes() -> [UInt8] { table.canonicalBytes() }
+
+    /// The encoded fields of a task's record that this version does not know.
+    package func newerFields(of task: TaskID) -> [UInt8] {
+        var writer = ByteWriter()
+        table.record(task)?.unknown.encode(into: &writer)
+        return writer.bytes
+    }
+
+    /// The chunk that a row belongs to; `nil` for any other ID.
+    package func chunkID(of task: TaskID) -> ChunkID? {
+        table.record(task)?.spec.chunkID
+    }
+
+    /// The task or array for which this node keeps room.
+    package var keptRoom: TaskID? {
+        dispatcher.scheduler.stealer.favored.map(dispatcher.arrays.owner)
+    }
+
+    /// Whether a tree is on this node's disk.
+    func hasTree(_ tree: BlobDigest) -> Bool { content.trees.stored[tree] != nil }
+
+    /// How many members look alive from here, this node included.
+    package var aliveCount: Int { membership.aliveCount }
+
+    /// Whether the node belongs to a cluster.
+    package var isMember: Bool { membership.isMember }
+}
+
+extension TaskTable {
+    /// Records and collected births as bytes: equal on replicas that know the same.
+    package func canonicalBytes() -> [UInt8] {
+        var writer = ByteWriter()
+        for record in records { writer.blob(TaskDelta(record).contentBytes) }
+        writer.dots(collected)
+        return writer.bytes
+    }
+}
+
+extension LockMember {
+    /// What the choice of voters needs to know of a member.
+    package init(_ member: MemberInfo) {
+        self.init(
+            member.id, member.state, since: member.stateSince, labels: member.metadata.labels)
+    }
+}

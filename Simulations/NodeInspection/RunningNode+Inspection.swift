@@ -1,0 +1,50 @@
+package import Model
+package import ProtocolInspection
+
+@testable import Administration
+@testable import CRDT
+@testable package import Cluster
+@testable import Gossip
+@testable import Lock
+@testable import Messaging
+@testable import Scheduling
+@testable import Table
+
+/// What the simulator reads from a node's components, past the views that the node builds on them.
+extension RunningNode {
+    /// The node's replica of the lock.
+    package var lockReplica: LockAudit { ask { LockAudit($0.lock) } }
+
+    /// What each submitter's tasks reserve: as the scheduler has kept it, and by a recount of the table.
+    package var reservationsBySubmitter: (kept: [String: Resources], recounted: [String: Resources])
+    {
+        ask { node in
+            // A node reads its table when it has started.
+            guard node.lifecycle.phase != .starting else { return ([:], [:]) }
+            let held = node.table.records.filter { $0.state == .claimed || $0.state == .running }
+            let recounted = held.map { (QueueKey($0.spec).submitter, $0.spec.resources) }
+            return (
+                node.dispatcher.scheduler.holders.shares.reserved,
+                Dictionary(recounted, uniquingKeysWith: +)
+            )
+        }
+    }
+
+    /// Whether the node tells its peers that its disk fails; `nil` while it tells them nothing.
+    package var advertisesFailingDisk: Bool? {
+        ask { node in
+            guard node.lifecycle.phase == .active, !node.membership.isProving,
+                let own = node.membership.member(node.id), own.state == .alive
+            else { return nil }
+            return NodeTrouble.advertised(by: own.metadata)?.contains(.diskFailing)
+        }
+    }
+
+    /// How many collected tasks the task table remembers by their IDs; the lock remembers as many.
+    package var recentlyCollectedCount: Int { ask { $0.table.collectedTasks.count } }
+
+    /// The births of one origin that the task table has collected.
+    package func collectedBirths(of origin: BootID) -> [ClosedRange<UInt64>] {
+        ask { $0.table.collected.intervals(of: origin.value) }
+    }
+}

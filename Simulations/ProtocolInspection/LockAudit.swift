@@ -1,0 +1,68 @@
+package import Model
+
+@testable package import Lock
+@testable import Raft
+
+/// The end of a task as the lock has committed it.
+package struct CommittedClose: Hashable, Sendable {
+    /// The task.
+    package var task: TaskID
+    /// How it ended.
+    package var outcome: TaskOutcome
+    /// The claim that closed it; `nil` when nobody held it.
+    package var token: FencingToken?
+    /// Its birth, if the lock was told.
+    package var birth: BirthDot?
+}
+
+/// Reads one replica of the lock, for checks that must not rely on the task table.
+package struct LockAudit {
+    private let log: ReplicatedLog
+
+    /// Looks at a node's replica as it is at this moment.
+    package init(_ lock: LockNode) {
+        log = lock.log
+    }
+
+    /// The closes that the applied entries after `index` have made, and perhaps earlier ones.
+    ///
+    /// They are in order of their tasks.
+    package func closes(after index: UInt64) -> [CommittedClose] {
+        let tasks = tasksClosed(after: index) ?? Array(log.table.entries.keys)
+        return tasks.sorted().compactMap { task in
+            guard case .closed(let outcome, let token, let birth)? = log.table.entries[task]
+            else { return nil }
+            return CommittedClose(task: task, outcome: outcome, token: token, birth: birth)
+        }
+    }
+
+    /// The births of all tasks that have an entry, in no order.
+    package var births: [BirthDot] {
+        log.table.entries.values.compactMap { entry in
+            if case .held(let claim) = entry { claim.birth } else { entry.birthUnlessHeld }
+        }
+    }
+
+    /// How many intervals the collected births of all origins take.
+    package var collectedIntervalCount: Int { log.table.collected.count }
+
+    /// The tasks that later entries have asked to close; `nil` when they may have closed any task.
+    private func tasksClosed(after index: UInt64) -> [TaskID]? {
+        var tasks: [TaskID] = []
+        for place in stride(from: index + 1, through: log.engine.appliedIndex, by: 1) {
+            guard let content = log.engine.committedContent(at: place) else { return nil }
+            guard case .command(let bytes) = content,
+                let payload = try? LockEntryPayload(decoding: bytes)
+            else { continue }
+            for operation in payload.request.operations {
+                switch operation {
+                case .close(let task, _, _, _): tasks.append(task)
+                // The end of a session closes its last attempts as lost.
+                case .openSession, .expireSession, .forget, .endRecovery, .amend: return nil
+                default: continue
+                }
+            }
+        }
+        return tasks
+    }
+}

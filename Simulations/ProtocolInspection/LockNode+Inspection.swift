@@ -1,0 +1,57 @@
+package import Model
+
+@testable package import Lock
+@testable package import Raft
+
+extension LockNode {
+    /// The committed entries after `index` that this node still has, in order.
+    package func committedEntries(after index: UInt64) -> [RaftEngine.CommittedEntry] {
+        log.engine.committedEntries(after: index)
+    }
+
+    /// The node's copy of the table as bytes.
+    ///
+    /// Equal on all voters that have applied the same entries.
+    package var tableBytes: [UInt8] { log.table.encoded }
+
+    /// The sets that each need a majority, as far as this node knows: two during a change of voters.
+    package var voterSets: [[NodeID]] {
+        guard isLogMember else { return [] }
+        return [log.engine.members.voters, log.engine.members.outgoingVoters].filter { !$0.isEmpty }
+    }
+}
+
+extension RaftEngine {
+    /// One committed entry, told apart from others by a short number for its content.
+    package struct CommittedEntry: Hashable, Sendable {
+        /// Its place in the log.
+        package var index: UInt64
+        /// The term of the leader that made it.
+        package var term: UInt64
+        /// A fingerprint of its encoding: equal contents have equal ones.
+        package var print: UInt64
+    }
+
+    /// The committed entries behind `index` that are still in the log, in order; no-ops and changes
+    /// of members are among them.
+    package func committedEntries(after index: UInt64) -> [CommittedEntry] {
+        let first = max(index, firstIndex - 1) + 1
+        guard first <= commitIndex else { return [] }
+        return (first...commitIndex).compactMap { index in
+            log.entry(at: index).map { entry in
+                CommittedEntry(index: index, term: entry.term, print: entry.print)
+            }
+        }
+    }
+
+    /// The content of a committed entry; `nil` when it is not committed, or no longer in the log.
+    package func committedContent(at index: UInt64) -> RaftEntry.Content? {
+        guard index >= firstIndex, index <= commitIndex else { return nil }
+        return log.entry(at: index)?.content
+    }
+}
+
+extension RaftEntry {
+    /// FNV-1a over the encoding.
+    var print: UInt64 { encoded.fnv1a() }
+}

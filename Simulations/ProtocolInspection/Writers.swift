@@ -1,0 +1,30 @@
+@testable import Cron
+@testable package import Model
+
+/// Writes what only others write, for tests of its readers.
+extension LocalMinute {
+    /// The date and time, such as `2026-03-29 02:30`.
+    package var text: String {
+        let written = ZoneRules.utc.instant(of: self).description
+        return "\(written.prefix(10)) \(written.dropFirst(11).prefix(5))"
+    }
+}
+
+extension ChunkLog {
+    /// The line in which `magpie-chunk` would write some records.
+    package static func frame(_ records: [UInt8]) -> [UInt8] { ChunkLogLines.line(of: records) }
+}
+
+extension ChunkLogLines {
+    static func line(of records: [UInt8]) -> [UInt8] {
+        var escaped: [UInt8] = []
+        for byte in records {
+            switch byte {
+            case newline: escaped.append(innerNewline)
+            case escape, mark, innerNewline: escaped += [escape, byte | escapedBit]
+            default: escaped.append(byte)
+            }
+        }
+        return [mark] + escaped + hash(of: escaped[...]) + [newline]
+    }
+}

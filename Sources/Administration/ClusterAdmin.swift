@@ -1,0 +1,90 @@
+package import Gossip
+package import Lock
+package import Messaging
+package import Model
+
+/// Carries out operators' requests to change the cluster: join, tokens, evict, rotate, forget, recover
+/// and drain.
+///
+/// Each operation has a state machine of its own. This type gives each one the answers
+/// of membership and lock.
+package struct ClusterAdmin: Sendable {
+    /// The deadlines of the operations.
+    package enum Timer {
+        /// The lock has not said in time whether the node is forgotten.
+        case forgetUnanswered(NodeID)
+        /// The lock has not said in time whether the eviction is committed.
+        case evictionUnanswered(RequestID)
+        /// The lock has not said in time whether the key is rotated.
+        case rotationUnanswered(RequestID)
+        /// The disk refused the rows of the new key, and is to be asked again.
+        case keySaveDue(PublicKey)
+        /// A member has not answered the drain command with this number yet.
+        case drainUnanswered(UInt64)
+    }
+
+    /// How long a client waits for an eviction or a key rotation; an election may come first.
+    static let keyRingChangeWait: Duration = .seconds(15)
+
+    /// Joins a cluster.
+    package var join = JoinOperation()
+    /// Shuts a member out.
+    package var eviction: EvictOperation
+    /// Replaces this node's key.
+    package var rotation: KeyRotation
+    /// Declares a node gone for good.
+    package var forgetting = ForgetOperation()
+    /// Forces a new quorum.
+    package var recovery = RecoverOperation()
+    /// Passes drain commands on to their nodes.
+    package var drains = DrainRelay()
+
+    /// Starts without any operation.
+    package init(nodeName: String) {
+        eviction = EvictOperation(nodeName: nodeName)
+        rotation = KeyRotation(nodeName: nodeName)
+    }
+
+    /// Takes in what membership reports about an operation; other effects are ignored.
+    package mutating func handle(_ effect: GossipEffect, _ membership: Membership) -> [Action] {
+        switch effect {
+        case .joined: join.succeeded()
+        case .joinRefused(let refusal): join.failed(Refusal(refusal))
+        case .joinUnreachable: join.failed(.seedsUnreachable)
+        case .amended(let change):
+            EvictOperation.announce(change, membership) + KeyRotation.announce(change, membership)
+                + eviction.finishIfApplied(membership)
+        case .keyRenewed(let key): rotation.succeeded(key, membership)
+        case .superseded: rotation.superseded()
+        default: []
+        }
+    }
+
+    /// Takes in what the lock reports about an operation; other effects are ignored.
+    package mutating func handle(
+        _ effect: LockEffect, _ membership: inout Membership, _ lock: LockNode, at now: Instant
+    ) -> [Action] {
+        switch effect {
+        case .amendmentAnswered(.eviction, let answer): eviction.answered(answer, membership)
+        case .amendmentAnswered(.succession, let answer): rotation.answered(answer, &membership)
+        case .forgotten(let node, let isRefused):
+            forgetting.answered(node, isRefused: isRefused, membership, lock, at: now)
+        case .generationBegan(let generation): recovery.succeeded(generation)
+        case .recoveryRefused(let obstacle): recovery.refused(obstacle, membership, lock, at: now)
+        default: []
+        }
+    }
+
+    /// Acts on a deadline, if it still matters.
+    package mutating func expired(
+        _ timer: Timer, _ membership: Membership, _ lock: LockNode, at now: Instant
+    ) -> [Action] {
+        switch timer {
+        case .forgetUnanswered(let node): forgetting.timedOut(node, membership, lock)
+        case .evictionUnanswered(let request): eviction.timedOut(request, membership, lock)
+        case .rotationUnanswered(let request): rotation.timedOut(request, membership, lock)
+        case .keySaveDue(let key): [KeyRotation.save(key, membership)]
+        case .drainUnanswered(let number): drains.send(number, membership, at: now)
+        }
+    }
+}

@@ -1,0 +1,176 @@
+package import Gossip
+package import Messaging
+package import Model
+
+/// Keeps this node's drain on its disk, and applies commands to it one at a time.
+///
+/// A command is answered once its effect is on disk. Claims stop before that write, and start again
+/// only after it, so a crash in between leaves no surprise.
+package struct DrainStore: Sendable {
+    /// Who waits for the answer to a command.
+    package enum Asker: Hashable, Sendable {
+        case client(RequestID)
+        /// Another node, which knows the command by this number.
+        case peer(NodeID, UInt64)
+    }
+
+    /// The key in `DurableSpace.identity`.
+    private static let key: [UInt8] = [17]
+    /// How many commands may wait for the disk.
+    private static let waitingMax = 64
+    /// How many of the peers' commands are remembered, so that a late repetition undoes no later one.
+    private static let appliedMax = 256
+
+    private let name: String
+    private let mutation: NodeMutation?
+    /// The drain that is on disk.
+    private(set) var saved: NodeDrain?
+    /// The write that is under way.
+    private var writing: (drain: NodeDrain?, asker: Asker)?
+    private var waiting: [(command: DrainCommand, asker: Asker)] = []
+    private var applied: [Asker] = []
+    /// Those whose commands are done, and who are owed a report.
+    private var done: [Asker] = []
+
+    init(_ configuration: some AdminSettings, restored: DurableImage) {
+        name = configuration.name
+        mutation = configuration.mutation
+        saved = mutation.isOn(.forgetsDrain) ? nil : DrainStore.drain(in: restored)
+    }
+
+    /// The drain on a disk; a row that can't be read still keeps the node from taking work.
+    package static func drain(in image: DurableImage) -> NodeDrain? {
+        image.value(of: key, in: .identity).map { (try? NodeDrain(decoding: $0)) ?? NodeDrain() }
+    }
+
+    // MARK: Events
+
+    /// Queues a command; `applyNext` carries it out.
+    mutating func add(_ command: DrainCommand, for asker: Asker) -> [Action] {
+        guard writing?.asker != asker, !waiting.contains(where: { $0.asker == asker }) else {
+            return []
+        }
+        if command == .status || applied.contains(asker) {
+            done.append(asker)
+        } else if waiting.count < DrainStore.waitingMax {
+            waiting.append((command, asker))
+        } else {
+            let text = "too many drain requests wait for the disk of node \(name); try again later"
+            return [asker.refuse(Refusal(.overloaded, text))]
+        }
+        return []
+    }
+
+    /// Starts the write for the next command that changes something.
+    mutating func applyNext(wall: WallTime) -> [Action] {
+        while writing == nil, !waiting.isEmpty {
+            let (command, asker) = waiting.removeFirst()
+            let drain = DrainStore.result(of: command, on: saved, wall: wall)
+            guard drain == saved else {
+                writing = (drain, asker)
+                return [.persist([DrainStore.row(drain)], for: .drain)]
+            }
+            finish(asker)
+        }
+        return []
+    }
+
+    /// The write has ended; with a failure, nothing has changed.
+    package mutating func written(failure: String?) -> [Action] {
+        guard let (drain, asker) = writing.take() else { return [] }
+        if let failure {
+            let text =
+                "node \(name) could not save its drain state: the disk refused the write "
+                + "(\(failure)); check the disk of its data directory, or stop its daemon"
+            return [.wakeScheduler, asker.refuse(Refusal(.storage, text))]
+        }
+        saved = drain
+        finish(asker)
+        return [.wakeScheduler]
+    }
+
+    /// The node has handed over everything; if this write is lost, it only checks that again.
+    mutating func markComplete() -> [Action] {
+        saved?.isComplete = true
+        return [.persist([DrainStore.row(saved)], for: nil)]
+    }
+
+    /// Returns, once, those who are owed a report.
+    mutating func takeDone() -> [Asker] {
+        defer { done = [] }
+        return done
+    }
+
+    // MARK: Queries
+
+    /// Whether the node must not claim tasks.
+    var stopsClaims: Bool { saved != nil || writing?.drain != nil }
+
+    /// Whether no command is under way.
+    var isIdle: Bool { writing == nil && waiting.isEmpty && done.isEmpty }
+
+    /// Whether the disk has yet to answer.
+    var isWriting: Bool { writing != nil }
+
+    // MARK: Rules
+
+    private mutating func finish(_ asker: Asker) {
+        done.append(asker)
+        if case .peer = asker { applied = applied.suffix(DrainStore.appliedMax - 1) + [asker] }
+    }
+
+    private static func result(of command: DrainCommand, on old: NodeDrain?, wall: WallTime)
+        -> NodeDrain?
+    {
+        guard case .start(let deadline, let isForced, let reason) = command else { return nil }
+        var drain = old ?? NodeDrain(since: wall)
+        if let deadline { (drain.deadline, drain.isForced) = (wall + deadline, isForced) }
+        if let reason { drain.reason = reason }
+        return drain
+    }
+
+    private static func row(_ drain: NodeDrain?) -> DurableWrite {
+        drain.map { .put(.identity, key: key, value: $0.encoded) } ?? .delete(.identity, key: key)
+    }
+}
+
+extension DrainStore.Asker {
+    func answer(_ report: DrainReport, _ membership: Membership) -> Action {
+        switch self {
+        case .client(let request): return .reply(request, .drain(report))
+        case .peer(let node, let number):
+            var report = report
+            // An older node still names them, as unmovable.
+            if membership.member(node)?.metadata.features ?? .initial < .release4 {
+                report.unsaved = []
+            }
+            return .send(drain: .report(number, report), to: node)
+        }
+    }
+
+    func refuse(_ refusal: Refusal) -> Action {
+        switch self {
+        case .client(let request): .refuse(request, refusal)
+        case .peer(let node, let number): .send(drain: .refusal(number, refusal), to: node)
+        }
+    }
+}
+
+extension NodeMetadata {
+    /// This metadata with a drain, of which it drops as much as the node's labels leave no room for.
+    ///
+    /// The bare state takes the room that `isEligible` gives up.
+    package func advertising(_ drain: NodeDrain?) -> NodeMetadata {
+        guard let drain else { return self }
+        var metadata = self
+        (metadata.isEligible, metadata.drain) = (false, drain)
+        if !metadata.isWithinBounds { metadata.report?.grants = nil }
+        while !metadata.isWithinBounds, metadata.drain?.reason.popLast() != nil {}
+        if !metadata.isWithinBounds { metadata.drain?.since = nil }
+        if !metadata.isWithinBounds { metadata.drain?.deadline = nil }
+        if !metadata.isWithinBounds { metadata.profile = nil }
+        if !metadata.isWithinBounds { metadata.report = nil }
+        if !metadata.isWithinBounds { metadata.drain = nil }
+        return metadata
+    }
+}

@@ -1,0 +1,293 @@
+package import Content
+package import Gossip
+package import Lock
+package import Messaging
+package import Model
+package import Table
+
+/// The node's own course: starting, active, stopping, leaving, or stopped for good.
+///
+/// An operator's `Drain` outlasts the phases: it holds through a restart, and through a failed leave.
+///
+/// Leaving has five steps: hand back all claims, copy the file trees, wait until peers have every
+/// unfinished task, leave the lock's voters, and tell the members. If a step fails, the node stays.
+package struct Lifecycle: Sendable {
+    /// What the node is doing.
+    package enum Phase: Hashable {
+        /// It has not handled its first event yet.
+        case starting
+        /// It serves clients, and takes work unless it is being drained.
+        case active
+        /// The daemon is about to end; running tasks go on.
+        case stopping
+        /// It hands everything back, then leaves and answers this request.
+        case leaving(RequestID)
+        /// It has stopped: another daemon has its identity, or its membership could not be saved.
+        case halted
+        /// It was evicted; its containers end with their lease at the latest.
+        case evicted
+    }
+
+    /// A step of leaving that has not finished in time, or one of draining that is due.
+    package enum Timer {
+        case drain
+        case handover(RequestID)
+        case voteTransfer(RequestID)
+    }
+
+    /// How long a leaving node without claims waits for peers to have its tasks, and for the lock to
+    /// say which tasks wait for it.
+    static let handoverWait = BlobTiming.handoverWait
+
+    private let name: String
+    /// How long a leaving node waits for another to take over its vote.
+    private let voteTransferWait: Duration
+    /// When this process started.
+    package let started: Instant
+    /// What the node is doing.
+    package private(set) var phase = Phase.starting
+    /// An operator's drain, if there is one.
+    package var drain: Drain
+    /// Whether the node bootstraps a cluster, and has not written its first rows yet.
+    private var isBootstrapping: Bool
+    /// Whether the handover is done, and the lock was asked to let this node go.
+    package private(set) var hasHandedOver = false
+    /// Whether the lock may hold claims for this leaving node that only a new session releases.
+    private var needsFinalSession = false
+
+    /// Begins in the phase `starting`.
+    package init(
+        _ configuration: some AdminSettings, restored: DurableImage, isFounding: Bool,
+        at now: Instant
+    ) {
+        name = configuration.name
+        // The successor may itself be replaced once, after twice `replaceAfter`.
+        voteTransferWait = max(configuration.lock.replaceAfter * 3, Lifecycle.handoverWait)
+        started = now
+        drain = Drain(configuration, restored: restored)
+        isBootstrapping = isFounding
+    }
+
+    // MARK: Starting, draining and stopping
+
+    /// Makes the node active; returns whether it must write the first rows of a new cluster.
+    package mutating func start() -> Bool {
+        phase = .active
+        defer { isBootstrapping = false }
+        return isBootstrapping
+    }
+
+    /// Whether the node may claim tasks.
+    package var takesWork: Bool { phase == .active && !drain.store.stopsClaims }
+
+    /// Takes a command about this node's drain; `continueDraining` answers it.
+    package mutating func serve(_ command: DrainCommand, for asker: DrainStore.Asker) -> [Action] {
+        let obstacle: String
+        switch phase {
+        case .active: return drain.store.add(command, for: asker)
+        case .starting: obstacle = "is still starting; try again in a second"
+        case .leaving: obstacle = "is leaving the cluster; see 'client nodes'"
+        case .stopping, .halted, .evicted: obstacle = "is stopping; try again when it is back"
+        }
+        return [asker.refuse(Refusal(.unavailable, "node \(name) \(obstacle)"))]
+    }
+
+    /// Takes the next steps of the drain.
+    package mutating func continueDraining(_ context: Drain.Context) -> [Action] {
+        drain.step(isActive: phase == .active, context)
+    }
+
+    /// Stops taking work for the rest of this process.
+    package mutating func shutDown(for request: RequestID) -> [Action] {
+        if phase == .active { phase = .stopping }
+        return [.lock(.yieldLeadership), .reply(request, .accepted)]
+    }
+
+    // MARK: Sessions
+
+    /// Whether the node may open a lock session.
+    package var mayOpenSession: Bool {
+        switch phase {
+        case .active, .stopping: true
+        case .leaving: needsFinalSession
+        case .starting, .halted, .evicted: false
+        }
+    }
+
+    /// The node has no usable session; if it is leaving, it may need one more.
+    ///
+    /// Lease-bound tasks are free once the lease is over. Others would wait for ever, since the lock
+    /// takes nothing back from a session that has ended. Only the lock knows which claims that
+    /// session held, because a grant may have been lost on its way.
+    package mutating func sessionLost(_ table: TaskTable) {
+        if isHandingOver { needsFinalSession = table.hasTaskThatWaits }
+    }
+
+    /// A new session has released whatever the last one held.
+    package mutating func sessionOpened() { needsFinalSession = false }
+
+    // MARK: Leaving
+
+    /// Whether the node is leaving, and has not asked the lock to let it go yet.
+    package var isHandingOver: Bool {
+        if case .leaving = phase { !hasHandedOver } else { false }
+    }
+
+    /// Whether the node's disk is about to be lost to the cluster.
+    package var isDeparting: Bool {
+        if case .leaving = phase { true } else { hasHandedOver || phase == .evicted }
+    }
+
+    /// Starts to leave, by handing back all claims.
+    package mutating func leave(
+        for request: RequestID, hasSession: Bool, _ replica: TableReplica, _ membership: Membership
+    ) throws(Refusal) -> [Action] {
+        if case .leaving = phase { throw Refusal(.conflict, "this node is already leaving") }
+        // Refuse early, so that no container is stopped in vain.
+        if !replica.hasPeers, !membership.isLastMember {
+            let count = replica.table.openTasks.count
+            guard count == 0 else { throw Lifecycle.onlyCopies(count) }
+        }
+        phase = .leaving(request)
+        if !hasSession { sessionLost(replica.table) }
+        return drain.interruptHandover() + [.endAllContainers(because: .handedBack)]
+    }
+
+    /// Claims and file trees are handed over: the table checks that peers have all unfinished tasks.
+    package func startHandover(
+        _ replica: TableReplica, _ trees: TreeService, _ membership: Membership, at now: Instant
+    ) -> [Action] {
+        guard case .leaving(let request) = phase, !replica.isHandingOver else { return [] }
+        let unshared = membership.isLastMember ? [] : trees.unshared
+        guard !unshared.contains(where: \.isPinned) else {
+            return [.abortLeave, .refuse(request, Lifecycle.onlyCopyOfFiles)]
+        }
+        let due = now + Lifecycle.handoverWait
+        let actions: [Action] = [
+            .timer(.lifecycle(.handover(request)), due: due), .table(.handOver),
+        ]
+        guard !unshared.isEmpty else { return actions }
+        let text =
+            "no other node has taken \(unshared.count) stored inputs, outputs or logs of ended "
+            + "tasks; they are lost when this node has left"
+        return [.notice(.warning, text)] + actions
+    }
+
+    /// Leaves the lock's voters once peers have everything.
+    package mutating func finishHandover(
+        _ replica: TableReplica, _ membership: Membership, at now: Instant
+    ) -> [Action] {
+        guard case .leaving(let request) = phase, !needsFinalSession,
+            replica.unsharedCount == 0 || membership.isLastMember
+        else { return [] }
+        hasHandedOver = true
+        let due = now + voteTransferWait
+        return [.timer(.lifecycle(.voteTransfer(request)), due: due), .lock(.leaveVoters)]
+    }
+
+    /// The members were told: the node has left.
+    package mutating func left() -> [Action] {
+        guard case .leaving(let request) = phase else { return [] }
+        phase = .stopping
+        return [.reply(request, .accepted)]
+    }
+
+    /// Gives up leaving if the step is still unfinished, and tells the client why.
+    package mutating func expired(
+        _ timer: Timer, _ replica: TableReplica, _ lock: LockNode, _ membership: Membership
+    ) -> [Action] {
+        switch timer {
+        case .drain: return []
+        case .handover(let request):
+            guard phase == .leaving(request), !hasHandedOver else { return [] }
+            let count = replica.unsharedCount
+            let hasOnlyCopies = count > 0 && !membership.isLastMember
+            let refusal = hasOnlyCopies ? Lifecycle.onlyCopies(count) : Lifecycle.noQuorum
+            return [.abortLeave, .refuse(request, refusal)]
+        case .voteTransfer(let request):
+            // The possible successors are unreachable, or their disks have lost the lock's log.
+            guard phase == .leaving(request), hasHandedOver, !lock.hasLeftVoters else { return [] }
+            hasHandedOver = false
+            return [.lock(.stay), .abortLeave, .refuse(request, Lifecycle.noSuccessor)]
+        }
+    }
+
+    /// Makes the node active again.
+    package mutating func abortLeave() -> [Action] {
+        phase = .active
+        needsFinalSession = false
+        return [.cancelHandover]
+    }
+
+    private static func onlyCopies(_ count: Int) -> Refusal {
+        Refusal(
+            .conflict,
+            "this node can't leave: it may have the only copy of unfinished tasks (\(count)); try "
+                + "again when other nodes are reachable, or cancel those tasks (to abandon them "
+                + "with the node, stop its daemon instead)")
+    }
+
+    private static let onlyCopyOfFiles = Refusal(
+        .conflict,
+        "this node can't leave: it may have the only copy of the files of unfinished tasks; try "
+            + "again when another node is reachable and has disk space, or cancel those tasks")
+
+    private static let noQuorum = Refusal(
+        .unavailable,
+        "this node can't leave: the lock has no quorum, and tasks may be waiting for this node; try "
+            + "again later (to abandon the node, stop its daemon and run 'client nodes forget' on "
+            + "another node)")
+
+    private static let noSuccessor = Refusal(
+        .unavailable,
+        "this node can't leave: no other node has taken over its vote in the lock; try again when "
+            + "other nodes are reachable and can vote ('client health' names those that can't)")
+
+    // MARK: Stopping for good
+
+    /// This node was evicted: it claims nothing more, and ends what it runs.
+    package mutating func evicted(_ membership: Membership) -> [Action] {
+        guard phase != .halted, phase != .evicted else { return [] }
+        var actions: [Action] = []
+        if case .leaving(let request) = phase { actions.append(.reply(request, .accepted)) }
+        phase = .evicted
+        actions += [.lock(.halt), .endAllContainers(because: .forfeited)]
+        if let refusal = membership.evictionRefusal {
+            actions.append(.notice(.error, "node \(name): \(refusal.message)"))
+        }
+        return actions + [.evicted]
+    }
+
+    /// An older daemon runs with this node's key.
+    package mutating func duplicateFound(at address: PeerAddress, since: WallTime) -> [Action] {
+        halt(
+            because: "another daemon with this node's key has been running at \(address) since "
+                + "\(since) (a copied data directory?), and the cluster keeps the older one; stop "
+                + "one of the two, or give this one its own identity ('daemon join' with a new "
+                + "--data-dir)")
+    }
+
+    /// Another daemon has rotated this node's key.
+    package mutating func keySuperseded() -> [Action] {
+        halt(because: Refusal.keySuperseded.message)
+    }
+
+    /// The disk refused the rows that make this node a member.
+    ///
+    /// Later writes would belong to no member, so the node stops, and its next start begins afresh.
+    package mutating func membershipNotSaved(_ cause: String, for request: RequestID?) -> [Action] {
+        phase = .halted
+        let text =
+            "could not save cluster membership: the disk refused the write (\(cause)); check the "
+            + "disk of the data directory, then run the same command again"
+        let reply: [Action] = request.map { [.refuse($0, Refusal(.storage, text))] } ?? []
+        return [.lock(.halt)] + reply + [.stop(reason: "node \(name) must stop: \(text)")]
+    }
+
+    private mutating func halt(because cause: String) -> [Action] {
+        guard phase != .halted else { return [] }
+        phase = .halted
+        let text = "node \(name) must stop: \(cause)"
+        return [.lock(.halt), .notice(.error, text), .stop(reason: text)]
+    }
+}

@@ -1,0 +1,90 @@
+package import Gossip
+package import Lock
+package import Messaging
+
+/// A majority of the lock's voters is unreachable from this node, or can no longer vote.
+package struct QuorumLoss: CustomStringConvertible {
+    /// The names of the unreachable voters.
+    private let unreachable: [String]
+    /// How many voters there are; 0 when this node does not know.
+    private let total: Int
+    /// The names of the reachable nodes whose votes are lost, if they are part of the cause.
+    private var voteless: [String] = []
+
+    /// `nil` while a majority is reachable, or no voter is known.
+    package init?(_ lock: borrowing LockNode, _ membership: borrowing Membership) {
+        let voters = lock.voters
+        let missing = voters.filter { $0 != membership.id && !membership.isReachable($0) }
+        total = voters.count
+        guard total > 0, total - missing.count <= total / 2 else { return nil }
+        unreachable = missing.map { membership.displayName(of: $0) }.sorted()
+    }
+
+    /// The same for people, who also need to hear of what a restored backup leaves: voters that can no
+    /// longer vote, or a node that finds nobody to tell it who the voters are.
+    package init?(diagnosing lock: borrowing LockNode, _ membership: borrowing Membership) {
+        let plain = QuorumLoss(lock, membership)
+        guard lock.session == nil else {
+            guard let plain else { return nil }
+            self = plain
+            return
+        }
+        let (voters, members) = (lock.voters, membership.members)
+        let lost = members.filter { member in
+            guard member.id != membership.id else { return lock.isForsworn }
+            return member.state.isInReach
+                && NodeTrouble.advertised(by: member.metadata)?.contains(.voteLost) == true
+        }
+        let missing =
+            voters.isEmpty
+            ? members.filter { $0.state == .dead }.map(\.id)
+            : voters.filter { $0 != membership.id && !membership.isReachable($0) }
+        let ableCount = voters.count - missing.count - lost.count { voters.contains($0.id) }
+        let isLost =
+            voters.isEmpty ? lock.isForsworn || !missing.isEmpty : ableCount <= voters.count / 2
+        guard isLost else { return nil }
+        total = voters.count
+        unreachable = missing.map { membership.displayName(of: $0) }.sorted()
+        voteless = lost.map(\.name).sorted()
+    }
+
+    /// The wait and its causes, in one clause.
+    package var description: String {
+        var causes: [String] = []
+        if total == 0 {
+            causes.append("no voter answers")
+        } else if !unreachable.isEmpty {
+            causes.append("\(unreachable.count) of \(total) voters unreachable")
+        }
+        if !voteless.isEmpty { causes.append("\(NameList(voteless).nodes) can no longer vote") }
+        return "waiting for lock quorum (\(causes.joined(separator: "; ")))"
+    }
+
+    /// What an operator can do.
+    ///
+    /// Forcing a quorum while the voters run elsewhere makes two clusters. A node without a vote forces
+    /// one only when it is alone.
+    package var remedy: String {
+        let place =
+            voteless.isEmpty
+            ? "a surviving node"
+            : "a node that can still vote; if there is none, stop all daemons but one, and run it "
+                + "there"
+        let recover = "run 'daemon recover-lock' on \(place)"
+        guard !unreachable.isEmpty else {
+            return "if no other voter exists that is only down or cut off, \(recover)"
+        }
+        let they = unreachable.count == 1 ? "it is" : "they are"
+        return
+            "start or reconnect \(NameList(unreachable).nodes); only if \(they) permanently lost "
+            + "and switched off, \(recover)"
+    }
+
+    /// The same as a task's reason for waiting.
+    package var wait: WaitReason { WaitReason(.noQuorum, description, remedy: remedy) }
+
+    /// What a request that the lock has not answered is waiting for.
+    static func describeWait(_ lock: LockNode, _ membership: Membership) -> String {
+        QuorumLoss(diagnosing: lock, membership)?.description ?? "waiting for the lock's voters"
+    }
+}

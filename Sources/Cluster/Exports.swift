@@ -1,0 +1,8 @@
+// Drivers import `Cluster` alone: its events, effects and queries are made of these targets' types.
+@_exported public import Administration
+@_exported public import Content
+@_exported public import Execution
+@_exported public import Messaging
+@_exported public import Reports
+@_exported public import Scheduling
+@_exported public import Table

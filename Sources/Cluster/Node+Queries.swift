@@ -1,0 +1,213 @@
+package import Gossip
+import Lock
+package import Model
+
+/// What the driver, the API and the simulator can read from a node.
+extension Node {
+    // MARK: Members
+
+    /// The node's identity.
+    package var id: NodeID { membership.id }
+
+    /// The cluster that the node belongs to; `nil` before it has joined one.
+    package var clusterID: ClusterID? { membership.clusterID }
+
+    /// Every member's name, in order of node IDs; several may have the same name.
+    package var memberNames: [(id: NodeID, name: String)] {
+        membership.members.map { ($0.id, $0.name) }
+    }
+
+    /// The membership view, in order of node IDs.
+    package func nodes(at now: Instant) -> [NodeStatus] {
+        StatusReport.members(
+            membership, lock, dispatcher.scheduler.holders, isActive: lifecycle.takesWork,
+            ownTroubles: troubles(at: now))
+    }
+
+    /// Who is at the other end of a stream, by the ID of the key that it has proven.
+    package func standing(ofKey key: NodeID) -> StreamStanding { membership.standing(ofKey: key) }
+
+    /// The join tokens that this node has issued and that have not expired.
+    package func tokens(at now: Instant) -> [TokenStatus] { membership.tokenStatuses(at: now) }
+
+    /// Whether every member has a level of features.
+    package func isOpen(_ level: FeatureLevel) -> Bool { content.features.isOpen(level) }
+
+    /// Why the cluster takes no tasks that need a level; `nil` when it does.
+    package func refusal(of level: FeatureLevel) -> Refusal? { content.features.refusal(of: level) }
+
+    // MARK: Tasks
+
+    /// How many tasks one page of the list scans; the node does nothing else meanwhile.
+    package static let listedMax = 128
+
+    /// What is known about a task; `nil` when there is no such task here.
+    package func task(_ id: TaskID) -> TaskStatus? {
+        guard let record = table.record(id), record.kind.hasState else { return nil }
+        return waits(at: nil).status(of: record)
+    }
+
+    /// What was asked for; far cheaper than `task`.
+    package func spec(of id: TaskID) -> TaskSpec? { table.record(id)?.spec }
+
+    /// The tasks in some states among the next `listedMax` of all, in order of submission.
+    ///
+    /// - Returns: These, and where to look next; `nil` when there are no more tasks.
+    package func tasks(from first: TaskID?, in states: Set<TaskState>) -> (
+        found: [TaskStatus], next: TaskID?
+    ) {
+        let (records, next) = table.records(from: first, atMost: Node.listedMax)
+        let found = records.filter { states.contains(dispatcher.arrays.state(of: $0)) }
+        return (found.map(waits(at: nil).status), next)
+    }
+
+    /// How many tasks are known, by their state.
+    package var taskCounts: [TaskState: Int] { dispatcher.arrays.stateCounts(table) }
+
+    /// The tasks whose ID begins or ends with `fragment`, at most a handful, in rising order.
+    package func find(_ fragment: String) -> [TaskID] { table.ids(matching: fragment) }
+
+    /// Whether the lock has committed the task's end, as far as this node knows.
+    ///
+    /// An array has ended once this node also has all its results: `endedChunks` is final then. So has
+    /// a task with ranks.
+    package func hasEnded(_ id: TaskID) -> Bool {
+        dispatcher.arrays.report(id)?.hasEnded
+            ?? (table.record(id).map { $0.outcome != nil && table.hasRankResults(of: $0) } == true)
+    }
+
+    /// A task's newest attempt, when the node with the output of this earlier one is unreachable.
+    package func attempt(afterLost token: FencingToken, of id: TaskID) -> FencingToken? {
+        guard let newest = table.record(id)?.latestAttempt?.token, newest > token,
+            let lost = table.attempt(ContainerID(task: id, token: token)), lost.node != self.id,
+            !membership.isReachable(lost.node)
+        else { return nil }
+        return newest
+    }
+
+    /// For each member, why it has not taken a task; empty when there is no such task.
+    package func why(_ id: TaskID, at now: Instant) -> [NodeVerdict] {
+        waits(at: now).verdicts(on: id)
+    }
+
+    /// Why the last attempt of a queued task, or of an array's chunk, could not start.
+    ///
+    /// It may quote the task's paths, so it is no part of a `WaitReason`, which every user can see.
+    package func startFailure(of id: TaskID) -> String? {
+        let record =
+            dispatcher.arrays.report(id)?.requeuedChunk.flatMap(table.chunkRow) ?? table.record(id)
+        guard let record, record.state == .queued, let attempt = record.latestAttempt,
+            attempt.started == nil, !attempt.reason.isEmpty
+        else { return nil }
+        return attempt.reason.message
+    }
+
+    /// Finds a task's attempt for a forwarded connection; `unavailable` means that it may work later.
+    package func forwardTarget(of task: TaskID) -> Result<ForwardTarget, Refusal> {
+        ForwardTarget.of(task, table, membership)
+    }
+
+    /// The ranks of the attempt that has this token on rank 0; none unless the task has `--nodes`.
+    package func ranks(of task: TaskID, attempt: FencingToken) -> [RankStatus] {
+        guard let record = table.record(task) else { return [] }
+        return RankReport(dispatcher, table, membership).statuses(of: record, attempt: attempt)
+    }
+
+    // MARK: Schedules
+
+    /// The schedules that nobody has removed, in order of their IDs.
+    package func scheduleList(at now: Instant) -> [ScheduleStatus] {
+        table.scheduleRecords.compactMap { schedule($0.id, at: now) }.filter { !$0.isRemoved }
+    }
+
+    /// What is known about a schedule, also a removed one; `nil` when there is no such schedule here.
+    package func schedule(_ id: TaskID, at now: Instant) -> ScheduleStatus? {
+        table.record(id).flatMap {
+            dispatcher.schedules.status(of: $0, table, scheduleContext(at: now))
+        }
+    }
+
+    /// A schedule's runs that are still kept, manual ones too, in order of their IDs.
+    package func runs(of schedule: TaskID) -> [(id: TaskID, skip: RunSkip?)] {
+        table.runs(of: schedule).filter(\.isListed).map { ($0.id, $0.skip) }
+    }
+
+    // MARK: Arrays
+
+    /// A chunk, by its row or by what the array keeps of it; `nil` when there is no such chunk.
+    package func chunk(_ id: ChunkID) -> TaskStatus? { table.chunk(id).map(waits(at: nil).status) }
+
+    /// The first of an array's open members whose last checkpoint was not stored, and why.
+    package func checkpointWarning(ofArray id: TaskID) -> (
+        index: UInt32, failure: CheckpointFailure
+    )? {
+        for row in table.chunkRows(of: id) where row.outcome == nil {
+            if let failure = row.knownCheckpoints.warning, let index = row.spec.chunk?.indices.first
+            {
+                return (index, failure)
+            }
+        }
+        return nil
+    }
+
+    /// The chunks that have run, and for which `chunk` gives the committed result with its outputs.
+    package func endedChunks(of array: TaskID) -> [ClosedRange<Int>] {
+        dispatcher.arrays.report(array)?.endedChunks ?? []
+    }
+
+    /// How many members the arrays that have not ended have in each state.
+    package var arrayMemberCounts: [TaskState: Int] { dispatcher.arrays.openMemberCounts }
+
+    /// The members of an array that are in some states.
+    package func members(of array: TaskID, in states: Set<TaskState>) -> MemberIndices {
+        dispatcher.arrays.report(array)?.members(in: states) ?? MemberIndices()
+    }
+
+    /// The results of an array's closed chunks, as far as this node has them.
+    package func chunkResults(of array: TaskID) -> ChunkResults { ChunkResults(of: array, table) }
+
+    // MARK: Images
+
+    /// The cluster's images by name, as far as this node knows.
+    package var imageNames: [(name: ImageName, entry: ImageEntry)] {
+        content.images.catalog.listed.map { ($0.name, $0.entry) }
+    }
+
+    /// What a name stands for in any of its spellings, as far as this node knows.
+    package func image(named name: ImageName) -> ImageEntry? {
+        content.images.catalog.resolve(name)?.entry
+    }
+
+    /// Why an author may not change an image name; `nil` when it may.
+    package func refusal(ofChanging name: ImageName, by author: ImageAuthor) -> Refusal? {
+        content.images.catalog.refusal(ofChanging: name, by: author)
+    }
+
+    /// Those of the store's images that it must not evict to make room.
+    package func needed(of stored: [ImageDigest]) -> Set<ImageDigest> {
+        ImageRetention.needed(of: stored, content.images, executor.supervisor, table)
+    }
+
+    // MARK: File trees
+
+    /// Whether a task of this submitter names a tree as its inputs, entries, outputs or log.
+    package func isTree(_ tree: BlobDigest, namedBy submitter: String) -> Bool {
+        content.trees.index.isNamed(tree, by: submitter)
+    }
+
+    /// A tree's sketch, if a task in the table has one.
+    package func sketch(of tree: BlobDigest) -> TreeSketch? { content.trees.index[tree]?.sketch }
+
+    /// Figures for metrics.
+    package var blobCounts: BlobCounts { content.trees.counts }
+
+    // MARK: The lock
+
+    /// Whether the node holds a lease, as far as it knows.
+    package var hasLease: Bool { lock.session != nil }
+
+    /// How far the lock's log is committed as far as this node knows, and in which generation.
+    package var lockCommitted: FencingToken {
+        FencingToken(generation: lock.generation, index: lock.commitIndex)
+    }
+}

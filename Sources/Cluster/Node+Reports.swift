@@ -1,0 +1,92 @@
+package import Model
+
+/// Gives each report the parts that it reads.
+extension Node {
+    /// How long a daemon that has had no lease yet counts as ready without a quorum.
+    ///
+    /// A script that starts a whole cluster may wait for each node before it starts the next.
+    static let startGrace: Duration = .seconds(60)
+
+    /// Why tasks wait at this moment; without a time, the report names no time left.
+    package func waits(at now: Instant?) -> WaitReport {
+        WaitReport(
+            configuration, membership, lock, table, content.images, dispatcher, clock,
+            takesWork: lifecycle.takesWork, ownTroubles: now.map(troubles) ?? [],
+            stuckCount: executor.supervisor.stuckCount, at: now)
+    }
+
+    /// Examines this node's view of its cluster.
+    package func health(at now: Instant) -> ClusterHealth {
+        let checks = HealthChecks(
+            configuration, membership, lock, table, content.features, dispatcher.scheduler, clock,
+            takesWork: lifecycle.takesWork, ownTroubles: troubles(at: now), at: now)
+        return ClusterHealth(checks)
+    }
+
+    /// Why a node should get no requests from a load balancer; `nil` when it is ready.
+    ///
+    /// It names no node, since anybody may ask.
+    package func unreadiness(at now: Instant) -> Refusal? {
+        if let refusal = membership.hindrance { return refusal }
+        let isStarting =
+            executor.lease.guardDeadline == nil && now - lifecycle.started < Node.startGrace
+        guard !isStarting, QuorumLoss(diagnosing: lock, membership) != nil else { return nil }
+        return Refusal(
+            .unavailable,
+            "no task can start: the lock has no quorum; run 'client health' for details")
+    }
+
+    /// What is wrong with this node at the moment.
+    func troubles(at now: Instant) -> [NodeTrouble] {
+        troubleWatch.troubles(
+            configuration, lock, table, content.trees.stored, executor,
+            dispatcher.scheduler.stealer, lifecycle, writeOpenSince: tickets.awaited?.since, at: now
+        )
+    }
+
+    /// The limits, and what counts against them.
+    package var limitReport: LimitReport { LimitReport(dispatcher, table) }
+
+    /// The task table at this moment.
+    package var tableSnapshot: TableSnapshot {
+        TableSnapshot(
+            tasks: table.tasks, runningArrays: dispatcher.arrays.runningIDs,
+            names: Dictionary(memberNames) { first, _ in first })
+    }
+
+    /// What each submitter has at this moment; no single task is visited.
+    package var submitterShares: SubmitterShares {
+        var queued: [TaskID: Int] = [:]
+        for id in dispatcher.arrays.openIDs {
+            queued[id] = dispatcher.arrays.report(id)?.status.counts[.queued]
+        }
+        return SubmitterShares(
+            capacity: dispatcher.scheduler.holders.capacity(of: membership), table: tableSnapshot,
+            queuedMembers: queued)
+    }
+
+    /// How much work waits and runs, by counters; no task is visited.
+    package var queueLength: QueueLength {
+        // The table counts each open array as one queued task.
+        let (tasks, members) = (table.stateCounts, arrayMemberCounts)
+        func count(_ state: TaskState) -> Int { (tasks[state] ?? 0) + (members[state] ?? 0) }
+        return QueueLength(
+            queued: max(count(.queued) - dispatcher.arrays.openIDs.count, 0),
+            running: count(.claimed) + count(.running))
+    }
+
+    /// The states of an array's members; `nil` when there is no such array.
+    package func memberStates(of id: TaskID) -> MemberStates? {
+        dispatcher.arrays.report(id)?.memberStates
+    }
+
+    /// What this node's own tasks use; zero while they have not been measured.
+    package func used(at now: Instant) -> Resources {
+        executor.queries.use.ownUse(executor.supervisor, at: now) ?? .zero
+    }
+
+    /// Lets a scan read the next part of the table.
+    package func advance(_ scan: inout UsageScan) {
+        scan.step(over: table, dispatcher.arrays.report)
+    }
+}

@@ -1,0 +1,160 @@
+import Gossip
+import Lock
+import Model
+
+/// Routes what decides which task starts, and where.
+extension Node {
+    @inline(never) mutating func perform(_ actions: [Scheduling.Action]) {
+        for action in actions {
+            switch action {
+            case .common(let action): perform(action)
+            case .timer(let timer, let due): timers.insert(.scheduling(timer), due: due)
+            case .alarm(let user, let time): clock.agreement.setAlarm(time, for: user, at: now)
+            case .table(let event): table(event)
+            case .lock(let event): lock(event)
+            case .trees(let command): trees(command)
+            case .supervisor(let command): supervisor(command)
+            case .endChunks(let array):
+                for id in executor.supervisor.claims(where: { $0.spec.chunkID?.array == array }) {
+                    supervisor(.end(id, because: .canceled))
+                }
+            case .persistLimits(let rows, let ticket):
+                emit(.persist(rows, tickets.issue(for: .limits(ticket))))
+            case .loadTimeZone(let name): emit(.loadTimeZone(name))
+            case .checkSystemFiles(let paths): emit(.checkSystemFiles(paths))
+            case .findPort(let id): emit(.findPort(id))
+            case .taskChanged(let task): emit(.observe(.taskChanged(task)))
+            case .claimsRequested(let count): emit(.observe(.claimsRequested(count: count)))
+            case .claimTook(let id, let time): emit(.observe(.stageEnded(.claim, id, time)))
+            case .scheduler(let event): dispatcher.scheduler.handle(event, at: now)
+            case .yieldToData(let array, let chunks, let waited):
+                guard let spec = table.record(array)?.spec else { break }
+                dispatcher.yieldToData(
+                    of: spec, chunks, since: now - waited, replica.table, membership, content,
+                    at: now)
+            case .wakeScheduler: dispatcher.scheduler.wake()
+            case .limitsChanged: limitsChanged()
+            case .gate(let command):
+                perform(dispatcher.gate.handle(command, replica.table, at: now))
+            case .closeRank(let rank, let isFirst):
+                dispatcher.gate.close(rank: rank, isFirst: isFirst, dispatcher.ring, at: now)
+            case .serve(let id, let request): serve(.schedule(request), id)
+            case .reconsider(let task): reconsider(task)
+            }
+        }
+    }
+
+    /// Shows a task to the components that act on it, after anything about it has changed.
+    mutating func reconsider(_ task: TaskID) {
+        let record = table.record(task)
+        perform(dispatcher.track(task, record, replica.table, at: now))
+        guard let record, record.kind.runs else { return }
+        if let token = record.latestAttempt?.token {
+            let claim = ContainerID(task: task, token: token)
+            if record.isCancelRequested || dispatcher.arrays.isCanceled(record) {
+                supervisor(.end(claim, because: .canceled))
+            }
+            // Even if it looks queued: a copy of this node may have reported the attempt as lost.
+            if executor.supervisor.holds(claim) { return dispatcher.scheduler.withdraw(task) }
+            if let row = executor.lease.lostAttempt(of: record) {
+                return table(.writeAttempt(task, row))
+            }
+        }
+        guard record.kind.isQueued,
+            dispatcher.offer(
+                record, replica.table, membership, scheduleContext(at: now), using: &random)
+        else { return }
+        dispatcher.yieldToData(
+            of: record.resumingSpec, [task], since: now, replica.table, membership, content, at: now
+        )
+    }
+
+    mutating func reconsiderOpenTasks() {
+        for record in table.records where record.outcome == nil { reconsider(record.id) }
+    }
+
+    /// Lets the arrays that have changed offer chunks, fold results and close what has ended.
+    mutating func advanceArrays() {
+        for _ in 0..<TaskArrays.stepsMax {
+            let actions = dispatcher.arrays.step(
+                replica.table, dispatcher.scheduler, membership, lock, content.features, clock.wall,
+                at: now
+            )
+            guard let actions else { return }
+            perform(actions)
+        }
+    }
+
+    /// Asks the lock for the tasks whose wait is over.
+    mutating func claimTasks() {
+        let mayAsk =
+            lifecycle.phase == .active && executor.lease.allowsClaims && lock.mayAcquire
+            && lock.holdsLease(at: now) && !dispatcher.gate.holds.pausesClaims
+        dispatcher.scheduler.limit(to: dispatcher.ledger.allowances)
+        guard
+            var round = dispatcher.scheduler.beginRound(
+                mayAsk: mayAsk, mayClaim: lifecycle.takesWork, executor.supervisor,
+                dispatcher.arrays, dispatcher.gatherings, replica.table, membership, clock.wall,
+                at: now)
+        else { return }
+        while let close = dispatcher.scheduler.advance(
+            &round, dispatcher.arrays, replica.table, membership, content, at: now)
+        { lock(close) }
+        perform(round.request)
+    }
+
+    /// Moves this node's ranks on, and then offers the scheduler the next one.
+    @inline(never) mutating func advanceRanks() {
+        for _ in 0..<TaskRanks.stepsMax where dispatcher.ranks.hasWork {
+            let actions = dispatcher.stepRanks(
+                replica.table, membership, executor.supervisor,
+                isLeaseHeld: lock.holdsLease(at: now), at: now)
+            perform(actions)
+        }
+        dispatcher.offerRank(
+            replica.table, membership, content, executor.supervisor, clock.wall, at: now)
+    }
+
+    func scheduleContext(at now: Instant) -> ScheduleContext {
+        ScheduleContext(
+            clock, dispatcher.ring, isActive: lifecycle.phase == .active,
+            mutation: configuration.mutation, at: now)
+    }
+
+    mutating func adoptLimits() {
+        dispatcher.adoptLimits(replica.table)
+        membership.requiredFeatures = requiredFeatures
+    }
+
+    private mutating func limitsChanged() {
+        adoptLimits()
+        dispatcher.scheduler.wake()
+        guard isRunning else { return }
+        // The tasks of lost nodes may belong into another line now.
+        for task in dispatcher.scheduler.holders.nodes.flatMap(dispatcher.scheduler.holders.tasks)
+        where dispatcher.scheduler.stealer.knows(task) { reconsider(task) }
+    }
+
+    mutating func checkClocks() {
+        var panel = ClockPanel(
+            of: id, reachable: content.features.peers(with: .schedules), voters: lock.voters,
+            hasOtherMembers: !membership.isLastMember)
+        panel.awaitsPeers =
+            now - lifecycle.started < ClockReadings.lifetime && membership.otherMemberCount > 1
+        let own = wallTime
+        perform(clock.agreement.step(panel, own: own, at: now))
+        for user in ClockUser.allCases {
+            guard let time = clock.agreement.takeRungAlarm(of: user, own: own, at: now) else {
+                continue
+            }
+            perform(alarmRang(user, reached: time))
+        }
+    }
+
+    private mutating func alarmRang(_ user: ClockUser, reached: WallTime) -> [Scheduling.Action] {
+        switch user {
+        case .delays: dispatcher.gate.timeReached(reached, replica.table)
+        case .schedules: dispatcher.schedules.alarmRang(reached: reached)
+        }
+    }
+}

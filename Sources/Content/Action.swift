@@ -1,0 +1,33 @@
+package import Messaging
+package import Model
+
+/// What the components for file trees ask `Node` to do.
+package enum Action: TargetAction {
+    case common(CommonAction)
+    /// Write rows to disk; nobody waits for them.
+    case persist([DurableWrite])
+    case timer(ContentTimer, due: Instant)
+    case store(BlobCommand)
+    indirect case trees(TreeService.Command)
+    /// Have the driver read blobs from a peer.
+    case fetch(BlobRoot, from: NodeID)
+    /// A tree that this node needed is on its disk.
+    case treeArrived(BlobDigest)
+    /// A tree that this node needed can't be fetched at the moment.
+    case treeUnavailable(BlobDigest, cause: String)
+    /// This many disks are known to hold one of the trees of a client's submission.
+    case inputsCopied(RequestID, copies: Int)
+    /// The wait for the copy of one of an attempt's trees is over.
+    case outputCopied(ContainerID, BlobDigest)
+    /// This many nodes store an attempt's periodic checkpoint.
+    case checkpointCopied(ContainerID, copies: Int)
+    /// Tell a client which members store a tree.
+    case replyHolders(RequestID, [NodeID])
+}
+
+/// The deadlines of those components.
+package enum ContentTimer: Sendable {
+    case trees(TreeService.Timer)
+    /// A query for a snapshot is to be repeated, or has taken too long.
+    case snapshot(SnapshotID)
+}

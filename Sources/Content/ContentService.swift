@@ -1,0 +1,70 @@
+package import Gossip
+package import Messaging
+package import Model
+package import Table
+
+/// This node's part in keeping images and file trees on the nodes that need them.
+package struct ContentService: Sendable {
+    /// Image names, and where each image is.
+    package var images: ImageReplica
+    /// File trees, and where each is.
+    package var trees: TreeService
+    /// Requests for the files of running tasks.
+    package var snapshots: Snapshots
+    /// What every member understands.
+    package var features: FeatureGate
+
+    /// Starts from the images, the features and the table that are on disk.
+    package init(
+        _ images: ImageReplica, _ features: FeatureGate, _ profile: TimingProfile,
+        mutation: NodeMutation?, _ table: TaskTable, counter: QueryCounter
+    ) {
+        let timing = BlobTiming(profile: profile)
+        (self.images, self.features) = (images, features)
+        trees = TreeService(
+            node: table.node, timing: timing, mutation: mutation, table, counter: counter)
+        snapshots = Snapshots(node: table.node, timing: timing)
+    }
+
+    /// Acts on a deadline, if it still matters.
+    package mutating func expired(_ timer: ContentTimer, _ membership: Membership, at now: Instant)
+        -> [Action]
+    {
+        switch timer {
+        case .trees(let timer): trees.expired(timer, at: now)
+        case .snapshot(let id): snapshots.expired(id, membership, at: now)
+        }
+    }
+
+    /// Learns which peers are reachable, and which of them have `FeatureLevel.files`.
+    package mutating func peersChanged(_ peers: [NodeID], _ membership: Membership, at now: Instant)
+        -> [Action]
+    {
+        let news = features.update(membership, reachable: peers)
+        images.blobPeers = features.peers
+        images.ownerPeers = Set(features.peers(with: .schedules))
+        return trees.peersChanged(features.peers, at: now) + news
+    }
+
+    /// The command that has a tree copied from this node, if there is room for it.
+    package func copy(_ tree: BlobDigest, for owner: TreeCopies.Owner, copies: Int) throws(Refusal)
+        -> TreeService.Command
+    {
+        if case .client = owner, let refusal = features.refusal(of: .files) { throw refusal }
+        guard trees.stored[tree] != nil else { throw .noSuchTree }
+        guard !trees.copies.isFull else {
+            throw Refusal(.overloaded, "too many uploads are being copied; try again later")
+        }
+        return .copy(tree, for: owner, copies: copies)
+    }
+
+    /// The command that finds a tree's holders, if there is room for it.
+    package func locate(_ tree: BlobDigest, for owner: TreeSearches.Owner) throws(Refusal)
+        -> TreeService.Command
+    {
+        guard trees.searches.count < TreeSearches.countMax else {
+            throw Refusal(.overloaded, "too many files are being looked for; try again later")
+        }
+        return .locate(tree, for: owner)
+    }
+}

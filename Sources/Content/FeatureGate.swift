@@ -1,0 +1,139 @@
+import Gossip
+package import Messaging
+package import Model
+
+/// Knows which members run an older version, and refuses the features that any of them lacks.
+///
+/// Such a member would close and collect tasks that it does not understand. A dead one counts too,
+/// since it may return, unless an operator has forgotten it.
+package struct FeatureGate: Sendable {
+    /// The first byte of the keys of forgotten members in `DurableSpace.identity`.
+    private static let keyPrefix: UInt8 = 16
+    /// How many members a refusal names.
+    private static let namesMax = 16
+
+    /// This node's own level.
+    private let level: FeatureLevel
+    /// The members below the current level that have not left and were not evicted.
+    private var older: [MemberInfo] = []
+    /// The highest level that every member has.
+    private var commonLevel: FeatureLevel
+    /// The incarnation at which each older member was forgotten; one that returns has a higher one.
+    private var forgotten: [NodeID: UInt64] = [:]
+    /// The reachable peers that have `FeatureLevel.files`, in order of IDs.
+    private(set) var peers: [NodeID] = []
+
+    /// Restores whom an operator has forgotten.
+    package init(level: FeatureLevel, restored: DurableImage) {
+        self.level = level
+        commonLevel = level
+        for row in restored[.identity] where row.key.first == FeatureGate.keyPrefix {
+            guard
+                case .forgotten(let node, let incarnation)? = try? BlobMessage(decoding: row.value)
+            else { continue }
+            forgotten[node] = incarnation
+        }
+    }
+
+    /// Whether this node has `FeatureLevel.files`, and so speaks about trees and forgotten members.
+    package var isEnabled: Bool { level >= .files }
+
+    /// Whether every member has a level.
+    package func isOpen(_ level: FeatureLevel) -> Bool { commonLevel >= level }
+
+    /// The reachable peers that have a level; none when this node lacks it.
+    package func peers(with level: FeatureLevel) -> [NodeID] {
+        guard self.level >= level else { return [] }
+        let lacking = Set(older.filter { $0.metadata.features < level }.map(\.id))
+        return peers.filter { !lacking.contains($0) }
+    }
+
+    /// Why tasks that need a level are refused, or another `action`; `nil` when they are not.
+    package func refusal(of level: FeatureLevel, to action: String? = nil) -> Refusal? {
+        guard !isOpen(level) else { return nil }
+        let names = older.filter { $0.metadata.features < level && !isForgotten($0) }
+            .map { "\($0.name) (\($0.metadata.release))" }.sorted()
+        let feature =
+            switch level {
+            case .release4...: "tasks that need release 0.4.0"
+            case .release3: "tasks that need release 0.3.0"
+            case .schedules: "schedules or tasks with a start time"
+            case .arrays: "arrays or tasks with dependencies"
+            default: "tasks with files"
+            }
+        let list = NameList(names, shownMax: FeatureGate.namesMax)
+        return Refusal(
+            .conflict,
+            "the cluster can't \(action ?? "run \(feature)") while some nodes have an older "
+                + "version: \(list); upgrade them, or run `client nodes forget` for those that are "
+                + "gone permanently")
+    }
+
+    /// Reads the members, and tells peers that have come into reach whom an operator has forgotten.
+    mutating func update(_ membership: Membership, reachable: [NodeID]) -> [Action] {
+        older = membership.members(below: .current).filter {
+            $0.state != .left && $0.state != .evicted
+        }
+        updateCommonLevel()
+        guard isEnabled else { return [] }
+        let former = peers
+        let lacking = Set(older.filter { $0.metadata.features < .files }.map(\.id))
+        peers = lacking.isEmpty ? reachable : reachable.filter { !lacking.contains($0) }
+        let news = older.filter(isForgotten)
+        guard !news.isEmpty else { return [] }
+        return Set(peers).subtracting(former).sorted().flatMap { peer in
+            news.map {
+                Action.send(blobs: .forgotten($0.id, incarnation: $0.incarnation), to: peer)
+            }
+        }
+    }
+
+    /// The lock has forgotten a member at this node's request.
+    package mutating func forget(_ node: NodeID) -> [Action] {
+        guard isEnabled, let member = older.first(where: { $0.id == node }) else { return [] }
+        let message = BlobMessage.forgotten(node, incarnation: member.incarnation)
+        return learnForgotten(node, incarnation: member.incarnation)
+            + peers.map { .send(blobs: message, to: $0) }
+    }
+
+    /// A peer says that an older member was forgotten.
+    package mutating func learnForgotten(_ node: NodeID, incarnation: UInt64) -> [Action] {
+        guard older.contains(where: { $0.id == node }), forgotten[node] ?? 0 < incarnation
+        else { return [] }
+        forgotten[node] = incarnation
+        updateCommonLevel()
+        let row = DurableWrite.put(
+            .identity, key: [FeatureGate.keyPrefix] + node.value.bytes,
+            value: BlobMessage.forgotten(node, incarnation: incarnation).encoded)
+        return [.persist([row])]
+    }
+
+    private mutating func updateCommonLevel() {
+        commonLevel = older.filter { !isForgotten($0) }.map(\.metadata.features).reduce(level, min)
+    }
+
+    private func isForgotten(_ member: MemberInfo) -> Bool {
+        forgotten[member.id].map { member.incarnation <= $0 } ?? false
+    }
+}
+
+extension TaskSpec {
+    /// The level that a node needs to understand the task.
+    package var requiredFeatures: FeatureLevel {
+        guard checkpoint?.isSingleFolder != false, !deletesLocally else { return .release4 }
+        guard software == nil, schedule?.repeatsAfter == nil, due?.isRepeat != true else {
+            return .release3
+        }
+        guard !isPreemptible, ranks == nil else { return .release3 }
+        let takesCheckpoint = dependencies.contains { $0.upload != nil && $0.condition != .success }
+        guard checkpoint == nil, !takesCheckpoint else { return .release3 }
+        guard options.network != .outbound else { return .release3 }
+        guard options.hostname != ContainerOptions.nodeHostname else { return .release3 }
+        guard constraints.allSatisfy({ NodeConstraint($0) == nil }) else { return .release3 }
+        guard !dependencies.contains(where: { $0.condition == .start || $0.condition == .member })
+        else { return .release3 }
+        guard scheduleRole == nil, notBefore == nil else { return .schedules }
+        guard arrayRole == nil, dependencies.isEmpty else { return .arrays }
+        return files == nil ? .initial : .files
+    }
+}

@@ -1,0 +1,42 @@
+package import Messaging
+package import Model
+
+/// Who gives an image a name, or removes one.
+package struct ImageAuthor: Hashable, Sendable {
+    /// The submitter's name, which becomes the owner of the image name.
+    let name: String
+    /// Whether it may change only the names that it owns.
+    let isRestricted: Bool
+
+    /// How many names a restricted author may own, removed ones included, since they stay.
+    static let namesMax = 2_048
+
+    /// Describes an author.
+    package init(name: String, isRestricted: Bool) {
+        self.name = name
+        self.isRestricted = isRestricted
+    }
+}
+
+extension ImageCatalog {
+    /// Why an author may not change a name in any of its spellings; `nil` when it may.
+    package func refusal(ofChanging name: ImageName, by author: ImageAuthor) -> Refusal? {
+        guard author.isRestricted else { return nil }
+        for entry in liveSpellings(of: name).compactMap({ self[$0] })
+        where entry.owner != author.name {
+            return Refusal(
+                .conflict,
+                "the image name \(name) "
+                    + (entry.owner.map { "belongs to \($0)" } ?? "has no recorded owner")
+                    + ", and \(author.name) may change only its own; use the image as it is, or "
+                    + "choose another name")
+        }
+        guard self[name] == nil, count(ownedBy: author.name) >= ImageAuthor.namesMax else {
+            return nil
+        }
+        return Refusal(
+            .conflict,
+            "\(author.name) has reached the limit of \(ImageAuthor.namesMax) image names for one "
+                + "user, removed ones included; reuse one of them")
+    }
+}

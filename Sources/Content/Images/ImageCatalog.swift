@@ -1,0 +1,161 @@
+import Messaging
+package import Model
+
+/// What one name of an image stands for; the newest entry of a name stands.
+package struct ImageEntry: Hashable, Sendable {
+    /// The image; `nil` once the name was removed.
+    package var digest: ImageDigest?
+    /// The size of all its parts, in bytes; for display.
+    package var sizeBytes: UInt64
+    /// Rises with each change of the name: the wall clock's milliseconds where that is more.
+    package var stamp: UInt64
+    /// Who made the change.
+    package var node: NodeID
+    /// The submitter who asked for the change; `nil` if an older node made it or passed it on.
+    package var owner: String?
+
+    /// The highest stamp: nobody can push a name out of reach by one.
+    static let stampMax: UInt64 = 1 << 56
+
+    /// A total order over all entries of a name: by stamp, then by everything else.
+    func isNewer(than other: ImageEntry) -> Bool {
+        if stamp != other.stamp { return stamp > other.stamp }
+        if node != other.node { return node > other.node }
+        if digest != other.digest {
+            guard let digest else { return false }
+            return other.digest.map { digest > $0 } ?? true
+        }
+        if sizeBytes != other.sizeBytes { return sizeBytes > other.sizeBytes }
+        // The same change may also arrive without its owner, through an older node.
+        guard let owner else { return false }
+        return other.owner.map { owner > $0 } ?? true
+    }
+}
+
+/// The names of images, on every node: a grow-only map of last-writer-wins registers.
+///
+/// Removed names keep their entry, so that no late copy brings them back.
+package struct ImageCatalog: RegisterMap, Hashable, Sendable {
+    /// One name and what it stands for.
+    package struct Row: Hashable, Sendable {
+        /// The name, as it was spelled.
+        package var name: ImageName
+        /// What it stands for.
+        package var entry: ImageEntry
+    }
+
+    private var entries: [ImageName: ImageEntry] = [:]
+    /// The exclusive or of all rows' hashes: equal catalogs have the same.
+    private(set) var fingerprint: UInt64 = 0
+    /// The same with the owners; it equals `fingerprint` while no name has one.
+    private(set) var fingerprintWithOwners: UInt64 = 0
+
+    /// How many names a catalog holds, removed ones included.
+    static let namesMax = 16_384
+
+    /// Makes an empty catalog.
+    init() {}
+
+    /// Whether no other name finds room.
+    var isFull: Bool { entries.count >= ImageCatalog.namesMax }
+
+    /// How many names there are, removed ones included.
+    var count: Int { entries.count }
+
+    /// How many names a submitter owns, removed ones included.
+    func count(ownedBy owner: String) -> Int { entries.values.count { $0.owner == owner } }
+
+    /// What a name stands for; `nil` when it was never given.
+    subscript(name: ImageName) -> ImageEntry? { entries[name] }
+
+    /// The row of the image that a name means; `nil` when it means none.
+    ///
+    /// The name's own spelling comes first: earlier versions kept `x` and `docker.io/library/x`
+    /// apart. `NAME@DIGEST` also means the image with that digest, whatever it is called.
+    package func resolve(_ name: ImageName) -> Row? {
+        if let entry = entries[name], entry.digest != nil { return Row(name: name, entry: entry) }
+        let others = liveSpellings(of: name).compactMap { spelling in
+            entries[spelling].map { Row(name: spelling, entry: $0) }
+        }
+        if let newest = others.max(by: { $1.entry.isNewer(than: $0.entry) }) { return newest }
+        guard let digest = name.digest else { return nil }
+        return entries.filter { $0.value.digest == digest }.min { $0.key < $1.key }
+            .map { Row(name: $0.key, entry: $0.value) }
+    }
+
+    /// The spellings of a name that stand for an image.
+    func liveSpellings(of name: ImageName) -> [ImageName] {
+        name.spellings.filter { entries[$0]?.digest != nil }
+    }
+
+    /// The rows that stand for an image; of spellings that mean the same one, only the shortest.
+    package var listed: [Row] {
+        rows.filter { row in
+            row.entry.digest != nil
+                && row.name.spellings.first { entries[$0]?.digest == row.entry.digest } == row.name
+        }
+    }
+
+    /// All rows by name, removed ones included.
+    var rows: [Row] {
+        entries.map { Row(name: $0.key, entry: $0.value) }.sorted { $0.name < $1.name }
+    }
+
+    /// The images that have a name, in rising order.
+    var images: [ImageDigest] { Set(entries.values.compactMap(\.digest)).sorted() }
+
+    /// Who gave the image a name, in rising order.
+    package func origins(of digest: ImageDigest) -> [NodeID] {
+        Set(entries.values.filter { $0.digest == digest }.map(\.node)).sorted()
+    }
+
+    /// Takes in a row of another catalog; tells whether that changed anything.
+    ///
+    /// A new name beyond the bound is left out: it finds room only where there is some.
+    mutating func join(_ row: Row) -> Bool {
+        if let known = entries[row.name] {
+            guard row.entry.isNewer(than: known) else { return false }
+            toggleInFingerprints(Row(name: row.name, entry: known))
+        } else if isFull {
+            return false
+        }
+        entries[row.name] = row.entry
+        toggleInFingerprints(row)
+        return true
+    }
+
+    static func key(of row: Row) -> ImageName { row.name }
+
+    func writes(of name: ImageName) -> [DurableWrite] {
+        entries[name].map { Row(name: name, entry: $0).writes } ?? []
+    }
+
+    private mutating func toggleInFingerprints(_ row: Row) {
+        let bytes = row.encoded
+        fingerprint ^= RegisterGossip.hash(bytes)
+        fingerprintWithOwners ^= RegisterGossip.hash(bytes + (row.entry.owner ?? "").utf8)
+    }
+}
+
+/// The form that every version reads, which has no owner; see `ImageMessage.ownedRows`.
+extension ImageCatalog.Row: WireCodable {
+    /// Writes the name and its entry.
+    package func encode(into writer: inout ByteWriter) {
+        name.encode(into: &writer)
+        writer.bool(entry.digest != nil)
+        entry.digest?.encode(into: &writer)
+        writer.varint(entry.sizeBytes)
+        writer.varint(entry.stamp)
+        entry.node.encode(into: &writer)
+    }
+
+    /// Reads a row, within its bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        name = try ImageName(from: &reader)
+        let digest = try reader.bool() ? try ImageDigest(from: &reader) : nil
+        let sizeBytes = try reader.varint()
+        let stamp = try reader.varint(max: ImageEntry.stampMax)
+        entry = ImageEntry(
+            digest: digest, sizeBytes: sizeBytes, stamp: stamp, node: try NodeID(from: &reader))
+    }
+}

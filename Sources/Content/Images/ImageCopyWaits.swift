@@ -1,0 +1,82 @@
+import Messaging
+import Model
+
+/// The imports and pulls that wait until a second node has their image and its name on disk.
+///
+/// Each wait polls the peers that should keep the image. Peers keep no state about it, so a lost
+/// message or a restarted peer costs one interval. A node of an earlier version never answers.
+struct ImageCopyWaits: Sendable {
+    private struct Wait: Sendable {
+        let request: RequestID
+        let row: ImageCatalog.Row
+        let image: ImageDigest
+        /// When the wait ends even if a peer makes progress.
+        let end: Instant
+        var lastProgress: Instant
+        var fetchedBytes: [NodeID: UInt64] = [:]
+        var nextPoll: Instant
+        var interval = ImageCopyWaits.intervalMin
+    }
+
+    private var waits: [ImageReadID: Wait] = [:]
+
+    /// How many requests wait at a time; more are answered at once.
+    static let waitsMax = 256
+    /// How many peers one wait asks.
+    static let peersMax = 2
+    /// How long a wait lasts while no peer makes progress.
+    static let stallMax: Duration = .seconds(10)
+    /// How long a wait lasts in all.
+    static let timeMax: Duration = .seconds(600)
+    private static let intervalMin: Duration = .milliseconds(20)
+    private static let intervalMax: Duration = .milliseconds(500)
+
+    /// When `poll` is next due.
+    var nextDeadline: Instant? { waits.values.map(\.nextPoll).min() }
+
+    /// Starts a wait, whose first poll is due at once.
+    mutating func add(
+        _ id: ImageReadID, for request: RequestID, _ row: ImageCatalog.Row, at now: Instant,
+        emit: (ImageEffect) -> Void
+    ) {
+        guard let image = row.entry.digest, waits.count < ImageCopyWaits.waitsMax else {
+            return emit(.copied(request, copies: 1))
+        }
+        waits[id] = Wait(
+            request: request, row: row, image: image, end: now + ImageCopyWaits.timeMax,
+            lastProgress: now, nextPoll: now)
+    }
+
+    /// Asks peers again, and ends the waits that have no peer or no time left.
+    mutating func poll(_ peers: [NodeID], at now: Instant, emit: (ImageEffect) -> Void) {
+        for id in waits.keys.sorted() {
+            guard var wait = waits[id], wait.nextPoll <= now else { continue }
+            guard !peers.isEmpty, now < wait.end, now < wait.lastProgress + ImageCopyWaits.stallMax
+            else {
+                waits[id] = nil
+                emit(.copied(wait.request, copies: 1))
+                continue
+            }
+            let asked = Rendezvous.ranked(peers, for: wait.image).prefix(ImageCopyWaits.peersMax)
+            for peer in asked { emit(.send(ImageMessage.copy(id, wait.row).encoded, to: peer)) }
+            wait.nextPoll = now + wait.interval
+            wait.interval = min(wait.interval * 2, ImageCopyWaits.intervalMax)
+            waits[id] = wait
+        }
+    }
+
+    /// Takes a peer's answer; one to a wait that has ended changes nothing.
+    mutating func answered(
+        _ id: ImageReadID, by peer: NodeID, isDone: Bool, fetchedBytes: UInt64, at now: Instant,
+        emit: (ImageEffect) -> Void
+    ) {
+        guard let wait = waits[id] else { return }
+        if isDone {
+            waits[id] = nil
+            emit(.copied(wait.request, copies: 2))
+        } else if fetchedBytes > wait.fetchedBytes[peer, default: 0] {
+            waits[id]?.fetchedBytes[peer] = fetchedBytes
+            waits[id]?.lastProgress = now
+        }
+    }
+}

@@ -1,0 +1,134 @@
+import Messaging
+import Model
+
+/// What nodes say to each other about images.
+enum ImageMessage {
+    /// The sender's catalog has this fingerprint.
+    case offer(fingerprint: UInt64)
+    /// Rows of the sender's catalog; whoever is asked for its own answers with all of them.
+    case rows([ImageCatalog.Row], wantsYours: Bool)
+    /// The same with their owners, for nodes with `FeatureLevel.schedules`.
+    case ownedRows([ImageCatalog.Row], wantsYours: Bool)
+    /// Read this excerpt of a part.
+    case ask(ImageReadID, ImageDigest, offset: UInt64)
+    /// The excerpt; `nil` when the sender does not have the part.
+    case answer(ImageReadID, ImageChunk?)
+    /// Store this name and its image, and say how far that is; repeated until it is done.
+    case copy(ImageReadID, ImageCatalog.Row)
+    /// Whether name and image are on the sender's disk, and how much it has fetched so far.
+    case copied(ImageReadID, isDone: Bool, fetchedBytes: UInt64)
+
+    private enum Kind: UInt8 {
+        case offer = 1
+        case rows = 2
+        case ask = 3
+        case answer = 4
+        case copy = 5
+        case copied = 6
+        case ownedRows = 7
+    }
+
+    var encoded: [UInt8] {
+        var writer = ByteWriter()
+        switch self {
+        case .offer(let fingerprint):
+            writer.byte(Kind.offer.rawValue)
+            writer.fixed64(fingerprint)
+        case .rows(let rows, let wantsYours):
+            writer.byte(Kind.rows.rawValue)
+            writer.bool(wantsYours)
+            writer.list(rows) { $1.encode(into: &$0) }
+        case .ownedRows(let rows, let wantsYours):
+            writer.byte(Kind.ownedRows.rawValue)
+            writer.bool(wantsYours)
+            writer.list(rows) { writer, row in
+                row.encode(into: &writer)
+                writer.string(row.entry.owner ?? "")
+            }
+        case .ask(let read, let part, let offset):
+            writer.byte(Kind.ask.rawValue)
+            writer.varint(read.value)
+            part.encode(into: &writer)
+            writer.varint(offset)
+        case .answer(let read, let chunk):
+            writer.byte(Kind.answer.rawValue)
+            writer.varint(read.value)
+            writer.bool(chunk != nil)
+            chunk?.encode(into: &writer)
+        case .copy(let wait, let row):
+            writer.byte(Kind.copy.rawValue)
+            writer.varint(wait.value)
+            row.encode(into: &writer)
+        case .copied(let wait, let isDone, let fetchedBytes):
+            writer.byte(Kind.copied.rawValue)
+            writer.varint(wait.value)
+            writer.bool(isDone)
+            writer.varint(fetchedBytes)
+        }
+        return writer.bytes
+    }
+
+    init(decoding bytes: [UInt8]) throws(CodecError) {
+        var reader = ByteReader(bytes)
+        guard let kind = Kind(rawValue: try reader.byte()) else { throw .malformed }
+        switch kind {
+        case .offer: self = .offer(fingerprint: try reader.fixed64())
+        case .rows:
+            let wantsYours = try reader.bool()
+            let rows = try reader.list(max: RegisterGossip.rowsMax) { (reader) throws(CodecError) in
+                try ImageCatalog.Row(from: &reader)
+            }
+            self = .rows(rows, wantsYours: wantsYours)
+        case .ownedRows:
+            let wantsYours = try reader.bool()
+            let rows = try reader.list(max: RegisterGossip.rowsMax) { (reader) throws(CodecError) in
+                var row = try ImageCatalog.Row(from: &reader)
+                let owner = try reader.string(max: TaskSpec.submitterSizeBytesMax)
+                row.entry.owner = owner.isEmpty ? nil : owner
+                return row
+            }
+            self = .ownedRows(rows, wantsYours: wantsYours)
+        case .ask:
+            let read = ImageReadID(try reader.varint())
+            let part = try ImageDigest(from: &reader)
+            self = .ask(read, part, offset: try reader.varint())
+        case .answer:
+            let read = ImageReadID(try reader.varint())
+            self = .answer(read, try reader.bool() ? try ImageChunk(from: &reader) : nil)
+        case .copy:
+            let wait = ImageReadID(try reader.varint())
+            self = .copy(wait, try ImageCatalog.Row(from: &reader))
+        case .copied:
+            let wait = ImageReadID(try reader.varint())
+            let isDone = try reader.bool()
+            self = .copied(wait, isDone: isDone, fetchedBytes: try reader.varint())
+        }
+        try reader.end()
+    }
+}
+
+extension ImageCatalog.Row {
+    /// What stores the row.
+    ///
+    /// The owner has a key of its own, which an older version skips.
+    var writes: [DurableWrite] {
+        let key = Array(name.storedText.utf8)
+        let plain = DurableWrite.put(.images, key: key, value: encoded)
+        guard entry.owner != nil else { return [plain] }
+        let owned = ImageMessage.ownedRows([self], wantsYours: false).encoded
+        return [plain, .put(.images, key: key + [0], value: owned)]
+    }
+
+    /// Reads one of `writes`; `nil` if it is damaged.
+    init?(stored row: DurableImage.Row) {
+        if row.key.last == 0 {
+            guard case .ownedRows(let rows, _)? = try? ImageMessage(decoding: row.value),
+                let first = rows.first
+            else { return nil }
+            self = first
+        } else {
+            guard let plain = try? ImageCatalog.Row(decoding: row.value) else { return nil }
+            self = plain
+        }
+    }
+}

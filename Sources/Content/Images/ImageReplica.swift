@@ -1,0 +1,310 @@
+package import Messaging
+package import Model
+
+/// What can happen to a node's images.
+package enum ImageEvent {
+    /// These other members are in reach.
+    case peers([NodeID])
+    /// Another node says something about images.
+    case received([UInt8], from: NodeID)
+    /// The image store tells something.
+    case store(ImageStoreEvent)
+    /// A name is given to an image of this node's store, or taken away.
+    case name(
+        RequestID, ImageName, ImageDigest?, sizeBytes: UInt64, wall: WallTime,
+        by: ImageAuthor? = nil)
+    /// A client waits until a second node has this name and its image.
+    case copy(RequestID, ImageName)
+    /// A container needs the image here.
+    case need(ImageDigest)
+    /// The driver has read this much of an image from the current source.
+    case progress(ImageDigest, receivedBytes: UInt64)
+    /// The driver has finished reading an image from one peer.
+    case fetched(ImageDigest, FetchResult)
+    /// The write is on disk, or will never be.
+    case persisted(RegisterTicket, isDone: Bool)
+    /// The time that `nextDeadline` named has come.
+    case deadlineReached
+}
+
+/// What a node's images ask for.
+package enum ImageEffect {
+    /// Say something to another member; may be lost.
+    case send([UInt8], to: NodeID)
+    /// Write to disk.
+    case persist([DurableWrite], RegisterTicket)
+    /// Do something with the image store.
+    case store(ImageStoreCommand)
+    /// Have the driver read the image from a peer; answered by `fetched`.
+    case fetch(ImageDigest, from: NodeID)
+    /// The image is here.
+    case ready(ImageDigest)
+    /// The image can't be had now.
+    case unavailable(ImageDigest, reason: String)
+    /// The name is on this node's disk.
+    case named(RequestID)
+    /// The wait for a second copy is over: this many disks are known to hold name and image.
+    case copied(RequestID, copies: Int)
+    /// The name was not given, or is not on disk.
+    case refused(RequestID, Refusal)
+    /// What a peer sent makes no sense.
+    case dropped(reason: String)
+}
+
+/// One node's view of the cluster's images: the catalog of names, and getting what is needed here
+/// from other nodes.
+///
+/// An image lives on the node that gave it its name, on the `keepersCount` members to which its
+/// digest points (rendezvous hashing: Thaler and Ravishankar 1998), and wherever it was needed.
+package struct ImageReplica: Sendable {
+    /// This node.
+    package let node: NodeID
+    var random: SeededGenerator
+    private var names: RegisterReplica<ImageCatalog>
+    /// The peers that the driver can read from; the others send chunks in messages.
+    var blobPeers: [NodeID] = []
+    /// The peers that know about owners of names.
+    var ownerPeers: Set<NodeID> = []
+    /// Images that the store has said to be complete.
+    package var complete: Set<ImageDigest> = []
+    var fetches = FetchQueue()
+    var transfers: [ImageDigest: ChunkTransfer] = [:]
+    /// Whose questions are being answered.
+    var serving: [ImageReadID: (peer: NodeID, read: ImageReadID)] = [:]
+    /// Why the last fetch of an image failed, for at most `FetchQueue.countMax` images.
+    package var failures: [ImageDigest: String] = [:]
+    var lastRead: UInt64
+    private var copyWaits = ImageCopyWaits()
+    var nextUpkeep: Instant?
+
+    /// The names that this node knows.
+    package var catalog: ImageCatalog { names.map }
+    var peers: [NodeID] { names.peers }
+
+    /// How many members keep an image besides those that need it.
+    static let keepersCount = 2
+    /// How often a keeper looks for what it lacks.
+    static let upkeepInterval: Duration = .seconds(30)
+    /// How soon it looks after something has changed.
+    static let upkeepDelay: Duration = .seconds(1)
+
+    /// Brings the images of a node to life.
+    ///
+    /// Rows that can't be read are left out: other nodes have them.
+    package init(node: NodeID, restored: DurableImage, seed: UInt64, at now: Instant) {
+        self.node = node
+        random = SeededGenerator(seed: seed)
+        lastRead = random.next() >> 16
+        let rows = restored[.images].compactMap(ImageCatalog.Row.init(stored:))
+        names = RegisterReplica(node: node, ImageCatalog(), restored: rows)
+        nextUpkeep = now + ImageReplica.upkeepDelay
+    }
+
+    /// Takes in one event; hands every effect to `emit`, in the order in which to perform them.
+    package mutating func handle(_ event: ImageEvent, at now: Instant, emit: (ImageEffect) -> Void)
+    {
+        switch event {
+        case .peers(let peers):
+            guard peers != self.peers else { return }
+            // A node that does not know a name pulls it from a registry, and would replace an import.
+            perform(names.peersChanged(peers), emit: emit)
+            abandonSilentSources(at: now)
+            expectUpkeep(at: now)
+        case .received(let bytes, let peer):
+            guard let message = try? ImageMessage(decoding: bytes) else {
+                return emit(.dropped(reason: "malformed image message"))
+            }
+            received(message, from: peer, at: now, emit: emit)
+        case .store(let event):
+            store(event, at: now, emit: emit)
+        case .name(let request, let name, let digest, let sizeBytes, let wall, let author):
+            if let refusal = author.flatMap({ catalog.refusal(ofChanging: name, by: $0) }) {
+                // Two users may pull the same image at once; the name stays the first one's.
+                let isSame = digest != nil && catalog.resolve(name)?.entry.digest == digest
+                return emit(isSame ? .named(request) : .refused(request, refusal))
+            }
+            var entry = ImageEntry(
+                digest: digest, sizeBytes: sizeBytes, stamp: UInt64(clamping: wall.milliseconds),
+                node: node)
+            entry.owner = author?.name
+            self.name(request, name, entry, at: now, emit: emit)
+        case .copy(let request, let name):
+            guard let row = catalog.resolve(name) else {
+                return emit(.refused(request, .noImage(name)))
+            }
+            lastRead += 1
+            copyWaits.add(ImageReadID(lastRead), for: request, row, at: now, emit: emit)
+            copyWaits.poll(peers, at: now, emit: emit)
+        case .need(let digest):
+            fetch(digest, isNeeded: true, emit: emit)
+        case .progress(let digest, let bytes):
+            fetches.progress(.image(digest), receivedBytes: bytes)
+        case .fetched(let digest, let result):
+            fetched(digest, result, emit: emit)
+        case .persisted(let ticket, let isDone):
+            persisted(ticket, isDone: isDone, emit: emit)
+        case .deadlineReached:
+            deadlineReached(at: now, emit: emit)
+        }
+        startTransfers(emit: emit)
+        names.planOffer(at: now, using: &random)
+    }
+
+    /// The size of a task's image, unless it is known to be here, or its name has come to mean another.
+    package func missingBytes(of rootfs: RootFilesystem) -> UInt64 {
+        guard case .image(let name, let digest?) = rootfs, !complete.contains(digest),
+            let entry = catalog.resolve(name)?.entry, entry.digest == digest
+        else { return 0 }
+        return entry.sizeBytes
+    }
+
+    /// When `.deadlineReached` is next wanted.
+    package var nextDeadline: Instant? {
+        var next = names.nextOffer
+        next.bringForward(to: nextUpkeep)
+        next.bringForward(to: copyWaits.nextDeadline)
+        for transfer in transfers.values { next.bringForward(to: transfer.question?.deadline) }
+        return next
+    }
+
+    private mutating func deadlineReached(at now: Instant, emit: (ImageEffect) -> Void) {
+        perform(names.offerIfDue(at: now, using: &random), emit: emit)
+        abandonSilentSources(at: now)
+        copyWaits.poll(peers, at: now, emit: emit)
+        if let due = nextUpkeep, due <= now {
+            nextUpkeep = catalog.count > 0 ? now + ImageReplica.upkeepInterval : nil
+            perform(names.retryWrites(), emit: emit)
+            keep(emit: emit)
+        }
+    }
+
+    func expected(_ due: Instant) -> Instant { nextUpkeep.map { min($0, due) } ?? due }
+
+    mutating func expectUpkeep(at now: Instant) {
+        nextUpkeep = expected(now + ImageReplica.upkeepDelay)
+    }
+
+    // MARK: The catalog
+
+    private mutating func name(
+        _ request: RequestID, _ name: ImageName, _ entry: ImageEntry, at now: Instant,
+        emit: (ImageEffect) -> Void
+    ) {
+        let (known, digest) = (catalog[name], entry.digest)
+        // Every spelling that is in use changes: earlier versions look each one up by itself.
+        var spellings = catalog.liveSpellings(of: name)
+        if digest != nil, !spellings.contains(name) { spellings.append(name) }
+        guard !spellings.isEmpty else { return emit(.refused(request, .noImage(name))) }
+        guard digest == nil || known != nil || !catalog.isFull else {
+            return emit(
+                .refused(
+                    request,
+                    Refusal(
+                        .overloaded,
+                        "the cluster has reached its limit of \(ImageCatalog.namesMax) image "
+                            + "names, removed ones included; reuse one of them")))
+        }
+        let rows = spellings.map { name in
+            var entry = entry
+            entry.stamp = min(
+                max(entry.stamp, (catalog[name]?.stamp ?? 0) + 1), ImageEntry.stampMax)
+            return ImageCatalog.Row(name: name, entry: entry)
+        }
+        if let digest {
+            complete.insert(digest)
+            failures[digest] = nil
+        }
+        perform(names.write(rows, for: request, using: &random), emit: emit)
+        expectUpkeep(at: now)
+    }
+
+    private mutating func persisted(
+        _ ticket: RegisterTicket, isDone: Bool, emit: (ImageEffect) -> Void
+    ) {
+        guard let request = names.persisted(ticket, isDone: isDone) else { return }
+        emit(
+            isDone
+                ? .named(request)
+                : .refused(
+                    request,
+                    Refusal(.storage, "could not write the image's name to disk")))
+    }
+
+    private mutating func received(
+        _ message: ImageMessage, from peer: NodeID, at now: Instant, emit: (ImageEffect) -> Void
+    ) {
+        switch message {
+        case .offer(let fingerprint):
+            guard fingerprint != self.catalogHash(for: peer) else { return }
+            perform(names.tellAll(to: peer, wantsYours: true, at: now), emit: emit)
+        case .rows(let rows, let wantsYours), .ownedRows(let rows, let wantsYours):
+            learn(rows, from: peer, at: now, emit: emit)
+            guard wantsYours else { return }
+            perform(names.tellAll(to: peer, wantsYours: false, at: now), emit: emit)
+        case .ask(let read, let part, let offset):
+            serve(read, part, offset, to: peer, emit: emit)
+        case .answer(let read, let chunk):
+            answered(read, chunk, by: peer, emit: emit)
+        case .copy(let wait, let row):
+            copy(row, for: wait, of: peer, at: now, emit: emit)
+        case .copied(let wait, let isDone, let fetchedBytes):
+            copyWaits.answered(
+                wait, by: peer, isDone: isDone, fetchedBytes: fetchedBytes, at: now, emit: emit)
+        }
+    }
+
+    /// Stores a name and its image for a peer that waits for a second copy, and says how far that is.
+    private mutating func copy(
+        _ row: ImageCatalog.Row, for wait: ImageReadID, of peer: NodeID, at now: Instant,
+        emit: (ImageEffect) -> Void
+    ) {
+        guard let digest = row.entry.digest else { return }
+        learn([row], from: peer, at: now, emit: emit)
+        let isHere = complete.contains(digest)
+        if !isHere { fetch(digest, isNeeded: true, emit: emit) }
+        let isSaved = catalog[row.name] != nil && names.isSaved(row.name)
+        let answer = ImageMessage.copied(
+            wait, isDone: isHere && isSaved,
+            fetchedBytes: fetches[.image(digest)]?.receivedBytes ?? 0)
+        emit(.send(answer.encoded, to: peer))
+    }
+
+    private func perform(
+        _ outputs: [RegisterReplica<ImageCatalog>.Output], emit: (ImageEffect) -> Void
+    ) {
+        for output in outputs {
+            switch output {
+            case .offer(let peer):
+                let message = ImageMessage.offer(fingerprint: catalogHash(for: peer))
+                emit(.send(message.encoded, to: peer))
+            case .rows(let rows, let wantsYours, let peer):
+                let hasOwners = ownerPeers.contains(peer) && rows.contains { $0.entry.owner != nil }
+                let message: ImageMessage =
+                    hasOwners
+                    ? .ownedRows(rows, wantsYours: wantsYours) : .rows(rows, wantsYours: wantsYours)
+                emit(.send(message.encoded, to: peer))
+            case .persist(let writes, let ticket): emit(.persist(writes, ticket))
+            }
+        }
+    }
+
+    private func catalogHash(for peer: NodeID) -> UInt64 {
+        ownerPeers.contains(peer) ? catalog.fingerprintWithOwners : catalog.fingerprint
+    }
+
+    private mutating func learn(
+        _ rows: [ImageCatalog.Row], from peer: NodeID, at now: Instant,
+        emit: (ImageEffect) -> Void
+    ) {
+        let outputs = names.learn(rows, from: peer, using: &random)
+        guard !outputs.isEmpty else { return }
+        perform(outputs, emit: emit)
+        expectUpkeep(at: now)
+    }
+}
+
+extension Refusal {
+    fileprivate static func noImage(_ name: ImageName) -> Refusal {
+        Refusal(.notFound, "there is no image named \(name)")
+    }
+}

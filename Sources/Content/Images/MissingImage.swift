@@ -1,0 +1,40 @@
+package import Messaging
+package import Model
+package import Table
+
+/// Says that a task waits because its image cannot be fetched from any node.
+///
+/// The node that tried writes the cause into the attempt's row, so every node can show it.
+package enum MissingImage {
+    private static let remedy = "start a node that has it, or import or pull it again"
+
+    /// What a task that has not started lacks; `nil` when its image is not known to be missing.
+    ///
+    /// `failures` says why a node's own fetches failed; these come before the last attempt.
+    package static func wait(of record: TaskRecord, failures: [ImageDigest: String]) -> WaitReason?
+    {
+        guard case .image(let name, let image?) = record.spec.rootfs else { return nil }
+        let written = record.attempts.last { $0.phase.isTerminal }.flatMap { cause(image, in: $0) }
+        guard let cause = failures[image] ?? written else { return nil }
+        return WaitReason(
+            .fetch, "the image \(name) (\(image.short)) is missing: \(cause)", remedy: remedy)
+    }
+
+    /// The same as one text.
+    package static func obstacle(to record: TaskRecord, failures: [ImageDigest: String]) -> String?
+    {
+        wait(of: record, failures: failures).map { "\($0.reason); \(remedy)" }
+    }
+
+    /// The least time for which a task's newest attempts have lacked its image: their backoffs.
+    package static func timeWaited(by record: TaskRecord) -> Duration {
+        guard let image = record.spec.rootfs.imageDigest else { return .zero }
+        let count = record.attempts.reversed().prefix { $0.started == nil }
+            .count { cause(image, in: $0) != nil }
+        return (0..<count).dropLast().reduce(.zero) { $0 + RestartBackoff.delay(doublings: $1) }
+    }
+
+    private static func cause(_ image: ImageDigest, in row: AttemptRow) -> String? {
+        if case .imageMissing(image.short, let cause) = row.reason.cause { cause } else { nil }
+    }
+}

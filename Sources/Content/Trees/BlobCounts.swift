@@ -1,0 +1,28 @@
+/// Figures about a node's file trees, for metrics.
+package struct BlobCounts: Hashable, Sendable {
+    /// How many trees are on this node's disk.
+    package var storedTrees: Int
+    /// How many trees the task table names.
+    var namedTrees: Int
+    /// How many trees are being fetched, or wait for that.
+    package var fetches: Int
+    /// How many waits for copies on other nodes are pending.
+    var copyWaits: Int
+    /// How many trees wait for repair to check or copy them.
+    package var uncheckedTrees: Int
+    /// The space that the stored trees take.
+    package var usedBytes: UInt64
+    /// The space that they may take; 0 until the store has said.
+    package var budgetBytes: UInt64
+}
+
+extension TreeService {
+    /// Figures for metrics.
+    package var counts: BlobCounts {
+        BlobCounts(
+            storedTrees: stored.count, namedTrees: index.uses.count,
+            fetches: fetches.count, copyWaits: copies.count,
+            uncheckedTrees: repair.backlogCount, usedBytes: stored.usedBytes,
+            budgetBytes: stored.budgetBytes ?? 0)
+    }
+}

@@ -1,0 +1,194 @@
+package import Messaging
+package import Model
+package import Table
+
+/// What nodes with `FeatureLevel.files` say to each other about file trees; any of it may be lost.
+package enum BlobMessage: Equatable {
+    /// Which of these trees do you store?
+    case query(UInt64, [BlobDigest])
+    /// Those of a query's trees that the sender stores, and whether it is leaving the cluster.
+    case holdings(UInt64, [BlobDigest], isLeaving: Bool)
+    /// Fetch this tree from the sender and keep it; repeated until the wait ends.
+    case keep(UInt64, KeepRequest)
+    /// How far the sender is with a `keep`; also sent unasked when the fetch ends.
+    case kept(UInt64, KeepState, receivedBytes: UInt64)
+    /// Store the files of a container of yours; repeated until it is answered.
+    case snapshotQuery(SnapshotID, ContainerID, path: String?)
+    /// The snapshot, or why there is none; `nil` while it is being taken.
+    case snapshotAnswer(SnapshotID, Result<FileTree, Refusal>?)
+    /// An operator has forgotten this member with an older version, as of this incarnation.
+    case forgotten(NodeID, incarnation: UInt64)
+    /// Which checkpoints of this task do you know? Only for nodes with `FeatureLevel.release3`.
+    case checkpointQuery(UInt64, TaskID)
+    /// The checkpoints that the sender's table has.
+    case checkpointAnswer(UInt64, CheckpointRegister)
+    /// Read or confirm your rank's checkpoint folder. Only for nodes with `FeatureLevel.release4`.
+    case partQuery(PartQuery)
+    /// What has come of that.
+    case partAnswer(PartAnswer)
+
+    /// A tree that a peer is asked to keep.
+    package struct KeepRequest: Equatable, Sendable {
+        var tree: BlobDigest
+        /// The space that it takes on the sender's disk.
+        var diskBytes: UInt64
+        /// Whether a task that has not ended depends on it; other trees are only kept where there is
+        /// room to spare.
+        var isUrgent: Bool
+    }
+
+    /// How far a peer is with keeping a tree.
+    package enum KeepState: UInt8, Sendable {
+        case fetching = 1
+        case stored = 2
+        /// The transfer broke off; the next `keep` resumes it.
+        case interrupted = 3
+        /// The peer has no room, or is leaving.
+        case refused = 4
+    }
+
+    /// How many trees one query names.
+    static let treesMax = 256
+    /// How much of a refusal's text is sent.
+    private static let refusalSizeBytesMax = 16 << 10
+
+    private enum Kind: UInt8 {
+        case query = 1
+        case holdings = 2
+        case keep = 3
+        case kept = 4
+        case snapshotQuery = 5
+        case snapshotAnswer = 6
+        case forgotten = 7
+        case checkpointQuery = 8
+        case checkpointAnswer = 9
+        case partQuery = 10
+        case partAnswer = 11
+    }
+}
+
+extension BlobMessage: WireCodable {
+    /// Writes the kind and its fields.
+    package func encode(into writer: inout ByteWriter) {
+        func begin(_ kind: Kind, _ number: UInt64) {
+            writer.byte(kind.rawValue)
+            writer.varint(number)
+        }
+        switch self {
+        case .query(let id, let trees):
+            begin(.query, id)
+            writer.list(trees) { $1.encode(into: &$0) }
+        case .holdings(let id, let trees, let isLeaving):
+            begin(.holdings, id)
+            writer.list(trees) { $1.encode(into: &$0) }
+            writer.bool(isLeaving)
+        case .keep(let id, let request):
+            begin(.keep, id)
+            request.tree.encode(into: &writer)
+            writer.varint(request.diskBytes)
+            writer.bool(request.isUrgent)
+        case .kept(let id, let state, let receivedBytes):
+            begin(.kept, id)
+            writer.byte(state.rawValue)
+            writer.varint(receivedBytes)
+        case .snapshotQuery(let id, let container, let path):
+            begin(.snapshotQuery, id.value)
+            container.encode(into: &writer)
+            writer.bool(path != nil)
+            if let path { writer.string(path) }
+        case .snapshotAnswer(let id, let result):
+            begin(.snapshotAnswer, id.value)
+            BlobMessage.encode(result, into: &writer)
+        case .forgotten(let node, let incarnation):
+            begin(.forgotten, incarnation)
+            node.encode(into: &writer)
+        case .checkpointQuery(let id, let task):
+            begin(.checkpointQuery, id)
+            task.encode(into: &writer)
+        case .checkpointAnswer(let id, let register):
+            begin(.checkpointAnswer, id)
+            register.encode(into: &writer)
+        case .partQuery(let query):
+            begin(.partQuery, query.round)
+            query.encode(into: &writer)
+        case .partAnswer(let answer):
+            begin(.partAnswer, answer.query.round)
+            answer.encode(into: &writer)
+        }
+    }
+
+    /// Reads a message; throws on an unknown kind.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        guard let kind = Kind(rawValue: try reader.byte()) else { throw .malformed }
+        let number = try reader.varint()
+        switch kind {
+        case .query: self = .query(number, try BlobMessage.trees(from: &reader))
+        case .holdings:
+            let trees = try BlobMessage.trees(from: &reader)
+            self = .holdings(number, trees, isLeaving: try reader.bool())
+        case .keep:
+            let request = KeepRequest(
+                tree: try BlobDigest(from: &reader), diskBytes: try reader.varint(),
+                isUrgent: try reader.bool())
+            self = .keep(number, request)
+        case .kept:
+            guard let state = KeepState(rawValue: try reader.byte()) else { throw .malformed }
+            self = .kept(number, state, receivedBytes: try reader.varint())
+        case .snapshotQuery:
+            let container = try ContainerID(from: &reader)
+            let path =
+                try reader.bool() ? try reader.string(max: TaskFiles.pathSizeBytesMax) : nil
+            self = .snapshotQuery(SnapshotID(number), container, path: path)
+        case .snapshotAnswer:
+            self = .snapshotAnswer(SnapshotID(number), try BlobMessage.result(from: &reader))
+        case .forgotten: self = .forgotten(try NodeID(from: &reader), incarnation: number)
+        case .checkpointQuery: self = .checkpointQuery(number, try TaskID(from: &reader))
+        case .checkpointAnswer:
+            self = .checkpointAnswer(number, try CheckpointRegister(from: &reader))
+        case .partQuery: self = .partQuery(try PartQuery(round: number, from: &reader))
+        case .partAnswer: self = .partAnswer(try PartAnswer(round: number, from: &reader))
+        }
+    }
+
+    private static func trees(from reader: inout ByteReader) throws(CodecError) -> [BlobDigest] {
+        try reader.list(max: treesMax) { (reader) throws(CodecError) in
+            try BlobDigest(from: &reader)
+        }
+    }
+
+    private static func encode(_ result: Result<FileTree, Refusal>?, into writer: inout ByteWriter)
+    {
+        switch result {
+        case nil: writer.byte(0)
+        case .success(let tree):
+            writer.byte(1)
+            tree.encode(into: &writer)
+        case .failure(let refusal):
+            writer.byte(2)
+            writer.string(refusal.code.rawValue)
+            let isShort = refusal.message.utf8.count <= refusalSizeBytesMax
+            writer.string(isShort ? refusal.message : refusal.message.cut(toBytes: 512))
+        }
+    }
+
+    private static func result(
+        from reader: inout ByteReader
+    ) throws(CodecError) -> Result<FileTree, Refusal>? {
+        switch try reader.byte() {
+        case 0: return nil
+        case 1: return .success(try FileTree(from: &reader))
+        case 2:
+            guard let code = Refusal.Code(rawValue: try reader.string(max: refusalSizeBytesMax))
+            else { throw .malformed }
+            return .failure(Refusal(code, try reader.string(max: refusalSizeBytesMax)))
+        default: throw .malformed
+        }
+    }
+}
+
+extension TargetAction {
+    /// Sends a message to a peer, which must have `FeatureLevel.files`.
+    package static func send(blobs message: BlobMessage, to peer: NodeID) -> Self {
+        .send(.blobs(message.encoded[...]), to: peer)
+    }
+}

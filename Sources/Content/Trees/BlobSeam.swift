@@ -1,0 +1,78 @@
+package import Messaging
+package import Model
+
+/// A manifest in the blob store, which stands for all the blobs that it names.
+package enum BlobRoot: Hashable, Comparable, Sendable {
+    /// An image.
+    case image(ImageDigest)
+    /// A file tree.
+    case tree(BlobDigest)
+}
+
+/// Names one snapshot of a running task's files; drawn by the core.
+package typealias SnapshotID = Serial<FileTree>
+
+/// What the core asks of the blob store.
+///
+/// The core decides which trees a node keeps and where it gets them. The driver moves the bytes, on
+/// connections and threads of their own, so that a transfer never delays the lock's messages.
+package enum BlobCommand: Hashable, Sendable {
+    /// Get the blobs that are missing here from one peer, verify them and sync them to disk.
+    ///
+    /// Always answered by `fetched`, also when the peer stalls. What has arrived is kept, so the next
+    /// fetch of the same root resumes.
+    case fetch(BlobRoot, from: BlobPeer)
+    /// Remove trees, except those that were stored again since: their serial has changed.
+    ///
+    /// Followed by `usage` once the space is free.
+    case drop([StoredTree])
+    /// Store an ended container's log, and its files if it has any; answered by `outputsStored`.
+    ///
+    /// Must come before the container's `remove` or `removeLayer`. It can be repeated after a restart.
+    case storeOutputs(ContainerID, TaskFiles?)
+    /// Store files of a container as they are now; answered by `snapshotTaken`.
+    ///
+    /// With a path, relative to `/work`: all that is at or below it. Without: the outputs so far.
+    case snapshot(SnapshotID, ContainerID, TaskFiles, path: String?)
+    /// Store a container's checkpoint folder; always answered by `checkpointStored`.
+    ///
+    /// A container has one periodic request at a time. The final one may overlap with that, comes
+    /// before `storeOutputs`, and can be repeated after a restart.
+    case storeCheckpoint(ContainerID, CheckpointRequest)
+    /// Read a log from a tree that is stored here; answered by `NodeEvent.logRead`.
+    case readLog(LogReadID, ContainerID, tree: BlobDigest, LogStart)
+}
+
+/// What the blob store reports, in the order in which it happened.
+package enum BlobEvent: Hashable, Sendable {
+    /// The trees on disk when the daemon started; sent once, before any other of these events.
+    case inventory([StoredTree])
+    /// A tree is on disk: uploaded, fetched or made here. Precedes the answer that names it.
+    case stored(StoredTree)
+    /// Trees turned out to be damaged, and were removed.
+    case lost([BlobDigest])
+    /// A fetch has received this many bytes; sent a few times a second while it advances.
+    case progress(BlobRoot, receivedBytes: UInt64)
+    /// A fetch has ended.
+    case fetched(BlobRoot, FetchResult)
+    /// How much space file trees take, and may take; sent when that has changed.
+    case usage(usedBytes: UInt64, budgetBytes: UInt64)
+    /// An attempt's outputs are on disk, as far as they could be stored.
+    case outputsStored(ContainerID, AttemptOutputs)
+    /// A snapshot is on disk, or was not taken.
+    case snapshotTaken(SnapshotID, Result<FileTree, Refusal>)
+    /// A checkpoint is on disk, or was not taken.
+    indirect case checkpointStored(ContainerID, CheckpointRequest, CheckpointResult)
+}
+
+/// How a fetch from one peer ended.
+package enum FetchResult: Hashable, Sendable {
+    /// All blobs are on this node's disk.
+    case complete
+    /// The peer does not have all of them.
+    case missing
+    /// The peer could not be reached, stalled, or sent wrong bytes; another one may do better.
+    case peerFailed(String)
+    /// This node cannot store them, whichever peer sends them.
+    case storeFailed(String)
+}

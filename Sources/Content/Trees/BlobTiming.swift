@@ -1,0 +1,46 @@
+package import Model
+
+/// How long a node waits for, and keeps, file trees.
+package struct BlobTiming: Hashable, Sendable {
+    /// How long a tree that no task names is kept: its task may still be on its way.
+    package let unnamedGrace: Duration
+    /// How long a tree that was just stored or promised is kept when the store is nearly full.
+    package let evictionGrace: Duration
+    /// How long a checkpoint is kept after newer ones have taken its place.
+    let supersededGrace: Duration
+    /// How long an attempt waits for the members to tell of its task's checkpoints.
+    package let inquiryWait: Duration
+    /// How long a task waits for inputs that no node can get, before it fails.
+    package let inputsWait: Duration
+    /// How long storing a task's files may take.
+    package let storeWait: Duration
+    /// How long storing a log alone may take.
+    package let logStoreWait: Duration
+    /// How long a wait for copies lasts while no peer makes progress.
+    let copyStall: Duration
+    /// How long a wait for copies lasts in all.
+    package let copyTimeMax: Duration
+    /// How soon a tree's copies are checked after a change.
+    package let repairDelay: Duration
+    /// How often the copies of all named trees are checked.
+    package let auditInterval: Duration
+
+    /// The values that suit a profile.
+    package init(profile: TimingProfile) {
+        let isLocal = profile == .local
+        unnamedGrace = .seconds(isLocal ? 60 : 3_600)
+        evictionGrace = .seconds(isLocal ? 10 : 300)
+        supersededGrace = .seconds(isLocal ? 5 : 30)
+        inquiryWait = .seconds(isLocal ? 2 : 5)
+        inputsWait = .seconds(isLocal ? 30 : 600)
+        storeWait = .seconds(isLocal ? 60 : 1_800)
+        logStoreWait = .seconds(isLocal ? 10 : 60)
+        copyStall = .seconds(isLocal ? 5 : 10)
+        copyTimeMax = .seconds(isLocal ? 30 : 3_600)
+        repairDelay = .seconds(isLocal ? 2 : 10)
+        auditInterval = .seconds(isLocal ? 20 : 600)
+    }
+
+    /// How long each step of a leaving node's handover may take.
+    package static let handoverWait: Duration = .seconds(30)
+}

@@ -1,0 +1,52 @@
+package import Model
+package import Table
+
+/// Says that a task waits because its inputs cannot be fetched, and when it has waited long enough.
+///
+/// Each node that tries writes the cause into its attempt's row. So every node can show it, and the
+/// wait is counted across nodes and restarts without comparing clocks.
+package enum MissingInputs {
+    /// The reason of an attempt whose inputs could not be fetched.
+    package static func text(_ cause: String) -> String {
+        OutcomeReason.Cause.inputsMissing(cause).text
+    }
+
+    /// How many characters of the end of a folder's path a reason has.
+    private static let pathLengthMax = 128
+
+    /// Says what a missing tree is to a task, unless it is the task's own inputs.
+    package static func cause(_ cause: String, of tree: BlobDigest, in spec: TaskSpec) -> String {
+        if tree == spec.entries?.digest { return "the array's entries: \(cause)" }
+        if tree == spec.checkpoint?.start?.tree.digest { return "its checkpoint: \(cause)" }
+        if let folder = spec.software?.folders.first(where: { $0.tree.digest == tree }) {
+            // The reason is stored in every attempt's row, and a path may be long.
+            return "the folder \(folder.path.suffix(pathLengthMax)): \(cause)"
+        }
+        let source = spec.files?.imports.first { $0.trees.contains(tree) }
+        return source.map { "the outputs of task \($0.parent): \(cause)" } ?? cause
+    }
+
+    /// The reason with which the task fails.
+    package static func finalText(_ cause: String, after wait: Duration) -> String {
+        "\(text(cause)); gave up after \(Int(wait.seconds)) s; submit the task again"
+    }
+
+    /// What a task that has not started lacks; `nil` when its inputs are not known to be missing.
+    package static func obstacle(to record: TaskRecord) -> OutcomeReason.Cause? {
+        record.attempts.last(where: \.phase.isTerminal).flatMap(lack)
+    }
+
+    /// The least time for which the attempts before this one have lacked the inputs.
+    ///
+    /// It is the sum of their backoffs. The attempts that a record shows add up to ten minutes.
+    package static func timeWaited(before token: FencingToken, of record: TaskRecord?) -> Duration {
+        let earlier = record?.attempts.filter { $0.token < token } ?? []
+        let count = earlier.reversed().prefix { $0.started == nil }.count { lack(of: $0) != nil }
+        return (0..<count).reduce(.zero) { $0 + RestartBackoff.delay(doublings: $1) }
+    }
+
+    private static func lack(of row: AttemptRow) -> OutcomeReason.Cause? {
+        guard row.started == nil, case .inputsMissing = row.reason.cause else { return nil }
+        return row.reason.cause
+    }
+}

@@ -1,0 +1,65 @@
+package import Model
+import Table
+
+/// What rank 0 asks of a rank in one round; repeated until it is answered.
+package struct PartQuery: Equatable, Sendable {
+    /// The round.
+    package var round: UInt64
+    /// The rank's container.
+    package var container: ContainerID
+    /// Without it: read your folder. With it: has the folder changed since it gave this part?
+    package var part: BlobDigest?
+
+    /// Makes a query.
+    package init(round: UInt64, container: ContainerID, part: BlobDigest? = nil) {
+        (self.round, self.container, self.part) = (round, container, part)
+    }
+}
+
+/// A rank's answer.
+package struct PartAnswer: Equatable, Sendable {
+    /// The query that this answers.
+    package var query: PartQuery
+    /// The part that was read, or that is confirmed.
+    package var result: Result<FileTree, CheckpointFailure>
+
+    /// Answers a query.
+    package init(query: PartQuery, result: Result<FileTree, CheckpointFailure>) {
+        (self.query, self.result) = (query, result)
+    }
+}
+
+extension PartQuery {
+    func encode(into writer: inout ByteWriter) {
+        container.encode(into: &writer)
+        writer.bool(part != nil)
+        part?.encode(into: &writer)
+    }
+
+    init(round: UInt64, from reader: inout ByteReader) throws(CodecError) {
+        self.init(
+            round: round, container: try ContainerID(from: &reader),
+            part: try reader.bool() ? try BlobDigest(from: &reader) : nil)
+    }
+}
+
+extension PartAnswer {
+    func encode(into writer: inout ByteWriter) {
+        query.encode(into: &writer)
+        switch result {
+        case .success(let tree):
+            writer.bool(true)
+            tree.encode(into: &writer)
+        case .failure(let failure):
+            writer.bool(false)
+            failure.encode(into: &writer)
+        }
+    }
+
+    init(round: UInt64, from reader: inout ByteReader) throws(CodecError) {
+        query = try PartQuery(round: round, from: &reader)
+        result =
+            try reader.bool()
+            ? .success(try FileTree(from: &reader)) : .failure(try CheckpointFailure(from: &reader))
+    }
+}

@@ -1,0 +1,166 @@
+package import Gossip
+package import Messaging
+package import Model
+package import Table
+
+/// Has a task's files stored as they are now, on the task's node, for a client of any node.
+///
+/// A snapshot may take minutes. So the client's node repeats its query, and gives up only when the
+/// task's node stops answering.
+package struct Snapshots: Sendable {
+    /// A client's request.
+    private struct Query: Sendable {
+        let request: RequestID
+        let container: ContainerID
+        let holder: NodeID
+        let path: String?
+        let end: Instant
+        var lastHeard: Instant
+    }
+
+    /// A peer's query.
+    private struct Remote: Hashable, Sendable {
+        let peer: NodeID
+        let id: SnapshotID
+    }
+
+    /// How many snapshots may be pending.
+    static let countMax = 256
+    private static let repeatInterval: Duration = .seconds(1)
+    /// How long the task's node may be silent.
+    private static let silenceMax: Duration = .seconds(10)
+
+    private let node: NodeID
+    /// How long one snapshot may take.
+    private let timeMax: Duration
+    private var queries = QueryTable<FileTree, Query>(countMax: countMax)
+    /// The peers' queries that the store is working on.
+    private var serving: Set<Remote> = []
+
+    init(node: NodeID, timing: BlobTiming) {
+        self.node = node
+        timeMax = timing.storeWait
+    }
+
+    var count: Int { queries.count }
+
+    /// Starts a snapshot for a client.
+    package mutating func take(
+        of task: TaskID, path: String?, for request: RequestID, _ table: TaskTable,
+        _ membership: Membership, _ counter: inout QueryCounter, at now: Instant
+    ) throws(Refusal) -> [Action] {
+        guard let record = table.record(task) else { throw .noSuchTask(task) }
+        let (files, attempt) = try Snapshots.source(of: record)
+        guard path?.utf8.count ?? 0 <= TaskFiles.pathSizeBytesMax else {
+            throw Refusal(.invalid, "the path is longer than \(TaskFiles.pathSizeBytesMax) bytes")
+        }
+        guard !queries.isFull else { throw Snapshots.overloaded }
+        let container = ContainerID(task: task, token: attempt.token)
+        let query = Query(
+            request: request, container: container, holder: attempt.node, path: path,
+            end: now + timeMax, lastHeard: now)
+        let id = queries.add(.client(query), &counter)
+        guard attempt.node == node else { return expired(id, membership, at: now) }
+        return begin(id, container, files, path: path, at: now)
+    }
+
+    /// Takes in a peer's query or answer; other messages are ignored.
+    package mutating func received(
+        _ message: BlobMessage, from peer: NodeID, _ table: TaskTable,
+        _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        switch message {
+        case .snapshotQuery(let theirs, let container, let path):
+            func answer(_ refusal: Refusal?) -> [Action] {
+                [.send(blobs: .snapshotAnswer(theirs, refusal.map { .failure($0) }), to: peer)]
+            }
+            guard !serving.contains(Remote(peer: peer, id: theirs)) else { return answer(nil) }
+            guard let files = table.record(container.task)?.spec.files else {
+                return answer(.noSuchTask(container.task))
+            }
+            guard !queries.isFull else { return answer(Snapshots.overloaded) }
+            serving.insert(Remote(peer: peer, id: theirs))
+            let id = queries.add(.peer(peer, theirs), &counter)
+            return begin(id, container, files, path: path, at: now)
+        case .snapshotAnswer(let id, let result):
+            guard var query = queries.clientQuery(id), query.holder == peer else { return [] }
+            if let result { return finish(id, result) }
+            query.lastHeard = now
+            queries.update(id, to: query)
+            return []
+        default: return []
+        }
+    }
+
+    /// Passes a snapshot's result on to the client or peer that asked.
+    package mutating func finish(_ id: SnapshotID, _ result: Result<FileTree, Refusal>) -> [Action]
+    {
+        switch (queries.remove(id), result) {
+        case (.client(let query)?, .success(let tree)):
+            return [
+                .trees(.hint(tree.digest, holder: query.holder)),
+                .reply(query.request, .snapshot(tree)),
+            ]
+        case (.client(let query)?, .failure(let refusal)): return [.refuse(query.request, refusal)]
+        case (.peer(let peer, let theirs)?, _):
+            serving.remove(Remote(peer: peer, id: theirs))
+            return [.send(blobs: .snapshotAnswer(theirs, result), to: peer)]
+        case (nil, _): return []
+        }
+    }
+
+    /// Repeats a query, or gives up on it.
+    mutating func expired(_ id: SnapshotID, _ membership: Membership, at now: Instant) -> [Action] {
+        guard let query = queries.clientQuery(id), now < query.end else {
+            let text =
+                "the task's files were not stored within \(Int(timeMax.seconds)) s; ask for a "
+                + "smaller path, or check the disk of the task's node"
+            return finish(id, .failure(Refusal(.unavailable, text)))
+        }
+        guard let holder = membership.member(query.holder), holder.state.isInReach,
+            holder.metadata.features >= .files, now - query.lastHeard < Snapshots.silenceMax
+        else {
+            let text =
+                "the files of task \(query.container.task) are on node "
+                + "\(membership.displayName(of: query.holder)), which does not answer; try again later"
+            return finish(id, .failure(Refusal(.unavailable, text)))
+        }
+        return [
+            .timer(.snapshot(id), due: now + Snapshots.repeatInterval),
+            .send(blobs: .snapshotQuery(id, query.container, path: query.path), to: query.holder),
+        ]
+    }
+
+    private func begin(
+        _ id: SnapshotID, _ container: ContainerID, _ files: TaskFiles, path: String?,
+        at now: Instant
+    ) -> [Action] {
+        [
+            .timer(.snapshot(id), due: now + timeMax),
+            .store(.snapshot(id, container, files, path: path)),
+        ]
+    }
+
+    /// The attempt whose `/work` exists: a running one, or one whose outputs could not be stored.
+    private static func source(of record: TaskRecord) throws(Refusal) -> (TaskFiles, AttemptRow) {
+        let (task, state) = (record.id, record.state)
+        guard let files = record.spec.files else {
+            throw Refusal(
+                .conflict,
+                "task \(task) has no files; submit it with --here, --upload or --download")
+        }
+        guard state == .running || state.isTerminal else {
+            throw Refusal(
+                .conflict,
+                "task \(task) has not started (\(state.rawValue)); try again when it runs")
+        }
+        guard let attempt = record.latestAttempt,
+            state == .running || attempt.outputs.failure != nil
+        else { throw .endedTask(task) }
+        return (files, attempt)
+    }
+
+    private static let overloaded = Refusal(
+        .overloaded, "too many requests for the files of running tasks are pending; try again later"
+    )
+}

@@ -1,0 +1,31 @@
+package import Model
+
+/// The sketches of the trees on this node, which tell how much of another tree is here already.
+package struct StoredSamples: Sendable {
+    private var sketches: [BlobDigest: [UInt32]] = [:]
+    /// How often each sample occurs in them.
+    private var counts: [UInt32: Int] = [:]
+
+    /// How many trees have a sketch.
+    var count: Int { sketches.count }
+
+    /// A stored tree has this sketch; a repeat changes nothing.
+    mutating func add(_ sketch: TreeSketch) {
+        guard sketches[sketch.tree] == nil else { return }
+        sketches[sketch.tree] = sketch.samples
+        for sample in sketch.samples { counts[sample, default: 0] += 1 }
+    }
+
+    /// A tree is no longer stored.
+    mutating func remove(_ tree: BlobDigest) {
+        for sample in sketches.removeValue(forKey: tree) ?? [] {
+            counts[sample] = counts[sample].flatMap { $0 > 1 ? $0 - 1 : nil }
+        }
+    }
+
+    /// The share of a tree's bytes that is not here, 0…1; it errs towards 1.
+    package func missingShare(of sketch: TreeSketch) -> Double {
+        guard !sketch.samples.isEmpty else { return 1 }
+        return Double(sketch.samples.count { counts[$0] == nil }) / Double(sketch.samples.count)
+    }
+}

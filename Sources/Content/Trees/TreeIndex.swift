@@ -1,0 +1,297 @@
+package import Model
+import Table
+
+/// Which file trees the task table names, and what for; kept up with every change of a record.
+package struct TreeIndex: Sendable {
+    /// What a tree is to a task.
+    private enum Role: Sendable {
+        /// The inputs or entries of a task that has not ended, its checkpoints, or outputs whose close is pending.
+        case pinned
+        /// The inputs of a task that has ended.
+        case inputs
+        /// Any other outputs; they are pinned while an open task takes them as inputs.
+        case files
+        /// Any other log.
+        case log
+    }
+
+    private struct Reference: Equatable, Sendable {
+        let tree: BlobDigest
+        let role: Role
+        var isCheckpoint = false
+    }
+
+    /// What all tasks together need a tree for.
+    package struct Use: Sendable {
+        fileprivate var count: Int32 = 0
+        fileprivate var pinCount: Int32 = 0
+        fileprivate var outputCount: Int32 = 0
+        /// When the newest of those tasks ended, or else was submitted.
+        fileprivate(set) var time: WallTime
+        /// The node that last made or used the tree, and so is likely to have it.
+        fileprivate(set) var likelyHolder: NodeID?
+        /// Its sketch, if one of the tasks has brought one.
+        package fileprivate(set) var sketch: TreeSketch?
+
+        /// Whether the tree must not be evicted.
+        package var isPinned: Bool { pinCount > 0 }
+        /// Whether it is the outputs or the log of some task, and not only inputs.
+        var isOutput: Bool { outputCount > 0 }
+    }
+
+    /// The trees that one record names.
+    private struct Entry: Sendable {
+        /// The task or array whose trees they are.
+        let owner: TaskID
+        /// The record's number in that array, if it is a chunk.
+        let chunk: Int?
+        let references: [Reference]
+        /// Who submitted the owner.
+        var submitter: String?
+    }
+
+    private struct Claim: Hashable, Sendable {
+        let tree: BlobDigest
+        let submitter: String
+    }
+
+    private typealias Found = (reference: Reference, node: NodeID?, time: WallTime?)
+
+    private let mutation: NodeMutation?
+    private var entries: [TaskID: Entry] = [:]
+    /// The chunks and result pages that have an entry, by array.
+    private var parts: [TaskID: Set<TaskID>] = [:]
+    /// Collected chunks that keep their entries until their result page arrives, by array and number.
+    private var unpaged: [TaskID: [Int: TaskID]] = [:]
+    /// The tasks and arrays whose outputs an open task needs.
+    private var needed: Set<TaskID> = []
+    private var tasksWithFiles: Set<TaskID> = []
+    private var arraysAndDependents: Set<TaskID> = []
+    private var timedTasks: Set<TaskID> = []
+    private var release3Tasks: Set<TaskID> = []
+    private var release4Tasks: Set<TaskID> = []
+    /// How often each submitter's records name each tree.
+    private var claims: [Claim: Int32] = [:]
+    /// The arrays whose result pages, which have no submitter, came before their own record.
+    private var unclaimed: Set<TaskID> = []
+    private(set) var uses: [BlobDigest: Use] = [:]
+
+    init(mutation: NodeMutation?) {
+        self.mutation = mutation
+    }
+
+    /// The level that a node needs to understand every task in the table.
+    package var requiredFeatures: FeatureLevel {
+        guard release4Tasks.isEmpty else { return .release4 }
+        guard release3Tasks.isEmpty else { return .release3 }
+        guard timedTasks.isEmpty else { return .schedules }
+        guard arraysAndDependents.isEmpty else { return .arrays }
+        return tasksWithFiles.isEmpty ? .initial : .files
+    }
+
+    package subscript(tree: BlobDigest) -> Use? { uses[tree] }
+
+    /// Whether a task of this submitter names the tree.
+    package func isNamed(_ tree: BlobDigest, by submitter: String) -> Bool {
+        claims[Claim(tree: tree, submitter: submitter)] != nil
+    }
+
+    /// The trees that a record names as its checkpoints.
+    func checkpoints(of task: TaskID) -> [BlobDigest] {
+        entries[task]?.references.filter(\.isCheckpoint).map(\.tree) ?? []
+    }
+
+    // MARK: Events
+
+    /// Takes a record that has changed.
+    ///
+    /// - Returns: The trees that the table has begun or ceased to name.
+    mutating func update(_ record: TaskRecord, _ table: TaskTable) -> [BlobDigest] {
+        let (task, spec) = (record.id, record.spec)
+        if spec.files != nil { tasksWithFiles.insert(task) }
+        if spec.array != nil || !spec.dependencies.isEmpty { arraysAndDependents.insert(task) }
+        if spec.requiredFeatures == .schedules { timedTasks.insert(task) }
+        if spec.requiredFeatures == .release3 { release3Tasks.insert(task) }
+        if spec.requiredFeatures == .release4 { release4Tasks.insert(task) }
+        if unclaimed.remove(task) != nil { claimParts(of: task, for: spec.submitter) }
+        var changed = name(TreeIndex.references(of: record), in: record, table)
+        for sketch in spec.sketches { uses[sketch.tree]?.sketch = sketch }
+        guard case .results(let array, _) = spec.arrayRole, let chunks = unpaged[array] else {
+            return changed
+        }
+        let paged = chunks.filter { table.isPaged(ChunkID(array: array, number: $0.key)) }
+        for (number, chunk) in paged.sorted(by: { $0.key < $1.key }) {
+            unpaged[array]?[number] = nil
+            changed += release(chunk)
+        }
+        return changed
+    }
+
+    /// A record was collected; returns the trees that the table has ceased to name.
+    ///
+    /// Repair sends `collected` before records, so a chunk may go before the page with its result comes.
+    mutating func remove(_ task: TaskID, _ table: TaskTable) -> [BlobDigest] {
+        tasksWithFiles.remove(task)
+        arraysAndDependents.remove(task)
+        timedTasks.remove(task)
+        release3Tasks.remove(task)
+        release4Tasks.remove(task)
+        if let entry = entries[task], let number = entry.chunk, table.record(entry.owner) != nil,
+            entry.references.contains(where: { $0.role != .inputs }),
+            !table.isPaged(ChunkID(array: entry.owner, number: number)),
+            !mutation.isOn(.forgetsTreesOfUnpagedChunks)
+        {
+            unpaged[entry.owner, default: [:]][number] = task
+            return []
+        }
+        let chunks = unpaged.removeValue(forKey: task)?.values.sorted() ?? []
+        return ([task] + chunks).flatMap { release($0) }
+    }
+
+    /// Pins or unpins the outputs of a task, or of all chunks of an array; returns the pinned trees.
+    mutating func pinOutputs(of owner: TaskID, _ isNeeded: Bool) -> [BlobDigest] {
+        guard isNeeded != needed.contains(owner), !mutation.isOn(.evictsNeededOutputs) else {
+            return []
+        }
+        if isNeeded { needed.insert(owner) } else { needed.remove(owner) }
+        let trees = ([owner] + (parts[owner] ?? []).sorted()).flatMap { task in
+            (entries[task]?.references ?? []).filter { $0.role == .files }.map(\.tree)
+        }
+        for tree in trees { uses[tree]?.pinCount += isNeeded ? 1 : -1 }
+        return isNeeded ? trees : []
+    }
+
+    // MARK: Counting
+
+    private mutating func name(_ found: [Found], in record: TaskRecord, _ table: TaskTable)
+        -> [BlobDigest]
+    {
+        let (task, references) = (record.id, found.map(\.reference))
+        guard references != entries[task]?.references ?? [] else { return [] }
+        let owner = record.listedID
+        var changed: [BlobDigest] = []
+        for (reference, node, end) in found {
+            let time = end ?? record.closed ?? record.submitted
+            if uses[reference.tree] == nil { changed.append(reference.tree) }
+            var use = uses[reference.tree] ?? Use(time: time)
+            use.time = max(use.time, time)
+            use.likelyHolder = node ?? use.likelyHolder
+            uses[reference.tree] = use
+            count(reference, of: owner, by: 1)
+        }
+        changed += release(task)
+        guard !references.isEmpty else { return changed }
+        let source = record.isResultPage ? table.record(owner) : record
+        if source == nil { unclaimed.insert(owner) }
+        let entry = Entry(
+            owner: owner, chunk: record.spec.chunk?.number, references: references,
+            submitter: source?.spec.submitter)
+        entries[task] = entry
+        countClaims(of: entry, by: 1)
+        if owner != task { parts[owner, default: []].insert(task) }
+        return changed
+    }
+
+    private mutating func release(_ task: TaskID) -> [BlobDigest] {
+        guard let entry = entries.removeValue(forKey: task) else { return [] }
+        parts[entry.owner]?.remove(task)
+        if parts[entry.owner]?.isEmpty == true {
+            parts[entry.owner] = nil
+            unclaimed.remove(entry.owner)
+        }
+        countClaims(of: entry, by: -1)
+        return entry.references.compactMap { reference in
+            count(reference, of: entry.owner, by: -1)
+            return uses[reference.tree] == nil ? reference.tree : nil
+        }
+    }
+
+    private mutating func claimParts(of array: TaskID, for submitter: String?) {
+        for part in parts[array] ?? [] {
+            guard var entry = entries[part], entry.submitter == nil else { continue }
+            entry.submitter = submitter
+            entries[part] = entry
+            countClaims(of: entry, by: 1)
+        }
+    }
+
+    private mutating func countClaims(of entry: Entry, by step: Int32) {
+        guard let submitter = entry.submitter else { return }
+        for reference in entry.references {
+            let claim = Claim(tree: reference.tree, submitter: submitter)
+            let count = claims[claim, default: 0] + step
+            claims[claim] = count == 0 ? nil : count
+        }
+    }
+
+    private mutating func count(_ reference: Reference, of owner: TaskID, by step: Int32) {
+        guard var use = uses[reference.tree] else { return }
+        let role = reference.role
+        use.count += step
+        if role == .pinned || role == .files && needed.contains(owner) { use.pinCount += step }
+        if role == .files || role == .log { use.outputCount += step }
+        uses[reference.tree] = use.count == 0 ? nil : use
+    }
+
+    private static func references(of record: TaskRecord) -> [Found] {
+        var found: [Found] = []
+        func add(_ outputs: AttemptOutputs, isPending: Bool, _ node: NodeID?, _ time: WallTime?) {
+            let trees = [(outputs.files, Role.files), (outputs.marks, .files), (outputs.log, .log)]
+            for (tree, role) in trees {
+                guard let tree else { continue }
+                let reference = Reference(tree: tree.digest, role: isPending ? .pinned : role)
+                found.append((reference, node, time))
+            }
+        }
+        if record.isResultPage {
+            for (_, result) in record.results.entries {
+                add(result.outputs, isPending: false, result.node, result.ended)
+                guard let tree = result.outputs.checkpoint?.tree.digest else { continue }
+                found.append((Reference(tree: tree, role: .files), result.node, result.ended))
+            }
+            return found
+        }
+        let (outcome, attempts) = (record.outcome, record.attempts)
+        for tree in record.spec.submittedTrees {
+            let reference = Reference(tree: tree, role: outcome == nil ? .pinned : .inputs)
+            found.append((reference, attempts.last { $0.started != nil }?.node, nil))
+        }
+        // Those of an ended task, and folders that are set aside, are kept like its outputs.
+        let kept = record.checkpoints.prefix(CheckpointRegister.countMax)
+        let checkpoints =
+            (kept + (record.finalPart.map { [$0] } ?? [])).map { ($0, outcome == nil) }
+            + record.setAside.map { ($0.checkpoint, false) }
+        for (checkpoint, isPinned) in checkpoints {
+            let reference = Reference(
+                tree: checkpoint.tree.digest, role: isPinned ? .pinned : .files, isCheckpoint: true)
+            found.append((reference, attempts.last { $0.token == checkpoint.token }?.node, nil))
+        }
+        for row in attempts where row.phase.isTerminal {
+            let isPending = outcome == nil && row.token == attempts.last?.token
+            add(row.outputs, isPending: isPending, row.node, nil)
+        }
+        if let outcome, outcome.reason != attempts.last?.reason {
+            add(outcome.reason.outputs, isPending: false, nil, nil)
+        }
+        return found
+    }
+}
+
+extension TaskSpec {
+    /// The entries of an array, or of a chunk's array.
+    package var entries: FileTree? { array?.entries ?? chunk?.entries }
+
+    /// The trees that come with the task's submission.
+    package var uploads: [FileTree] {
+        [files?.inputs, entries].compactMap { $0 } + (software?.folders.map(\.tree) ?? [])
+            + (checkpoint?.startTrees ?? [])
+    }
+
+    /// Their digests.
+    package var submittedTrees: [BlobDigest] { uploads.map(\.digest) }
+
+    /// All trees that the task's container is made from.
+    package var inputTrees: [BlobDigest] {
+        submittedTrees + (files?.imports.flatMap(\.trees) ?? [])
+    }
+}

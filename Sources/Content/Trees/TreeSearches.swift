@@ -1,0 +1,136 @@
+package import Messaging
+import Model
+
+/// Finds the peers that store file trees: asks the likely holders first, then the others in waves.
+package struct TreeSearches: Sendable {
+    /// Who gets the result.
+    package enum Owner: Equatable, Sendable {
+        case client(RequestID)
+        /// A repeated submission whose inputs are not on this node.
+        case submission(RequestID)
+        case fetch
+        /// Repair counts no leaving peer, and rather makes another copy than ask a large cluster.
+        case repair
+    }
+
+    /// What a search has found.
+    package struct Findings: Sendable {
+        let owner: Owner
+        let trees: [BlobDigest]
+        /// The holders of each tree that has any, in the order of their answers.
+        var holders: [BlobDigest: [NodeID]] = [:]
+    }
+
+    private struct Search: Sendable {
+        var findings: Findings
+        /// The peers that are excluded, or were asked for every tree that is still missing.
+        var covered: Set<NodeID>
+        /// The questions of the current wave that have no answer yet.
+        var unanswered: [NodeID: [BlobDigest]] = [:]
+        var waveCount = 0
+        var isRepeated = false
+        var due: Instant
+
+        var missing: [BlobDigest] { findings.trees.filter { findings.holders[$0] == nil } }
+    }
+
+    /// How many searches run at a time for clients; fetches and repair have their own bounds.
+    static let countMax = 4_096
+    /// How many peers one wave asks.
+    static let waveSize = 32
+    /// How long a peer has to answer; it is asked twice.
+    static let answerWait: Duration = .seconds(1)
+    /// How long slower peers may still answer once every tree has a holder.
+    private static let linger: Duration = .milliseconds(50)
+    private static let repairWavesMax = 3
+
+    private var searches: [UInt64: Search] = [:]
+
+    var count: Int { searches.count }
+
+    /// Starts a search for at most `BlobMessage.treesMax` trees; it ends with `Command.found`.
+    mutating func start(
+        _ id: UInt64, for owner: Owner, _ trees: [(tree: BlobDigest, likely: [NodeID])],
+        excluding excluded: [NodeID] = [], peers: [NodeID], at now: Instant
+    ) -> [Action] {
+        var search = Search(
+            findings: Findings(owner: owner, trees: trees.map(\.tree)), covered: Set(excluded),
+            due: now)
+        for (tree, likely) in trees {
+            for peer in likely where !search.covered.contains(peer) {
+                search.unanswered[peer, default: []].append(tree)
+            }
+        }
+        guard !search.unanswered.isEmpty else { return advance(id, search, peers, at: now) }
+        return beginWave(id, search, at: now)
+    }
+
+    /// Takes a peer's answer, also a late one.
+    mutating func answered(
+        _ id: UInt64, by peer: NodeID, holding trees: [BlobDigest], isLeaving: Bool,
+        peers: [NodeID], at now: Instant
+    ) -> [Action] {
+        guard var search = searches[id] else { return [] }
+        search.unanswered[peer] = nil
+        if !isLeaving || search.findings.owner != .repair {
+            let wanted = Set(search.findings.trees)
+            for tree in trees where wanted.contains(tree) {
+                guard search.findings.holders[tree]?.contains(peer) != true else { continue }
+                search.findings.holders[tree, default: []].append(peer)
+            }
+        }
+        if search.unanswered.isEmpty { return advance(id, search, peers, at: now) }
+        defer { searches[id] = search }
+        guard search.missing.isEmpty, search.due > now + TreeSearches.linger else { return [] }
+        search.due = now + TreeSearches.linger
+        return [.timer(.trees(.search(id)), due: search.due)]
+    }
+
+    /// Asks the silent peers again, or goes on without them.
+    mutating func expired(_ id: UInt64, peers: [NodeID], at now: Instant) -> [Action] {
+        guard var search = searches[id], search.due <= now else { return [] }
+        if search.isRepeated || search.missing.isEmpty {
+            return advance(id, search, peers, at: now)
+        }
+        search.isRepeated = true
+        return ask(id, search, at: now)
+    }
+
+    private mutating func advance(
+        _ id: UInt64, _ search: Search, _ peers: [NodeID], at now: Instant
+    ) -> [Action] {
+        var search = search
+        let missing = search.missing
+        let mayGoOn =
+            search.findings.owner != .repair || search.waveCount < TreeSearches.repairWavesMax
+        search.unanswered = [:]
+        if let first = missing.first, mayGoOn {
+            let rest = peers.filter { !search.covered.contains($0) }
+            for peer in Rendezvous.ranked(rest, for: first).prefix(TreeSearches.waveSize) {
+                search.unanswered[peer] = missing
+            }
+        }
+        guard search.unanswered.isEmpty else { return beginWave(id, search, at: now) }
+        searches[id] = nil
+        return [.trees(.found(search.findings))]
+    }
+
+    private mutating func beginWave(_ id: UInt64, _ search: Search, at now: Instant) -> [Action] {
+        var search = search
+        let missingCount = search.missing.count
+        search.covered.formUnion(search.unanswered.filter { $0.value.count == missingCount }.keys)
+        search.waveCount += 1
+        search.isRepeated = false
+        return ask(id, search, at: now)
+    }
+
+    private mutating func ask(_ id: UInt64, _ search: Search, at now: Instant) -> [Action] {
+        let due = now + TreeSearches.answerWait
+        searches[id] = search
+        searches[id]?.due = due
+        let questions = search.unanswered.sorted { $0.key < $1.key }.map {
+            Action.send(blobs: .query(id, $0.value), to: $0.key)
+        }
+        return [.timer(.trees(.search(id)), due: due)] + questions
+    }
+}

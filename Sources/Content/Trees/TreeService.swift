@@ -1,0 +1,323 @@
+import Messaging
+package import Model
+package import Table
+
+/// Keeps file trees where they are needed: fetches, finds, copies, repairs and drops them.
+///
+/// The rules are in its parts, which this type connects. A node without trees sets no timer and sends
+/// nothing. Only peers with `FeatureLevel.files` are ever asked.
+package struct TreeService: Sendable {
+    /// What other components, and its own parts, can ask for.
+    package enum Command {
+        /// Get a tree onto this node; ends with `Action.treeArrived` or `.treeUnavailable`.
+        case need(BlobDigest)
+        /// Wait until this many nodes, this one included, store a tree; one peer may be asked first.
+        case copy(BlobDigest, for: TreeCopies.Owner, copies: Int, preferring: NodeID? = nil)
+        /// Find the peers that store a tree.
+        case locate(BlobDigest, for: TreeSearches.Owner)
+        /// Remember that a peer has just made a tree that no task names.
+        case hint(BlobDigest, holder: NodeID)
+        /// Keep the outputs of a task or array from being evicted, or stop doing so.
+        case pinOutputs(of: TaskID, Bool)
+        /// Drop a checkpoint soon unless a task names it: a newer one has taken its place.
+        case supersede(BlobDigest)
+        /// Put every tree on another node, and if possible on none of these; see `startHandover`.
+        case handOver(avoiding: [NodeID])
+        case findSources(BlobDigest, excluding: [NodeID])
+        case check([BlobDigest])
+        case found(TreeSearches.Findings)
+        case copied(BlobDigest, for: TreeCopies.Owner, holders: [NodeID])
+    }
+
+    /// The deadlines of its parts.
+    package enum Timer: Sendable {
+        case search(UInt64)
+        case copy(UInt64)
+        case repair
+        case sweep
+    }
+
+    /// How many of the highest-ranked peers the first wave of a search asks.
+    private static let likelyRanks = 3
+    /// How many hints are remembered.
+    private static let hintsMax = 64
+
+    private let mutation: NodeMutation?
+    /// Which trees the task table names.
+    package private(set) var index: TreeIndex
+    /// Which trees are on this node's disk.
+    package private(set) var stored: TreeRetention
+    private(set) var fetches = TreeFetches()
+    private(set) var searches = TreeSearches()
+    private(set) var copies: TreeCopies
+    /// Which of those lack copies.
+    package private(set) var repair: TreeRepair
+    /// The reachable peers that have `FeatureLevel.files`.
+    private var peers: [NodeID] = []
+    /// The peers whose copies do not count during a handover.
+    private var avoided: [NodeID] = []
+    private var hints: [(tree: BlobDigest, holder: NodeID)] = []
+    private var counter: QueryCounter
+    /// Whether the store has said which trees it has; until then peers get no answer.
+    package private(set) var hasInventory = false
+
+    init(
+        node: NodeID, timing: BlobTiming, mutation: NodeMutation?, _ table: TaskTable,
+        counter: QueryCounter
+    ) {
+        self.mutation = mutation
+        index = TreeIndex(mutation: mutation)
+        stored = TreeRetention(timing: timing)
+        copies = TreeCopies(node: node, timing: timing)
+        repair = TreeRepair(timing: timing)
+        self.counter = counter
+        for record in table.records { _ = index.update(record, table) }
+    }
+
+    // MARK: The rest of the node
+
+    /// Carries out a command.
+    package mutating func handle(_ command: Command, at now: Instant) -> [Action] {
+        switch command {
+        case .need(let tree):
+            guard stored[tree] == nil else { return [.treeArrived(tree)] }
+            return fetches.need(tree, isNeeded: true, peers: peers)
+        case .copy(let tree, let owner, let count, let first):
+            return copy(tree, for: owner, count: count, preferring: first, at: now)
+        case .locate(let tree, let owner): return search([tree], for: owner, at: now)
+        case .hint(let tree, let holder):
+            hints = hints.suffix(TreeService.hintsMax - 1) + [(tree, holder)]
+            return []
+        case .pinOutputs(let task, let isNeeded):
+            return index.pinOutputs(of: task, isNeeded).flatMap { watch($0, at: now) }
+        case .supersede(let tree): return stored.supersede(tree, at: now)
+        case .handOver(let nodes):
+            avoided = peers.allSatisfy(nodes.contains) ? [] : nodes
+            return startHandover(at: now)
+        case .findSources(let tree, let tried):
+            return search([tree], for: .fetch, excluding: tried, at: now)
+        case .check(let trees): return search(trees, for: .repair, excluding: avoided, at: now)
+        case .found(let findings): return found(findings, at: now)
+        case .copied(let tree, let owner, let holders):
+            return copied(tree, for: owner, holders: holders, at: now)
+        }
+    }
+
+    /// A task's record has changed, or was collected.
+    package mutating func taskChanged(_ task: TaskID, _ table: TaskTable, at now: Instant)
+        -> [Action]
+    {
+        let record = table.record(task)
+        let hasCheckpoints = record?.spec.checkpoint != nil || record?.kind.standsForItself == false
+        let checkpoints = hasCheckpoints ? index.checkpoints(of: task) : []
+        let trees = record.map { index.update($0, table) } ?? index.remove(task, table)
+        for sketch in record?.spec.sketches ?? [] { stored.describe(sketch) }
+        return trees.flatMap { tree in
+            stored.setNamed(tree, isProtected(tree), at: now) + watch(tree, at: now)
+                + (checkpoints.contains(tree) ? stored.supersede(tree, at: now) : [])
+        }
+    }
+
+    /// These peers are reachable and have `FeatureLevel.files`.
+    mutating func peersChanged(_ peers: [NodeID], at now: Instant) -> [Action] {
+        guard peers != self.peers else { return [] }
+        self.peers = peers
+        return stored.count > 0 ? repair.rescan(at: now) : []
+    }
+
+    /// The node has got a lease, or has lost it.
+    package mutating func setInTouch(_ isInTouch: Bool, at now: Instant) {
+        stored.setInTouch(isInTouch, at: now)
+    }
+
+    /// A peer's task table is equal to this node's.
+    package mutating func tableAgreed() { stored.tableAgreed() }
+
+    /// The node is leaving or draining; `repair.isHandoverOver` says when it may go on.
+    package mutating func startHandover(at now: Instant) -> [Action] {
+        repair.startHandover(hasTrees: stored.count > 0, at: now)
+    }
+
+    /// The handover is over, or the node stays after all.
+    package mutating func cancelHandover() {
+        avoided = []
+        repair.cancelHandover()
+    }
+
+    /// Whether any reachable peer can store trees.
+    package var hasPeers: Bool { !peers.isEmpty }
+
+    /// The peers that are asked to take copies.
+    private var keepers: [NodeID] {
+        avoided.isEmpty ? peers : peers.filter { !avoided.contains($0) }
+    }
+
+    /// What the table needs those stored trees for that no other node is known to have.
+    package var unshared: [TreeIndex.Use] {
+        stored.digests.compactMap { repair.partner(of: $0) == nil ? index[$0] : nil }
+    }
+
+    /// Acts on a deadline, if it still matters.
+    mutating func expired(_ timer: Timer, at now: Instant) -> [Action] {
+        switch timer {
+        case .search(let id): return searches.expired(id, peers: peers, at: now)
+        case .copy(let id): return copies.poll(id, peers: keepers, at: now)
+        case .repair:
+            let targets = mutation.isOn(.skipsRepair) ? [] : peers
+            return repair.expired(stored, index, peers: targets, at: now)
+        case .sweep:
+            let (dropped, timers) = stored.sweep(
+                index, hasPeers: !peers.isEmpty, isInUse: copies.isCopying, at: now)
+            for tree in dropped { repair.setPartner(nil, of: tree.digest) }
+            return dropped.isEmpty ? timers : timers + [.store(.drop(dropped))]
+        }
+    }
+
+    // MARK: The store
+
+    /// Takes in what the store reports about trees; other events are ignored.
+    package mutating func handle(_ event: BlobEvent, at now: Instant) -> [Action] {
+        switch event {
+        case .inventory(let trees):
+            hasInventory = true
+            return trees.flatMap { add($0, at: now) }
+        case .stored(let tree): return add(tree, at: now)
+        case .lost(let trees): return trees.flatMap { lost($0) }
+        case .progress(.tree(let tree), let bytes):
+            fetches.progress(tree, receivedBytes: bytes)
+            return []
+        case .fetched(.tree(let tree), let result):
+            if result == .complete, stored[tree] != nil, let source = fetches.source(of: tree) {
+                repair.setPartner(source, of: tree)
+            }
+            return fetches.fetched(tree, result, peers: peers)
+        case .usage(let used, let budget):
+            return stored.usage(usedBytes: used, budgetBytes: budget, at: now)
+        case .progress, .fetched, .outputsStored, .snapshotTaken, .checkpointStored: return []
+        }
+    }
+
+    private mutating func add(_ tree: StoredTree, at now: Instant) -> [Action] {
+        let timers = stored.add(tree, isNamed: isProtected(tree.digest), at: now)
+        if let sketch = index[tree.digest]?.sketch { stored.describe(sketch) }
+        return timers + watch(tree.digest, at: now) + fetches.stored(tree.digest)
+    }
+
+    /// A damaged tree that a task names is fetched again, since its other holders may count on it.
+    private mutating func lost(_ tree: BlobDigest) -> [Action] {
+        stored.remove(tree)
+        repair.setPartner(nil, of: tree)
+        guard index[tree] != nil, !mutation.isOn(.skipsRepair) else { return [] }
+        return fetches.need(tree, isNeeded: false, peers: peers)
+    }
+
+    private func isProtected(_ tree: BlobDigest) -> Bool {
+        index[tree] != nil && !mutation.isOn(.dropsNamedTrees)
+    }
+
+    private mutating func watch(_ tree: BlobDigest, at now: Instant) -> [Action] {
+        guard stored[tree] != nil, let use = index[tree] else { return [] }
+        return repair.watch(tree, isPinned: use.isPinned, at: now)
+    }
+
+    // MARK: Peers
+
+    /// Takes in a peer's message about trees; other messages are ignored.
+    package mutating func received(
+        _ message: BlobMessage, from peer: NodeID, isLeaving: Bool, at now: Instant
+    ) -> [Action] {
+        switch message {
+        case .query(let id, let trees) where hasInventory:
+            let held = trees.filter { stored[$0] != nil }
+            return [.send(blobs: .holdings(id, held, isLeaving: isLeaving), to: peer)]
+        case .holdings(let id, let trees, let isPeerLeaving):
+            return searches.answered(
+                id, by: peer, holding: trees, isLeaving: isPeerLeaving, peers: peers, at: now)
+        case .keep(let id, let request) where hasInventory:
+            guard !isLeaving, accepts(request) else {
+                return [.send(blobs: .kept(id, .refused, receivedBytes: 0), to: peer)]
+            }
+            guard stored[request.tree] != nil else {
+                return fetches.keep(request, for: peer, wait: id, peers: peers)
+            }
+            stored.promise(request.tree, at: now)
+            return [.send(blobs: .kept(id, .stored, receivedBytes: 0), to: peer)]
+        case .kept(let id, let state, let bytes):
+            return copies.answered(
+                id, by: peer, state, receivedBytes: bytes, peers: keepers, at: now)
+        default: return []
+        }
+    }
+
+    private func accepts(_ request: BlobMessage.KeepRequest) -> Bool {
+        request.isUrgent || stored[request.tree] != nil || fetches.isFetching(request.tree)
+            || stored.hasSpareRoom(for: fetches.promisedBytes &+ request.diskBytes)
+    }
+
+    // MARK: Searches and copies
+
+    private mutating func search(
+        _ trees: [BlobDigest], for owner: TreeSearches.Owner, excluding excluded: [NodeID] = [],
+        at now: Instant
+    ) -> [Action] {
+        let reachable = Set(peers)
+        let questions = trees.map { tree -> (tree: BlobDigest, likely: [NodeID]) in
+            if owner == .repair, let partner = repair.partner(of: tree), reachable.contains(partner)
+            {
+                return (tree, [partner])
+            }
+            var likely = Array(Rendezvous.ranked(peers, for: tree).prefix(TreeService.likelyRanks))
+            let known = index[tree]?.likelyHolder ?? hints.last { $0.tree == tree }?.holder
+            if let known, reachable.contains(known), !likely.contains(known) {
+                likely.append(known)
+            }
+            return (tree, likely)
+        }
+        return searches.start(
+            counter.next(), for: owner, questions, excluding: excluded, peers: peers, at: now)
+    }
+
+    private mutating func found(_ findings: TreeSearches.Findings, at now: Instant) -> [Action] {
+        guard let tree = findings.trees.first else { return [] }
+        let holders = findings.holders[tree] ?? []
+        switch findings.owner {
+        case .client(let request): return [.replyHolders(request, holders)]
+        case .submission(let request): return [.inputsCopied(request, copies: holders.count)]
+        case .fetch: return fetches.found(holders.filter(peers.contains), of: tree, peers: peers)
+        case .repair: return repair.checked(findings, stored, index, at: now)
+        }
+    }
+
+    private mutating func copy(
+        _ tree: BlobDigest, for owner: TreeCopies.Owner, count: Int, preferring first: NodeID?,
+        at now: Instant
+    ) -> [Action] {
+        var isUrgent = true
+        if case .repair = owner { isUrgent = index[tree]?.isPinned == true }
+        if case .submission(let request) = owner, mutation.isOn(.acknowledgesBeforeCopy) {
+            return [.inputsCopied(request, copies: count)]
+        }
+        let request = BlobMessage.KeepRequest(
+            tree: tree, diskBytes: stored[tree]?.diskBytes ?? 0, isUrgent: isUrgent)
+        return copies.start(
+            counter.next(), for: owner, request, wanted: count - 1, preferring: first,
+            peers: keepers, at: now)
+    }
+
+    private mutating func copied(
+        _ tree: BlobDigest, for owner: TreeCopies.Owner, holders: [NodeID], at now: Instant
+    ) -> [Action] {
+        let isHere = stored[tree] != nil
+        if isHere, let partner = holders.first { repair.setPartner(partner, of: tree) }
+        let count = holders.count + (isHere ? 1 : 0)
+        switch owner {
+        case .client(let request):
+            stored.promise(tree, at: now)
+            return [.reply(request, .treeCopies(count))]
+        case .submission(let request): return [.inputsCopied(request, copies: count)]
+        case .outputs(let container): return [.outputCopied(container, tree)]
+        case .checkpoint(let container): return [.checkpointCopied(container, copies: count)]
+        case .repair: return repair.copied(isStored: !holders.isEmpty, stored, index, at: now)
+        }
+    }
+}

@@ -1,0 +1,149 @@
+package import Messaging
+package import Model
+
+/// Why a node can't run a task, however much room it has.
+package enum Ineligibility: Hashable, Sendable {
+    /// The node was started with `--no-tasks`.
+    case noTasks
+    /// The node is starting, shutting down or leaving; only the node itself knows that.
+    case stopping
+    /// Something is wrong with the node at the moment.
+    case troubled(NodeTrouble)
+    /// The node does not advertise whether it allows what the task needs; `release` if that is why.
+    case unconfirmed(release: String?)
+    /// An operator has drained the node, or is draining it, perhaps with a reason.
+    case drained(state: String, reason: String)
+    /// The task is constrained to a label that the node lacks.
+    case missingLabel(String)
+    /// The task names other nodes, or excludes this one.
+    case ruledOut(NodeConstraint)
+    /// The task requests more than the node's whole capacity.
+    case tooSmall
+    /// The task requests more of a named resource than the node has.
+    case lacksResource(ResourceCounts.Entry, offered: UInt32)
+    /// The volume is outside the allowed directories.
+    case volumeForbidden(String)
+    /// The root file system is outside the allowed directories.
+    case rootfsForbidden(String)
+    /// The task's software was built for another kind of machine.
+    case otherArchitecture(String, wanted: String)
+    /// The task's software needs a file of the node that is not there.
+    case missingFile(String)
+    /// The task names resource limits, and the node can't enforce any.
+    case noResourceLimits
+    /// The task adds a capability that is not allowed.
+    case capabilityForbidden(String)
+    /// The task wants the host's network, which is not allowed.
+    case hostNetworkForbidden
+    /// The task wants connections out, which are not allowed.
+    case outboundNetworkForbidden
+    /// The task names a disk limit, and the node can't enforce it.
+    case noDiskQuotas
+    /// The task wants a private user namespace, and the node has no UIDs to map into it.
+    case noUserNamespaces
+    /// The task names a user other than root, and the node has no subordinate UIDs.
+    case noSubordinateUsers
+    /// The task must run as the Unix user who submitted it, and the node is rootless.
+    case noHostUsers
+    /// The task has a required field, with this tag, that the node's version does not know.
+    case unknownField(String)
+
+    /// Whether resuming the node would lift it.
+    package var isDrain: Bool {
+        if case .drained = self { true } else { false }
+    }
+
+    /// Whether it is a fault of the node, and no setting.
+    package var isTrouble: Bool {
+        if case .troubled = self { true } else { false }
+    }
+}
+
+extension Ineligibility: CustomStringConvertible {
+    /// The reason as a predicate, to follow "the node" or a node's name.
+    package var description: String {
+        switch self {
+        case .noTasks: "runs no tasks: it was started with --no-tasks"
+        case .stopping: "does not accept tasks: it is shutting down or leaving"
+        case .troubled(let trouble): trouble.predicate()
+        case .unconfirmed(let release?):
+            "runs release \(release), which does not say what it allows"
+        case .unconfirmed(nil): "allows too many directories to tell other nodes which"
+        case .drained(let state, let reason): "is \(state)\(reason.isEmpty ? "" : " (\(reason))")"
+        case .missingLabel(let label): "does not have the label \(label)"
+        case .ruledOut(let constraint): "is ruled out by the constraint \(constraint)"
+        case .tooSmall: "is too small: the task requests more than the node's total capacity"
+        case .lacksResource(let wanted, offered: 0): "does not have the resource \(wanted.name)"
+        case .lacksResource(let wanted, let offered):
+            "has only \(offered) of the resource \(wanted.name), and the task requests "
+                + "\(wanted.count)"
+        case .volumeForbidden(let path): "does not allow the volume \(path) (--allow-volume)"
+        case .rootfsForbidden(let path):
+            "does not allow the root file system \(path) (--allow-volume)"
+        case .otherArchitecture(let own, let wanted):
+            "has the architecture \(own), and the task's software is built for \(wanted)"
+        case .missingFile(let path): "does not have \(path), which the task's software needs"
+        case .noResourceLimits: "can't limit memory, CPU or processes: it is rootless"
+        case .capabilityForbidden(let name): "does not allow the capability \(name) (--allow-cap)"
+        case .hostNetworkForbidden: "does not allow host networking (--allow-host-network)"
+        case .outboundNetworkForbidden:
+            "does not allow outbound networking (--allow-outbound-network)"
+        case .noDiskQuotas: "can't limit disk usage: its data directory has no project quotas"
+        case .noUserNamespaces: "can't create a private user namespace (--userns): it is rootless"
+        case .noSubordinateUsers:
+            "can only run tasks as root: it is rootless and has no subordinate UIDs (configure "
+                + "/etc/subuid)"
+        case .noHostUsers: "can't run the task as the Unix user who submitted it: it is rootless"
+        case .unknownField(let tag):
+            "runs an older version that does not support an option of the task (field \(tag))"
+        }
+    }
+}
+
+extension Ineligibility {
+    /// What lifts it on the named node; `nil` if it ends by itself.
+    package func remedy(on node: String) -> String? {
+        func restart(with option: String, _ value: String) -> String {
+            "restart \(node) with \(option) \(Ineligibility.quoted(value))"
+        }
+        let asRoot = "add a node whose daemon runs as root"
+        return switch self {
+        case .noTasks: "restart \(node) without --no-tasks"
+        case .stopping: nil
+        case .troubled(let trouble): trouble.remedy(on: node)
+        case .unconfirmed: "run 'client why' on \(node), which knows what it allows"
+        case .drained: "run 'client nodes resume \(node)' when its maintenance is over"
+        case .missingLabel(let label): restart(with: "--label", label)
+        case .ruledOut(let constraint): "submit the task without the constraint \(constraint)"
+        case .tooSmall: "request less with --cpus and --memory (or add a larger node)"
+        case .lacksResource(let wanted, _):
+            "add a node that has \(wanted.count) of the resource \(wanted.name)"
+        case .volumeForbidden(let path), .rootfsForbidden(let path):
+            restart(with: "--allow-volume", path)
+        case .otherArchitecture(_, let wanted): "add a node with the architecture \(wanted)"
+        case .missingFile(let path): "install \(path) on \(node)"
+        case .noResourceLimits:
+            "submit the task with --best-effort to run it without limits (or \(asRoot))"
+        case .capabilityForbidden(let name): restart(with: "--allow-cap", name)
+        case .hostNetworkForbidden: "restart \(node) with --allow-host-network"
+        case .outboundNetworkForbidden: "restart \(node) with --allow-outbound-network"
+        case .noDiskQuotas:
+            "submit the task with --best-effort to run it without a disk limit (or add a node that "
+                + "runs as root, with its data directory on a file system mounted with prjquota)"
+        case .noUserNamespaces: "submit the task without --userns (or \(asRoot))"
+        case .noSubordinateUsers:
+            "submit the task without --user (or give the daemon's user a range in /etc/subuid and "
+                + "/etc/subgid on \(node), and restart it)"
+        case .noHostUsers: asRoot
+        case .unknownField: "upgrade \(node)"
+        }
+    }
+
+    /// A value as one word for a shell.
+    package static func quoted(_ value: String) -> String {
+        let isPlain = value.allSatisfy {
+            $0.isASCII && ($0.isLetter || $0.isNumber || "/_-+=.,:@%".contains($0))
+        }
+        return isPlain ? value : "'" + value.map { $0 == "'" ? "'\\''" : "\($0)" }.joined() + "'"
+    }
+}

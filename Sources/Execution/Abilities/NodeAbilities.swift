@@ -1,0 +1,126 @@
+package import Gossip
+import Model
+
+/// What a node can do for a task, and what its operator allows.
+///
+/// A node knows its own directories and capabilities by name. Peers know fingerprints of them, which
+/// serve explanations and turns, and never permit anything.
+package struct NodeAbilities: Sendable {
+    /// The bits of `NodeReport.abilities`.
+    struct Flags: OptionSet, Sendable {
+        let rawValue: UInt8
+
+        static let runsTasks = Flags(rawValue: 1 << 0)
+        static let limitsResources = Flags(rawValue: 1 << 1)
+        static let limitsDisk = Flags(rawValue: 1 << 2)
+        static let allowsHostNetwork = Flags(rawValue: 1 << 3)
+        static let hasOtherUsers = Flags(rawValue: 1 << 4)
+        static let hasUsersToGive = Flags(rawValue: 1 << 5)
+        static let allowsOutboundNetwork = Flags(rawValue: 1 << 6)
+    }
+
+    private enum Grants {
+        case named(directories: [String], capabilities: [String])
+        case fingerprints([UInt32])
+        case assumed(Bool)
+    }
+
+    private let flags: Flags
+    private let grants: Grants
+    /// Its machine, if it says.
+    let architecture: String?
+    /// Fingerprints of the system files that a peer says it lacks; `SystemFiles` has this node's.
+    private let missingFiles: [UInt32]
+
+    /// This node's own.
+    package init(_ configuration: some ExecutionSettings) {
+        let settings: [(Flags, Bool)] = [
+            (.runsTasks, configuration.takesTasks),
+            (.limitsResources, configuration.limitsResources),
+            (.limitsDisk, configuration.limitsDisk),
+            (.allowsHostNetwork, configuration.allowsHostNetwork),
+            (.allowsOutboundNetwork, configuration.allowsOutboundNetwork),
+            (.hasOtherUsers, configuration.hasOtherUsers),
+            (.hasUsersToGive, configuration.hasUsersToGive),
+        ]
+        flags = Flags(settings.filter(\.1).map(\.0))
+        grants = .named(
+            directories: configuration.volumesAllowed,
+            capabilities: configuration.capabilitiesAllowed)
+        (architecture, missingFiles) = (configuration.architecture, [])
+    }
+
+    /// A peer's; whatever it does not report counts as `assumption`.
+    init(_ member: NodeMetadata, assuming assumption: Bool) {
+        grants = member.report?.grants.map(Grants.fingerprints) ?? .assumed(assumption)
+        architecture = member.report?.architecture
+        missingFiles = member.report?.missingFiles ?? []
+        if let report = member.report {
+            flags = Flags(rawValue: report.abilities)
+        } else {
+            // Only a drain and --no-tasks make a member say that it takes no tasks.
+            let runsTasks = member.isEligible || member.drain != nil
+            flags = runsTasks ? assumption ? Flags(rawValue: .max) : .runsTasks : []
+        }
+    }
+
+    /// What peers are told.
+    package var report: NodeReport {
+        var report = NodeReport(abilities: flags.rawValue, grants: nil)
+        report.architecture = architecture
+        guard case .named(let directories, let capabilities) = grants else { return report }
+        // A directory begins with a slash, and a capability never does.
+        report.grants = Set((directories + capabilities).map(Self.key)).sorted()
+        return report
+    }
+
+    /// The fingerprint by which peers know a path or a capability.
+    package static func key(_ name: String) -> UInt32 { hash(name.utf8) }
+
+    /// Whether the node is known to lack a system file.
+    func lacks(file: String) -> Bool {
+        !missingFiles.isEmpty && missingFiles.contains(Self.key(file))
+    }
+
+    func has(_ flag: Flags) -> Bool { flags.contains(flag) }
+
+    /// Whether a path lies in an allowed directory; the runner resolves symbolic links.
+    func allows(path: String) -> Bool {
+        switch grants {
+        case .assumed(let isAllowed): return isAllowed
+        case .named(let directories, _):
+            return directories.contains {
+                path == $0 || path.hasPrefix($0.hasSuffix("/") ? $0 : $0 + "/")
+            }
+        case .fingerprints(let allowed):
+            // The path itself, or a parent with or without its slash.
+            var prefix = Self.hash([])
+            for byte in path.utf8 {
+                let longer = Self.hash(CollectionOfOne(byte), after: prefix)
+                if byte == UInt8(ascii: "/"), allowed.contains(prefix) || allowed.contains(longer) {
+                    return true
+                }
+                prefix = longer
+            }
+            return allowed.contains(prefix)
+        }
+    }
+
+    /// Whether a task may have a capability beyond the usual ones.
+    func allows(capability: String) -> Bool {
+        let names = [capability, Capabilities.all]
+        return switch grants {
+        case .assumed(let isAllowed): isAllowed
+        case .named(_, let capabilities): names.contains(where: capabilities.contains)
+        case .fingerprints(let allowed):
+            names.contains { allowed.contains(Self.key($0)) }
+        }
+    }
+
+    /// 32-bit FNV-1a; all versions must compute the same.
+    private static func hash(
+        _ bytes: some Sequence<UInt8>, after start: UInt32 = 2_166_136_261
+    ) -> UInt32 {
+        bytes.reduce(start) { ($0 ^ UInt32($1)) &* 16_777_619 }
+    }
+}

@@ -1,0 +1,74 @@
+import Content
+import Model
+import Table
+
+/// Asks the members for a task's checkpoints after its grant, before the attempt chooses one.
+///
+/// The lock's release can overtake the table's push. An attempt that trusted its own table would then
+/// start too far back, and its first checkpoint would outrank all the work before it.
+package struct CheckpointInquiries: Sendable {
+    /// Who has not told of its checkpoints.
+    package struct Hearing: Sendable {
+        /// The members that were silent or out of reach.
+        var unheard: Set<NodeID> = []
+        /// Whether all that were in reach have answered.
+        var isComplete = true
+    }
+
+    private struct Inquiry: Sendable {
+        let claim: ContainerID
+        let end: Instant
+        /// The peers that were asked, and have not answered.
+        var silent: [NodeID]
+        /// Those, and the members that could not be asked.
+        var unheard: Set<NodeID>
+    }
+
+    private static let repeatInterval: Duration = .milliseconds(250)
+
+    private let wait: Duration
+    /// One for each claim at most.
+    private var inquiries: [UInt64: Inquiry] = [:]
+
+    init(timing: BlobTiming) {
+        wait = timing.inquiryWait
+    }
+
+    /// Asks the reachable peers among the other members; ends with the supervisor's `resume`.
+    mutating func start(
+        _ number: UInt64, for claim: ContainerID, peers: [NodeID], among others: [NodeID],
+        at now: Instant
+    )
+        -> [Action]
+    {
+        inquiries[number] = Inquiry(
+            claim: claim, end: now + wait, silent: peers, unheard: Set(others))
+        return poll(number, at: now)
+    }
+
+    /// Asks the silent peers again, or goes on without them.
+    mutating func poll(_ number: UInt64, at now: Instant) -> [Action] {
+        guard let inquiry = inquiries[number] else { return [] }
+        guard now < inquiry.end, !inquiry.silent.isEmpty else { return finish(number) }
+        let query = BlobMessage.checkpointQuery(number, inquiry.claim.task)
+        return [.timer(.checkpoints(.inquiry(number)), due: now + Self.repeatInterval)]
+            + inquiry.silent.map { .send(blobs: query, to: $0) }
+    }
+
+    /// Joins a peer's answer into the table.
+    mutating func answered(_ number: UInt64, by peer: NodeID, _ register: CheckpointRegister)
+        -> [Action]
+    {
+        guard let inquiry = inquiries[number], inquiry.silent.contains(peer) else { return [] }
+        inquiries[number]?.silent.removeAll { $0 == peer }
+        inquiries[number]?.unheard.remove(peer)
+        return [.table(.writeCheckpoints(inquiry.claim.task, register))]
+            + (inquiry.silent == [peer] ? finish(number) : [])
+    }
+
+    private mutating func finish(_ number: UInt64) -> [Action] {
+        guard let inquiry = inquiries.removeValue(forKey: number) else { return [] }
+        let hearing = Hearing(unheard: inquiry.unheard, isComplete: inquiry.silent.isEmpty)
+        return [.supervisor(.resume(inquiry.claim, hearing))]
+    }
+}

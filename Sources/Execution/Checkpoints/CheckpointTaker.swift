@@ -1,0 +1,301 @@
+import Content
+import Messaging
+package import Model
+import Table
+
+/// Has the checkpoints of this node's attempts stored, and records them in the table.
+///
+/// A periodic one is recorded once a second node has its tree, so it never displaces a checkpoint that
+/// would survive this node. A final one is recorded at once; `AttemptEndings` waits for its copy.
+/// With several nodes, rank 0 has `CheckpointRounds` do the storing, and another rank takes only its
+/// final part.
+package struct CheckpointTaker: Sendable {
+    /// What the taker reads about the rest of the node, for one attempt.
+    struct Context {
+        /// What the table knows of the task's checkpoints.
+        let register: CheckpointRegister
+        /// Whether the program runs, or as rank 0 has succeeded before the others, under a live claim.
+        let isRunning: Bool
+        /// Whether no other node could take a copy, and this one has a lease all the same.
+        let isAlone: Bool
+        let storedTrees: TreeRetention
+        let wallTime: WallTime
+        let now: Instant
+    }
+
+    /// The deadlines of an attempt.
+    package enum Timer: Sendable {
+        /// Another interval has passed.
+        case interval(ContainerID)
+        /// The store should have answered about the final checkpoint by now.
+        case finalOverdue(ContainerID)
+
+        var attempt: ContainerID {
+            switch self {
+            case .interval(let id), .finalOverdue(let id): id
+            }
+        }
+    }
+
+    private enum Step: Equatable, Sendable {
+        case idle
+        case storing(since: Instant)
+        case copying
+        case finishing
+    }
+
+    private enum Role: Sendable { case single, rankZero, otherRank }
+
+    private struct Attempt: Sendable {
+        let role: Role
+        let spec: CheckpointSpec
+        let files: TaskFiles
+        /// The last checkpoint that it recorded, or else the one that it began with.
+        var recorded: Checkpoint?
+        /// A later state of the folder that only this node is known to store.
+        var pending: (tree: FileTree, time: WallTime)?
+        var step = Step.idle
+        /// Whether an interval has passed since the current step's checkpoint was asked for.
+        var isDue = false
+        var hasRemarked = false
+    }
+
+    private let storeWait: Duration
+    private let mutation: NodeMutation?
+    private var attempts: [ContainerID: Attempt] = [:]
+
+    init(timing: BlobTiming, mutation: NodeMutation?) {
+        storeWait = timing.storeWait
+        self.mutation = mutation
+    }
+
+    // MARK: Events
+
+    /// The program runs; `spec.checkpoint.start` is what its folder was last known to hold.
+    mutating func begin(_ id: ContainerID, _ spec: TaskSpec, at now: Instant) -> [Action] {
+        invariant(spec.takesCheckpoints, "\(id) takes periodic checkpoints, which are not its job")
+        guard attempts[id] == nil, let attempt = attempt(spec) else { return [] }
+        attempts[id] = attempt
+        return [.timer(.checkpoints(.taker(.interval(id))), due: now + attempt.spec.pace)]
+    }
+
+    /// Takes a periodic checkpoint without waiting for the interval.
+    mutating func takeNow(_ id: ContainerID, _ context: Context) -> [Action] {
+        guard attempts[id]?.step == .idle, context.isRunning else { return [] }
+        attempts[id]?.isDue = true
+        return rest(id, context)
+    }
+
+    /// The program has exited; ends with the supervisor's `checkpointTaken`.
+    mutating func finish(
+        _ id: ContainerID, _ spec: TaskSpec, _ exit: ExitStatus, _ context: Context
+    ) -> [Action] {
+        attempts[id] = attempts[id] ?? attempt(spec)
+        attempts[id]?.step = .finishing
+        let isSuccess = exit.code == 0 || mutation.isOn(.trustsKilledPrograms)
+        return [.timer(.checkpoints(.taker(.finalOverdue(id))), due: context.now + storeWait)]
+            + request(id, isSuccess ? .exited : exit.code < 128 ? .failed : .killed, context)
+    }
+
+    /// Acts on a deadline, if it still matters.
+    mutating func expired(_ timer: Timer, _ context: Context) -> [Action] {
+        let id = timer.attempt
+        guard case .interval = timer else {
+            return conclude(id, .notStored(CheckpointFailure(.timedOut)), context)
+        }
+        guard let attempt = attempts[id], attempt.step != .finishing else { return [] }
+        guard context.isRunning else {
+            attempts[id] = nil
+            return []
+        }
+        attempts[id]?.isDue = true
+        let next = Action.timer(.checkpoints(.taker(timer)), due: context.now + attempt.spec.pace)
+        if case .storing(let since) = attempt.step,
+            context.now - since > attempt.spec.interval + storeWait
+        {
+            return [next] + note(CheckpointFailure(.timedOut), of: id, context)
+        }
+        return attempt.step == .idle ? [next] + rest(id, context) : [next]
+    }
+
+    /// The store has answered.
+    mutating func stored(
+        _ id: ContainerID, _ occasion: CheckpointRequest.Occasion, _ result: CheckpointResult,
+        _ context: Context
+    ) -> [Action] {
+        guard occasion == .periodic else { return conclude(id, result, context) }
+        guard let step = attempts[id]?.step, step == .finishing || context.isRunning else {
+            return []
+        }
+        let discards = take(result, of: id, context)
+        // It stands in for the final one, should that fail.
+        guard step != .finishing else { return discards }
+        if case .notStored(let failure) = result {
+            // A rank is ending, and the final checkpoint tells what comes of that.
+            let warning = failure.cause == .interrupted ? [] : note(failure, of: id, context)
+            return warning + rest(id, context)
+        }
+        guard let tree = attempts[id]?.pending?.tree.digest else {
+            return discards + rest(id, context)
+        }
+        attempts[id]?.step = .copying
+        guard !mutation.isOn(.recordsUncopiedCheckpoints) else {
+            return discards + copied(id, copies: 2, context)
+        }
+        return discards + [.trees(.copy(tree, for: .checkpoint(id), copies: 2))]
+    }
+
+    /// The wait for a periodic checkpoint's copy is over, and this many nodes store it.
+    mutating func copied(_ id: ContainerID, copies: Int, _ context: Context) -> [Action] {
+        guard attempts[id]?.step == .copying, context.isRunning else { return [] }
+        invariant(attempts[id]?.pending != nil, "\(id) waits for the copy of no checkpoint")
+        guard copies >= (context.isAlone ? 1 : 2) else {
+            return note(CheckpointFailure(.notCopied), of: id, context) + rest(id, context)
+        }
+        return record(id, sequence: nextSequence(of: id, context)) + rest(id, context)
+    }
+
+    /// Records a remark, unless the attempt has made one.
+    mutating func remark(_ remark: CheckpointRemark, on id: ContainerID) -> [Action] {
+        guard attempts[id]?.hasRemarked == false else { return [] }
+        attempts[id]?.hasRemarked = true
+        let extras = CheckpointExtras(remark: .init(token: id.token, remark: remark))
+        return [
+            .table(.writeCheckpointExtras(id.task, extras)),
+            .warning(about: id.task, remark.message),
+        ]
+    }
+
+    // MARK: Steps
+
+    private func attempt(_ spec: TaskSpec) -> Attempt? {
+        let role: Role =
+            spec.kind.startsAlone ? .single : spec.kind.standsForItself ? .rankZero : .otherRank
+        return spec.checkpoint.map {
+            Attempt(
+                role: role, spec: $0, files: spec.files ?? TaskFiles(inputs: nil),
+                recorded: role == .otherRank ? nil : $0.start)
+        }
+    }
+
+    /// Waits for the next interval, unless that has passed.
+    private mutating func rest(_ id: ContainerID, _ context: Context) -> [Action] {
+        guard attempts[id]?.isDue == true else {
+            attempts[id]?.step = .idle
+            return []
+        }
+        attempts[id]?.isDue = false
+        attempts[id]?.step = .storing(since: context.now)
+        return request(id, .periodic, context)
+    }
+
+    private func request(
+        _ id: ContainerID, _ occasion: CheckpointRequest.Occasion, _ context: Context
+    ) -> [Action] {
+        guard let attempt = attempts[id] else { return [] }
+        // With a pending tree, "unchanged" could refer to either; but a round needs a tree to build on.
+        // And a damaged tree is stored again.
+        let isClear = attempt.pending == nil || attempt.role == .rankZero
+        let previous = isClear ? attempt.recorded?.tree.digest : nil
+        var request = CheckpointRequest(
+            spec: attempt.spec, files: attempt.files, occasion: occasion,
+            previous: previous.flatMap { context.storedTrees[$0]?.digest })
+        if attempt.role == .rankZero { return [.checkpoints(.startRound(id, request))] }
+        if attempt.role == .otherRank { request.step = .read(round: nil) }
+        return [.store(.storeCheckpoint(id, request))]
+    }
+
+    /// Makes a stored tree the pending one unless it is recorded, and lets go of the one before.
+    private mutating func take(_ result: CheckpointResult, of id: ContainerID, _ context: Context)
+        -> [Action]
+    {
+        guard let attempt = attempts[id] else { return [] }
+        var tree: FileTree?
+        var actions: [Action] = []
+        switch result {
+        case .stored(let stored): tree = stored
+        case .storedWithRemark(let stored, let text):
+            (tree, actions) = (stored, remark(text, on: id))
+        case .unchanged: break
+        case .notStored, .setAside: return []
+        }
+        if tree == attempt.recorded?.tree { tree = nil }
+        guard tree != attempt.pending?.tree else { return actions }
+        attempts[id]?.pending = tree.map { ($0, context.wallTime) }
+        return actions + (attempt.pending.map { [.trees(.supersede($0.tree.digest))] } ?? [])
+    }
+
+    private mutating func conclude(
+        _ id: ContainerID, _ result: CheckpointResult, _ context: Context
+    ) -> [Action] {
+        guard attempts[id]?.step == .finishing else { return [] }
+        var actions = take(result, of: id, context)
+        switch result {
+        case .notStored(let failure), .setAside(_, let failure):
+            actions += record(id, sequence: nextSequence(of: id, context))
+            actions += note(failure, of: id, sequence: Checkpoint.finalSequence, context)
+        case .stored, .storedWithRemark, .unchanged:
+            actions += record(id, sequence: Checkpoint.finalSequence)
+        }
+        if case .setAside(let tree, _) = result, !mutation.isOn(.discardsDoubtfulFolders) {
+            let folder = Checkpoint(
+                token: id.token, sequence: Checkpoint.finalSequence, tree: tree,
+                time: context.wallTime)
+            actions.append(.setAside(folder, of: id.task, because: .interrupted))
+        }
+        let last = attempts.removeValue(forKey: id)?.recorded
+        return actions + [.supervisor(.checkpointTaken(id, last))]
+    }
+
+    /// Writes the pending checkpoint into the table, if there is one.
+    private mutating func record(_ id: ContainerID, sequence: UInt64) -> [Action] {
+        guard let (tree, time) = attempts[id]?.pending else { return [] }
+        invariant(tree != attempts[id]?.recorded?.tree, "\(id) records one folder twice in a row")
+        invariant(
+            sequence < Checkpoint.finalSequence || attempts[id]?.step == .finishing,
+            "\(id) records a final checkpoint while it runs")
+        let checkpoint = Checkpoint(token: id.token, sequence: sequence, tree: tree, time: time)
+        attempts[id]?.pending = nil
+        attempts[id]?.recorded = checkpoint
+        // A rank's part goes into its row alone.
+        guard attempts[id]?.role != .otherRank else { return [] }
+        return [.table(.writeCheckpoints(id.task, CheckpointRegister(checkpoint)))]
+    }
+
+    /// Sets the task's warning, unless that would change nothing; only a newer checkpoint ends it.
+    private func note(
+        _ failure: CheckpointFailure, of id: ContainerID, sequence: UInt64? = nil,
+        _ context: Context
+    ) -> [Action] {
+        let warning = context.register.warning
+        guard failure != warning || sequence != nil else { return [] }
+        let note = CheckpointRegister.Note(
+            token: id.token, sequence: sequence ?? nextSequence(of: id, context), failure: failure)
+        let write = Action.table(.writeCheckpoints(id.task, CheckpointRegister(note: note)))
+        guard failure.cause != warning?.cause else { return [write] }
+        let text = "its checkpoint was not stored: \(failure.message)"
+        return (attempts[id]?.role == .otherRank ? [] : [write]) + [.warning(about: id.task, text)]
+    }
+
+    /// A sequence above all that the attempt has used.
+    ///
+    /// A crash may keep a checkpoint off this disk that peers have heard of. So the sequence follows the
+    /// machine's clock, which runs for as long as the container does.
+    private func nextSequence(of id: ContainerID, _ context: Context) -> UInt64 {
+        let known = context.register.lastSequence(of: id.token) ?? 0
+        let milliseconds = UInt64(clamping: context.now.nanoseconds / 1_000_000)
+        return min(
+            max(min(known, Checkpoint.finalSequence) + 1, milliseconds),
+            Checkpoint.finalSequence - 1)
+    }
+}
+
+extension Action {
+    /// Keeps a folder with its task, although no attempt starts from it by itself.
+    static func setAside(
+        _ folder: Checkpoint, of task: TaskID, because cause: SetAsideCheckpoint.Cause
+    ) -> Action {
+        let extras = CheckpointExtras(setAside: SetAsideCheckpoint(folder, cause: cause))
+        return .table(.writeCheckpointExtras(task, extras))
+    }
+}

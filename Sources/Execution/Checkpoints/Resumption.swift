@@ -1,0 +1,62 @@
+import Model
+import Table
+
+/// Which checkpoint an attempt starts from, and whether a newer one may exist.
+struct Resumption: Sendable {
+    /// Best first; the attempt starts from the first, or from nothing.
+    private var candidates: [Checkpoint]
+    private var caveat: CheckpointStart.Caveat?
+
+    /// Chooses from what the table knows once the members have added theirs.
+    init(for claim: Claim, _ record: TaskRecord, _ hearing: CheckpointInquiries.Hearing) {
+        candidates = record.checkpoints
+        let newest = candidates.first == claim.spec.checkpoint?.start ? nil : candidates.first
+        guard !hearing.unheard.isEmpty else { return }
+        // The lock's count does not tell of preempted attempts, so any silent peer may have run one.
+        if claim.spec.isPreemptible && !hearing.isComplete
+            || Resumption.mayLack(after: newest, claim, record, hearing.unheard)
+        {
+            caveat = .unconfirmed
+        }
+    }
+
+    /// The checkpoint to put in place.
+    var checkpoint: Checkpoint? { candidates.first }
+
+    /// What the attempt's row says.
+    var start: CheckpointStart { CheckpointStart(time: checkpoint?.time, caveat: caveat) }
+
+    /// The chosen checkpoint can't be fetched: takes the next older one, or none.
+    mutating func fallBack() {
+        candidates = Array(candidates.dropFirst())
+        caveat = .newestLost
+    }
+
+    /// Whether an attempt since the newest known checkpoint may have recorded one that nobody told of.
+    private static func mayLack(
+        after newest: Checkpoint?, _ claim: Claim, _ record: TaskRecord, _ unheard: Set<NodeID>
+    ) -> Bool {
+        let rows = record.attempts.filter {
+            $0.token >= newest?.token ?? .zero && $0.token < claim.id.token
+                && ($0.started != nil || $0.ended == nil)
+        }
+        // A row that its node wrote after the final checkpoint names that.
+        let open = rows.filter { $0.outputs.checkpoint == nil && $0.phase <= .lost }
+        if open.contains(where: { unheard.contains($0.node) }) { return true }
+        // Otherwise only an attempt whose row has not arrived can have.
+        let first = newest == nil ? 1 : rows.first { $0.token == newest?.token }?.count.used
+        guard let first, claim.id.token.generation == newest?.token.generation ?? 1 else {
+            return true
+        }
+        let known = Set(
+            rows.map(\.count.used).filter { (first..<max(first, claim.count.used)).contains($0) })
+        return Int(first) + known.count < Int(claim.count.used)
+    }
+}
+
+extension Claim {
+    /// Whether the lock's count proves that the task has never run.
+    ///
+    /// A preempted attempt is not counted, and a new generation of the lock may have lost the count.
+    var isFirstRun: Bool { count.used <= 1 && !spec.isPreemptible && id.token.generation == 1 }
+}

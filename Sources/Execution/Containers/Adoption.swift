@@ -1,0 +1,72 @@
+import Model
+import Table
+
+/// What becomes of a container that an earlier daemon left behind.
+enum Adoption {
+    /// No open task has an attempt for it.
+    case discard
+    /// Its program runs on; the actions bring the table and the timers up to date.
+    case resume(Allocation, [Action])
+    /// It must be killed, for the allocation's `endCause`.
+    case kill(Allocation, because: EndCause)
+    /// It has ended, and its last event has yet to be handled.
+    case ended(Allocation)
+
+    init(
+        of container: AdoptedContainer, _ context: ExecutionContext, _ table: TaskTable,
+        mutation: NodeMutation?
+    ) {
+        let id = container.id
+        guard let record = table.record(id.task), record.outcome == nil,
+            let row = record.attempts.last(where: {
+                $0.token == id.token && $0.node == context.node
+            })
+        else {
+            self = .discard
+            return
+        }
+        var allocation = Allocation(adopting: container, row, record.spec, context)
+        allocation.claim.spec.checkpoint?.start = record.lastCheckpoint(of: row)
+        allocation.claim.preemptionCount = record.preemptionCount(before: id.token)
+        allocation.claim.resumeRank(of: record, row, table)
+        // It may hold more devices than it asked for, if its record was unreadable.
+        allocation.claim.spec.resources.counts =
+            mutation.isOn(.forgetsInheritedCounts)
+            ? ResourceCounts() : record.spec.resources.counts.covering(container.devices)
+        switch container.state {
+        case .started where allocation.endCause != .forfeited:
+            self = Adoption.resuming(allocation, age: container.age, row, record, context)
+        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop:
+            // A container that was created and never started is no attempt.
+            if container.state == .created { allocation.phase = .creating }
+            let cause = allocation.endCause ?? .handedBack
+            allocation.endCause = cause
+            self = .kill(allocation, because: cause)
+        case .exited, .failed, .vanished, .declined: self = .ended(allocation)
+        }
+    }
+
+    private static func resuming(
+        _ allocation: Allocation, age: Duration?, _ row: AttemptRow, _ record: TaskRecord,
+        _ context: ExecutionContext
+    ) -> Adoption {
+        let id = allocation.id
+        var allocation = allocation
+        // The wall clock may have been set since the start, so it is the last resort.
+        let runTime = max(age ?? allocation.started.map { context.wallTime - $0 } ?? .zero, .zero)
+        var actions: [Action] = [.replicateLog(id)]
+        if row.phase < .running {
+            // The daemon ended before it could report the start.
+            allocation.started = context.wallTime + (.zero - runTime)
+            actions = AttemptReport(allocation, context).row(.running)
+        }
+        actions += allocation.checkpointing
+        guard allocation.endCause == nil else { return .resume(allocation, actions) }
+        if let timeout = allocation.spec.timeout {
+            let due = context.now + timeout - min(runTime, timeout)
+            actions.append(.timer(.supervisor(.timedOut(id)), due: due))
+        }
+        if record.isCancelRequested { actions.append(.supervisor(.end(id, because: .canceled))) }
+        return .resume(allocation, actions)
+    }
+}

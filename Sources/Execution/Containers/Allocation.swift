@@ -1,0 +1,193 @@
+package import Model
+import Table
+
+/// A task that the lock has granted to this node.
+package struct Claim: Sendable {
+    /// The task and its fencing token.
+    package let id: ContainerID
+    /// The session that claimed the task; the attempt's row is keyed by it.
+    let session: SessionID
+    /// What the task asked for.
+    package var spec: TaskSpec
+    /// The number of this attempt.
+    let count: AttemptCount
+    /// How often the task was preempted before.
+    package var preemptionCount: UInt32 = 0
+    /// The containers that must end before its own is created.
+    package var preemptions: [Preemption] = []
+    /// What it waits for as a rank; `nil` without `--nodes`.
+    package var rank: RankDuty?
+
+    /// Describes a grant.
+    package init(id: ContainerID, session: SessionID, spec: TaskSpec, count: AttemptCount) {
+        (self.id, self.session, self.spec, self.count) = (id, session, spec, count)
+    }
+}
+
+/// A claim that this node holds, and the state of the container that runs under it.
+package struct Allocation: Sendable {
+    /// The stages of a container, in order.
+    package enum Phase: Hashable {
+        /// The container waits for its image and inputs, is being created, or waits to be started.
+        case creating
+        /// The runner was told to start it.
+        case starting
+        /// The program runs.
+        case running
+        /// The program has ended; its outputs are being stored or copied, or the lock has not confirmed
+        /// the end yet.
+        case ended
+    }
+
+    /// The grant, with the spec that the container is made from.
+    package var claim: Claim
+    /// When the claim was granted.
+    let claimed: WallTime
+    /// The machine's count of pressure reports when the task's resources were reserved.
+    package let pressureReports: Int
+    /// How far the container has come.
+    package var phase: Phase
+    /// Whether the runner was asked to create the container; until then it waits for its image.
+    var isCreateRequested = false
+    /// Whether the container exists; it is started once the attempt's row is on disk.
+    package var isCreated = false
+    /// Until when this node leaves the task to others, because it could not create the container.
+    var yieldedUntil: Instant?
+    /// Why the node decided to end the container, once it has.
+    package var endCause: EndCause?
+    /// When it decided so; `nil` when an earlier daemon did.
+    var endDecided: Instant?
+    /// When the program started.
+    package var started: WallTime?
+    /// When the program ended; `nil` while that is not known.
+    package var ended: WallTime?
+    /// Signals that users sent before the program was known to run, oldest first.
+    var signals: [Int32] = []
+    /// A remark for the attempt's row, such as a limit that is not enforced.
+    var note = ""
+    /// What the container's processes consumed, once that is known.
+    var usage: ResourceUsage?
+    /// How long unpacking its parents' outputs may take.
+    var importTime = Duration.zero
+    /// The longest grace period of the tasks that are preempted for it.
+    var victimGrace = Duration.zero
+    /// Its choice among the task's checkpoints, once the members have been asked.
+    var resumption: Resumption?
+    /// Where it began, once its container exists, if the task has checkpoints.
+    var start: CheckpointStart?
+
+    /// How many signals are queued for a program; more are dropped.
+    static let signalsMax = 8
+
+    /// The task and its fencing token.
+    package var id: ContainerID { claim.id }
+    /// What the container is made from.
+    package var spec: TaskSpec { claim.spec }
+
+    /// Whether the container must end when the node's lease does.
+    package var isLeaseBound: Bool { spec.onPartition == .rerun }
+
+    /// Whether the node stops the task so that it starts over elsewhere.
+    ///
+    /// One that a forced drain stops for good keeps its outputs.
+    var isHandedBack: Bool {
+        endCause == .handedBack || endCause == .withdrawn || endCause?.preemptor != nil
+            || [.drained, .displaced, .orphaned].contains(endCause) && survivesLoss
+    }
+
+    /// Takes in what the runner tells about a container besides its steps.
+    mutating func learn(_ event: ContainerEvent) {
+        switch event {
+        case .noted(let text): note = AttemptReason.joining(note, note: text, exit: nil)
+        case .killed(let cause): endCause = endCause ?? cause
+        // The other ranks have been stopped meanwhile, and a forfeited claim has no result.
+        case .exitedBeforeStop: if claim.rank == nil, endCause != .forfeited { endCause = nil }
+        case .used(let used): usage = used
+        case .stopped(let time): ended = time
+        case .created, .started, .exited, .failed, .vanished, .declined: break
+        }
+    }
+
+    /// The program has started: it gets the signals that waited, its row and its timers.
+    mutating func run(_ context: ExecutionContext) -> [Action] {
+        var actions: [Action] = signals.map { .container(id, .signal($0)) }
+        (phase, started, signals) = (.running, context.wallTime, [])
+        actions += AttemptReport(self, context).row(.running)
+        actions += StageTimes.started(self, context) + checkpointing
+        if let timeout = spec.timeout {
+            actions.append(.timer(.supervisor(.timedOut(id)), due: context.now + timeout))
+        }
+        return actions
+    }
+
+    /// Passes a signal on, or queues it until the program has started.
+    mutating func send(_ signal: Int32) -> [Action] {
+        if phase == .running { return [.container(id, .signal(signal))] }
+        if phase != .ended, signals.count < Allocation.signalsMax { signals.append(signal) }
+        return []
+    }
+
+    /// Starts the periodic checkpoints, if the task has any.
+    var checkpointing: [Action] { spec.takesCheckpoints ? [.checkpoints(.begin(id, spec))] : [] }
+
+    /// Adds its parents' outputs to the task's inputs.
+    mutating func take(_ outputs: ParentOutputs) {
+        claim.spec.files?.imports = outputs.imports
+        importTime = outputs.unpackTime
+        note = outputs.notice
+    }
+
+    /// Has the container created with the chosen checkpoint.
+    mutating func take(_ chosen: Resumption) {
+        resumption = chosen
+        claim.spec.checkpoint?.start = chosen.checkpoint
+    }
+
+    /// Whether the task runs again if this attempt ends in this way.
+    func runsAgain(after end: AttemptEnd) -> Bool { spec.runsAgain(after: end, claim.count) }
+
+    /// Whether the program had exited before the node decided to end it.
+    ///
+    /// A daemon that was frozen decides before it hears of the exit. Both times are read on the
+    /// wall clock as it is now, since it may have been set after the decision. The margin covers
+    /// the imprecision of file times.
+    func exitedBeforeDecision(by clock: WallClock) -> Bool {
+        guard let ended, let endDecided, !outlastsExit else { return false }
+        return clock.time(at: endDecided) - ended > .seconds(1)
+    }
+}
+
+extension Allocation {
+    /// Rebuilds the allocation of a task's newest attempt, if it ended on this node and left trees.
+    init?(withOutputsIn record: TaskRecord, _ context: ExecutionContext) {
+        guard let row = record.latestAttempt, row.node == context.node, !row.outputs.trees.isEmpty
+        else { return nil }
+        let id = ContainerID(task: record.id, token: row.token)
+        self.init(
+            claim: Claim(id: id, session: row.session, spec: record.spec, count: row.count),
+            claimed: row.claimed ?? context.wallTime, pressureReports: context.pressureReports,
+            phase: .ended)
+    }
+
+    /// Rebuilds the allocation of a container that an earlier daemon left behind.
+    init(
+        adopting container: AdoptedContainer, _ row: AttemptRow, _ spec: TaskSpec,
+        _ context: ExecutionContext
+    ) {
+        self.init(
+            claim: Claim(id: container.id, session: row.session, spec: spec, count: row.count),
+            claimed: row.claimed ?? context.wallTime, pressureReports: context.pressureReports,
+            phase: .running)
+        started = row.started
+        start = row.reason.start
+        usage = container.usage
+        ended = container.ended
+        if !row.phase.isTerminal { note = row.reason.text }
+        // If the lease ended while the daemon was down, another node may hold the claim by now.
+        // The guard ends containers with SIGKILL, so any other exit is the program's own and counts.
+        var hasOwnExit = false
+        if case .exited(let status) = container.state { hasOwnExit = status.code != 137 }
+        let isForfeited = isLeaseBound && !hasOwnExit && !context.isLeaseHeld
+        endCause = isForfeited ? .forfeited : container.endCause
+    }
+}

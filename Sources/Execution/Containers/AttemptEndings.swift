@@ -1,0 +1,227 @@
+import Content
+import Lock
+import Messaging
+import Model
+import Table
+
+/// Takes each attempt from its program's exit to its close or release.
+///
+/// The order is: take the final checkpoint, store the outputs, write the terminal row, copy all that to
+/// a second node, tell the lock. The waits are bounded, and a lost lease ends none: the result stands.
+struct AttemptEndings: Sendable {
+    private enum Step: Sendable {
+        /// The store is reading the container; with the attempt's last checkpoint, once that is known.
+        case storing(Allocation, ExitStatus, Checkpoint?)
+        /// The row is written, and the lock is told once these trees are copied.
+        case copying(Set<BlobDigest>, settlement: Action)
+    }
+
+    /// How long a task's last attempt waits for its copies, which then go on behind the close.
+    ///
+    /// If its node is lost meanwhile, the lock closes such a task as lost, whatever the row says.
+    static let lastAttemptWait: Duration = .seconds(1)
+
+    private let timing: BlobTiming
+    private let mutation: NodeMutation?
+    private var steps: [ContainerID: Step] = [:]
+    /// The attempts among those whose claim no session of this node holds.
+    private var unclaimed: Set<ContainerID> = []
+
+    init(timing: BlobTiming, mutation: NodeMutation?) {
+        self.timing = timing
+        self.mutation = mutation
+    }
+
+    /// Whether the store may still read the container.
+    func isStoring(_ id: ContainerID) -> Bool {
+        if case .storing = steps[id] { true } else { false }
+    }
+
+    // MARK: Events
+
+    /// The program has exited; with a failure, it never started.
+    mutating func begin(
+        _ allocation: Allocation, _ exit: ExitStatus, failure: String?,
+        _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        let (id, spec) = (allocation.id, allocation.spec)
+        let row = table.attempt(id)
+        let reported = row?.outputs ?? AttemptOutputs()
+        // An earlier daemon may have reported the end already, and its outputs stand.
+        let isReported = !reported.isEmpty || row.map { $0.phase > .lost } ?? false
+        guard failure == nil, allocation.phase != .creating, !isReported,
+            allocation.endCause != .forfeited,
+            // A chunk's row is collected early, and its outcome must say what became of its log.
+            spec.files != nil || spec.kind.isFolded || context.storesLogs
+        else { return report(allocation, exit, reason: failure ?? "", reported, context) }
+        var allocation = allocation
+        allocation.ended = min(allocation.ended ?? context.wallTime, context.wallTime)
+        steps[id] = .storing(allocation, exit, nil)
+        if spec.checkpoint != nil, !mutation.isOn(.skipsFinalCheckpoint) {
+            return markExit(of: id, table) + [.checkpoints(.finish(id, spec, exit))]
+        }
+        let needsMark = allocation.filesToKeep != nil || !context.isLeaseHeld
+        return (needsMark ? markExit(of: id, table) : []) + storeOutputs(of: allocation, context)
+    }
+
+    /// The final checkpoint is recorded, or could not be taken.
+    mutating func checkpointTaken(
+        _ id: ContainerID, _ last: Checkpoint?, _ context: ExecutionContext
+    ) -> [Action] {
+        guard case .storing(let allocation, let exit, _) = steps[id] else { return [] }
+        steps[id] = .storing(allocation, exit, last)
+        return storeOutputs(of: allocation, context)
+    }
+
+    /// Goes on with an attempt whose row an earlier daemon wrote, and whose container is gone.
+    mutating func resume(_ allocation: Allocation, of record: TaskRecord, at now: Instant)
+        -> [Action]
+    {
+        let id = allocation.id
+        let trees = record.latestAttempt?.outputs.trees ?? []
+        // Until a session keeps the claim.
+        unclaimed.insert(id)
+        return copy(trees, of: allocation, then: .lock(LeaseKeeper.giveBack(id, record)), at: now)
+    }
+
+    /// The store has answered; a late answer changes nothing.
+    mutating func stored(
+        _ id: ContainerID, _ outputs: AttemptOutputs, _ context: ExecutionContext
+    ) -> [Action] {
+        guard case .storing(var allocation, let exit, let checkpoint) = steps[id] else { return [] }
+        var outputs = outputs
+        outputs.checkpoint = checkpoint
+        if !context.keepsMarks { outputs.marks = nil }
+        // The note has shown the notice so far, and a reason has no room for it twice.
+        if let notice = outputs.inputNotice, allocation.note.hasPrefix(notice) {
+            allocation.note = String(allocation.note.dropFirst(notice.count + "; ".count))
+        }
+        return report(allocation, exit, reason: "", outputs, context)
+    }
+
+    /// The store has not answered in time: the exit stands without outputs.
+    mutating func storeOverdue(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
+        guard case .storing(let allocation, _, _) = steps[id] else { return [] }
+        var outputs = AttemptOutputs()
+        outputs.isLogUnstored = allocation.spec.kind.isFolded
+        if allocation.filesToKeep != nil {
+            outputs.failure = AttemptReason.storeTimedOut(after: timing.storeWait)
+        }
+        let text = "storing its outputs has timed out; check the disk"
+        return [.warning(about: id.task, text)] + stored(id, outputs, context)
+    }
+
+    /// The wait for one tree's copy is over, with or without success.
+    mutating func copied(_ tree: BlobDigest, of id: ContainerID) -> [Action] {
+        guard case .copying(var trees, let settlement) = steps[id] else { return [] }
+        trees.remove(tree)
+        steps[id] = .copying(trees, settlement: settlement)
+        return trees.isEmpty ? endCopyWait(id) : []
+    }
+
+    /// Tells the lock without waiting any longer; the copies go on.
+    mutating func endCopyWait(_ id: ContainerID) -> [Action] {
+        guard case .copying(_, let settlement) = steps[id] else { return [] }
+        return settle(id, settlement)
+    }
+
+    /// No session holds the claim any more; `nil` unless the attempt is storing or copying.
+    mutating func forfeit(_ id: ContainerID, _ table: TaskTable) -> [Action]? {
+        guard steps[id] != nil else { return nil }
+        unclaimed.insert(id)
+        return markExit(of: id, table)
+    }
+
+    /// A new session has kept the claim.
+    mutating func claimKept(_ id: ContainerID) { unclaimed.remove(id) }
+
+    // MARK: Steps
+
+    private func storeOutputs(of allocation: Allocation, _ context: ExecutionContext) -> [Action] {
+        let files = allocation.filesToKeep
+        let wait = files == nil ? timing.logStoreWait : timing.storeWait
+        return [
+            .timer(.supervisor(.storeOverdue(allocation.id)), due: context.now + wait),
+            .store(.storeOutputs(allocation.id, files)),
+        ]
+    }
+
+    /// Tells the other nodes that the program has exited, so that none of them runs it again.
+    private func markExit(of id: ContainerID, _ table: TaskTable) -> [Action] {
+        guard case .storing(_, let exit, _) = steps[id], let row = table.attempt(id)?.marking(exit)
+        else { return [] }
+        return [.table(.writeAttempt(id.task, row))]
+    }
+
+    private mutating func report(
+        _ allocation: Allocation, _ exit: ExitStatus, reason: String, _ outputs: AttemptOutputs,
+        _ context: ExecutionContext
+    ) -> [Action] {
+        let id = allocation.id
+        let ending = AttemptReport(allocation, context, outputs: outputs)
+            .exited(exit, reason: reason)
+        let removal: Action =
+            switch allocation.endCause {
+            case .timedOut where exit.code != 0, nil: .supervisor(.removeOnceStored(id))
+            case .outOfMemory, .displaced, .filledDisk, .tooManyProcesses:
+                .supervisor(.removeOnceStored(id))
+            // Until the row is on disk, only the container leads a restarted daemon to the outputs.
+            case _ where !outputs.trees.isEmpty: .supervisor(.removeOnceStored(id))
+            // If the cause could not be recorded, a restarted daemon would take the container's
+            // exit for the program's own, or for a success.
+            case .forfeited, .handedBack, .drained, .withdrawn, .canceled, .timedOut, .preempted,
+                .ranksEnded, .orphaned, .abandoned:
+                .container(id, .remove)
+            }
+        var outputs = outputs
+        if mutation.isOn(.releasesBeforeCheckpointCopy) { outputs.checkpoint = nil }
+        guard !outputs.trees.isEmpty, allocation.endCause != .forfeited else {
+            return ending.row + settle(id, ending.settlement) + [removal]
+        }
+        return ending.row
+            + copy(outputs.trees, of: allocation, then: ending.settlement, at: context.now) + [
+                removal
+            ]
+    }
+
+    private mutating func copy(
+        _ trees: [FileTree], of allocation: Allocation, then settlement: Action, at now: Instant
+    ) -> [Action] {
+        let id = allocation.id
+        steps[id] = .copying(Set(trees.map(\.digest)), settlement: settlement)
+        let first = allocation.partCollector
+        let copies: [Action] = trees.map {
+            .trees(.copy($0.digest, for: .outputs(id), copies: 2, preferring: first))
+        }
+        if case .lock(.release) = settlement { return copies }
+        guard !allocation.runsAgain(after: .loss) else { return copies }
+        let due = now + AttemptEndings.lastAttemptWait
+        return [.timer(.supervisor(.copyOverdue(id)), due: due)] + copies
+    }
+
+    private mutating func settle(_ id: ContainerID, _ settlement: Action) -> [Action] {
+        steps[id] = nil
+        // Without the claim, the next holder of the task closes it by its row.
+        return [unclaimed.remove(id) == nil ? settlement : .supervisor(.forfeit(id))]
+    }
+}
+
+extension Allocation {
+    /// A task that is handed back starts over elsewhere, and must not wait for its files.
+    ///
+    /// With checkpoints it goes on instead, so no later attempt writes those files again.
+    fileprivate var filesToKeep: TaskFiles? {
+        isHandedBack && spec.checkpoint == nil ? nil : spec.files
+    }
+}
+
+extension AttemptRow {
+    /// This row with `isStoringOutputs`; `nil` when it has that already, or is terminal.
+    fileprivate func marking(_ exit: ExitStatus) -> AttemptRow? {
+        guard !phase.isTerminal, !isStoringOutputs else { return nil }
+        var row = self
+        row.phase = .running
+        row.exit = exit
+        return row
+    }
+}

@@ -1,0 +1,61 @@
+package import Model
+
+/// The texts that a node writes into an attempt's row or a task's outcome.
+package enum AttemptReason {
+    static let leaseExpired = "the node's lease expired"
+    static let quorumLost = "\(leaseExpired) because it could not reach a lock quorum"
+    /// Shorter than what the node itself may write on its return, because the longer row wins.
+    package static let nodeLost = "its node was lost"
+    static let nodeLeft = "its node left the cluster"
+    static let nodeDrained = "its node was drained"
+    static let nodeRestarted = "its node restarted"
+    static let devicesInUse = "the node's devices are still in use by other containers"
+    static let endedBeforeCreation = "stopped before its container was created"
+    static let endedDuringCreation = "stopped while its container was being created"
+    static let displaced = unreserved(
+        "the task has no --memory, and had to give way to other tasks on its node")
+    static let filledDisk =
+        "stopped because the node's disk was nearly full, and this task had written the most; "
+        + "write less, or write to a volume on another disk"
+    static let tooManyProcesses =
+        "stopped because the node had nearly run out of process IDs, and this task had the most "
+        + "processes and threads; start fewer, or limit them with --pids"
+
+    static let victimsLinger = "the tasks that were preempted for it have not ended"
+
+    static let rankStopped = "stopped with the other ranks"
+    static let rankOrphaned = "rank 0 was lost"
+    static let ranksAbandoned = "its ranks did not all start"
+
+    /// The reason of an attempt that let another task go first.
+    package static func gaveWay(to task: TaskID) -> String {
+        "gave way to task \(task) before it started"
+    }
+
+    static func creationTimedOut(after limit: Duration) -> String {
+        "the container was not created within \(Int(limit.seconds)) s: a volume or "
+            + "disk on its node may be unresponsive"
+    }
+
+    static func storeTimedOut(after limit: Duration) -> String {
+        "storing them took longer than \(Int(limit.seconds)) s; the node's disk may be unresponsive"
+    }
+
+    static func outOfMemory(_ spec: TaskSpec) -> String {
+        guard spec.unnamedLimits.contains(.memory) else { return "out of memory" }
+        return unreserved(
+            "tasks without --memory share the node's unreserved memory, which ran out")
+    }
+
+    private static func unreserved(_ detail: String) -> String {
+        OutcomeReason.Cause.outOfMemory("\(detail); reserve memory with --memory").text
+    }
+
+    /// Appends a note to a reason, in such a way that the note does not read as the cause.
+    static func joining(_ reason: String, note: String, exit: ExitStatus?) -> String {
+        guard !note.isEmpty else { return reason }
+        var cause = reason
+        if let exit, exit.code != 0, reason.isEmpty { cause = "exited with code \(exit.code)" }
+        return cause.isEmpty ? note : "\(cause); \(note)".cut(toBytes: OutcomeReason.sizeBytesMax)
+    }
+}

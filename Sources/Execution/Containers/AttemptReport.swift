@@ -1,0 +1,229 @@
+import Content
+import Lock
+package import Model
+import Table
+
+/// Tells the cluster how an attempt is going: first the task table, then the lock.
+///
+/// An attempt that has ended either closes its task, or releases the claim so that the task can
+/// run again.
+struct AttemptReport {
+    /// How the end of an attempt is reported.
+    struct Ending {
+        /// Writes the terminal row.
+        let row: [Action]
+        /// Closes the task or releases the claim.
+        let settlement: Action
+
+        /// Both steps, without a wait between them.
+        var actions: [Action] { row + [settlement] }
+    }
+
+    let allocation: Allocation
+    private let context: ExecutionContext
+    /// What the attempt has left; row and outcome both carry it.
+    private let outputs: AttemptOutputs
+
+    init(
+        _ allocation: Allocation, _ context: ExecutionContext,
+        outputs: AttemptOutputs = AttemptOutputs()
+    ) {
+        self.outputs = outputs
+        self.allocation = allocation
+        self.context = context
+    }
+
+    /// The program has exited, or could not be started.
+    func exited(_ exit: ExitStatus, reason: String) -> Ending {
+        if let ending = endingByRanks(exit) { return ending }
+        return switch allocation.endCause {
+        case .forfeited:
+            forfeited(reason: leaseReason)
+        case .handedBack where allocation.phase == .creating:
+            neverRan(reason: AttemptReason.nodeLeft, backoff: .zero)
+        case .handedBack:
+            ended(.loss, as: .lost, exit: exit, reason: AttemptReason.nodeLeft)
+        case .withdrawn:
+            neverRan(reason: AttemptReason.nodeDrained, backoff: .zero)
+        case .preempted(let task): preempted(for: task)
+        case .drained:
+            ended(.loss, as: .lost, exit: exit, reason: AttemptReason.nodeDrained)
+        case .canceled:
+            close(.canceled, exit: exit, reason: reason)
+        case .timedOut:
+            failed(exit, reason: OutcomeReason.Cause(timeoutOf: allocation.spec).text)
+        // A program that exited with 0 did so before the runner's kill reached it.
+        case _ where exit.code == 0 && reason.isEmpty:
+            ended(.success, as: .complete, exit: exit, reason: "")
+        // It restarts as after the loss of its node; the row's exit and usage tell what it needs then.
+        case .displaced:
+            ended(.loss, as: .failed, exit: exit, reason: AttemptReason.displaced)
+        case .filledDisk:
+            failed(exit, reason: AttemptReason.filledDisk)
+        case .tooManyProcesses:
+            failed(exit, reason: AttemptReason.tooManyProcesses)
+        case .outOfMemory, .ranksEnded, .orphaned, .abandoned, nil:
+            failed(exit, reason: reason)
+        }
+    }
+
+    /// The container is gone, and its exit status with it.
+    func vanished(reason: String) -> Ending {
+        if allocation.phase == .creating, let ending = endingByRanks(nil) { return ending }
+        // The runner knows only that the guard has ended, and not that its deadline had come.
+        let isGuardDue = context.guardDeadline.map { $0 <= context.now } ?? false
+        let isFenced = allocation.isLeaseBound && allocation.started != nil && isGuardDue
+        let reason = isFenced ? leaseReason : reason
+        return switch allocation.endCause {
+        case .forfeited:
+            forfeited(reason: reason)
+        case .handedBack where allocation.phase == .creating:
+            neverRan(reason: AttemptReason.nodeLeft, backoff: .zero)
+        case .withdrawn:
+            neverRan(reason: AttemptReason.nodeDrained, backoff: .zero)
+        case .preempted(let task): preempted(for: task)
+        case .canceled:
+            close(.canceled, exit: nil, reason: reason)
+        case .timedOut, .handedBack, .drained, .outOfMemory, .displaced, .filledDisk,
+            .tooManyProcesses, .ranksEnded, .orphaned, .abandoned, nil:
+            ended(.loss, as: .lost, exit: nil, reason: reason)
+        }
+    }
+
+    /// The program never started: the claim is released, and does not count as an attempt.
+    func neverRan(reason: String, backoff: Duration) -> Ending {
+        Ending(
+            row: row(.lost, hasRun: false, reason: reason),
+            settlement: release(after: nil, backoff: backoff))
+    }
+
+    /// The program can never start: the task fails, whatever its restart policy.
+    func cannotRun(reason: String) -> Ending {
+        close(.failed, exit: ExitStatus(code: 125), reason: reason)
+    }
+
+    /// The program can't start, because it would lack some of its parents' outputs.
+    func lacks(_ failure: ParentOutputs.Failure) -> Ending {
+        switch failure {
+        case .unknown(let cause):
+            neverRan(reason: MissingInputs.text(cause), backoff: RestartBackoff.delayMin)
+        case .unstored(let reason): cannotRun(reason: reason)
+        }
+    }
+
+    // MARK: Endings
+
+    /// Whatever its exit code, the attempt is not counted, as if it had never run.
+    private func preempted(for task: TaskID) -> Ending {
+        guard allocation.started != nil else {
+            return neverRan(reason: AttemptReason.gaveWay(to: task), backoff: .zero)
+        }
+        let cause = OutcomeReason.Cause.preempted(
+            for: task, count: allocation.claim.preemptionCount &+ 1)
+        return neverRan(reason: cause.text, backoff: .zero)
+    }
+
+    func failed(_ exit: ExitStatus, reason: String) -> Ending {
+        let isOutOfMemory = exit.wasOutOfMemory && reason.isEmpty
+        let reason = isOutOfMemory ? AttemptReason.outOfMemory(allocation.spec) : reason
+        return ended(.failure, as: .failed, exit: exit, reason: reason)
+    }
+
+    /// Releases the claim if the task runs again after such an end, and else closes it as `kind`.
+    func ended(
+        _ end: AttemptEnd, as kind: TaskOutcome.Kind, exit: ExitStatus?, reason: String
+    ) -> Ending {
+        guard allocation.runsAgain(after: end) else {
+            return close(kind, exit: exit, reason: reason)
+        }
+        let phase = end == .loss ? .lost : kind.phase
+        return Ending(
+            row: row(phase, exit: kind == .lost ? nil : exit, reason: reason),
+            settlement: release(
+                after: end, backoff: end == .loss || !standsForItself ? .zero : backoff))
+    }
+
+    /// The claim no longer belongs to this node, so the lock is not told.
+    private func forfeited(reason: String) -> Ending {
+        Ending(row: row(.lost, reason: reason), settlement: .unleasedContainerEnded)
+    }
+
+    // MARK: Table and lock
+
+    func close(_ kind: TaskOutcome.Kind, exit: ExitStatus?, reason: String) -> Ending {
+        let outcome = TaskOutcome(
+            kind: kind, exit: exit,
+            reason: OutcomeReason(reason, outputs: outputs, rankZero: allocation.servedClaim))
+        return Ending(
+            row: row(kind.phase, exit: exit, reason: reason),
+            settlement: standsForItself
+                ? .lock(.close(allocation.id.task, allocation.id.token, outcome))
+                : release(after: nil, backoff: .zero))
+    }
+
+    private func release(after end: AttemptEnd?, backoff: Duration) -> Action {
+        .lock(.release(allocation.id.task, allocation.id.token, after: end, notBefore: backoff))
+    }
+
+    /// Writes the attempt's row.
+    func row(
+        _ phase: AttemptRow.Phase, exit: ExitStatus? = nil, hasRun: Bool = true, reason: String = ""
+    ) -> [Action] {
+        let id = allocation.id
+        var row = AttemptRow(
+            token: id.token, session: allocation.claim.session, node: context.node, phase: phase)
+        row.count = allocation.claim.count
+        if !hasRun, row.count.used > 0 { row.count.used -= 1 }
+        row.exit = exit
+        row.reason = OutcomeReason(
+            AttemptReason.joining(reason, note: allocation.note, exit: exit), outputs: outputs,
+            start: hasRun || allocation.started != nil ? allocation.start : nil,
+            rankZero: allocation.servedClaim)
+        row.claimed = allocation.claimed
+        row.started = allocation.started
+        if phase.isTerminal {
+            row.usage = allocation.usage
+            row.ended = endTime
+        }
+        // A chunk has no record before its first claim.
+        let chunk = allocation.spec.chunkID
+        let write = Action.table(
+            chunk.map { .writeChunkAttempt($0, row) } ?? .writeAttempt(id.task, row))
+        return phase == .running || phase.isTerminal ? [write, .replicateLog(id)] : [write]
+    }
+
+    /// If not, it is released after every attempt, and closed with its owner.
+    private var standsForItself: Bool { allocation.spec.kind.standsForItself }
+
+    private var leaseReason: String {
+        context.isQuorumLost ? AttemptReason.quorumLost : AttemptReason.leaseExpired
+    }
+
+    private var backoff: Duration {
+        RestartBackoff.delay(started: allocation.started, ended: endTime, allocation.claim.count)
+    }
+
+    /// When the program ended, for display; this may be long before the node heard of it.
+    ///
+    /// A node that was frozen wakes up to containers that its guard killed long ago.
+    var endTime: WallTime {
+        let latest = context.wallTime
+        var end = min(allocation.ended ?? latest, latest)
+        if allocation.isLeaseBound, let deadline = context.guardDeadline {
+            end = min(end, context.clock.time(at: deadline))
+        }
+        // The clock may have been set back.
+        return max(end, min(allocation.started ?? allocation.claimed, latest))
+    }
+}
+
+extension TaskRecord {
+    /// The outcome that the newest attempt has reported, if no other attempt is to follow.
+    package var reportedOutcome: TaskOutcome? {
+        guard let attempt = latestAttempt, !runsAgain,
+            let kind = TaskOutcome.Kind.allCases.first(where: { $0.phase == attempt.phase })
+        else { return nil }
+        return TaskOutcome(
+            kind: kind, exit: kind == .lost ? nil : attempt.exit, reason: attempt.reason)
+    }
+}

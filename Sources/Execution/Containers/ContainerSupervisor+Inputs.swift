@@ -1,0 +1,51 @@
+package import Model
+
+extension ContainerSupervisor {
+    /// What the supervisor can be told to do.
+    package enum Command {
+        /// Run a task that the lock has granted.
+        indirect case run(Claim)
+        /// Choose the claim's checkpoint: the table has those that the members told of.
+        indirect case resume(ContainerID, CheckpointInquiries.Hearing)
+        /// End a container, if this node runs it.
+        case end(ContainerID, because: EndCause)
+        /// Give up a claim that no session of this node holds any more.
+        case forfeit(ContainerID)
+        /// Pass a signal on, or queue it until the program has started.
+        case signal(ContainerID, Int32)
+        /// Start the task's container if it only waited for the disk.
+        case startIfReady(TaskID)
+        /// Stop a container for another task, unless it is ending anyway.
+        indirect case preempt(Preemption)
+        /// Create a container that waits for preempted ones, if they have ended.
+        case createIfRoom(ContainerID)
+        /// Move a rank on.
+        indirect case rank(ContainerID, RankDuty.Order)
+        /// Remove an exited container once its exit is on disk.
+        case removeOnceStored(ContainerID)
+        /// Go on with an exited program's outputs: this is its last checkpoint.
+        indirect case checkpointTaken(ContainerID, Checkpoint?)
+        /// Report an exited program's end: the store has what it could keep of its outputs.
+        indirect case outputsStored(ContainerID, AttemptOutputs)
+        /// Stop waiting for the copy of one of an attempt's trees.
+        case outputCopied(ContainerID, BlobDigest)
+        /// Forget an ended attempt: the lock has recorded its end.
+        case settle(ContainerID)
+    }
+
+    /// The deadlines of a container.
+    package enum Timer {
+        /// The grace period after the stop signal is over.
+        case graceEnded(ContainerID)
+        /// The runner should have created the container, or failed, by now.
+        case creationOverdue(ContainerID)
+        /// The containers that were preempted for it should have ended by now.
+        case roomOverdue(ContainerID)
+        /// The task has used up its run time.
+        case timedOut(ContainerID)
+        /// The store should have stored the outputs by now.
+        case storeOverdue(ContainerID)
+        /// The close can wait no longer for the copy of the outputs.
+        case copyOverdue(ContainerID)
+    }
+}

@@ -1,0 +1,496 @@
+import Content
+package import Gossip
+import Messaging
+package import Model
+package import Table
+
+/// Runs a container for each claim of this node: create, check the lease, start, stop, report.
+///
+/// No program starts without a live lease, or before its attempt is on disk. `AttemptReport` says
+/// what each ending means for the task.
+package struct ContainerSupervisor: Sendable {
+    /// How long creating a container may take, with unpacking its image and waiting behind others.
+    static let creationTimeMax: Duration = .seconds(600)
+    /// How long a task that must end waits for a container that is still being created.
+    static let abortTimeMax: Duration = .seconds(10)
+
+    private let mutation: NodeMutation?
+    private var allocations: [ContainerID: Allocation] = [:]
+    /// Allocations that were given up during creation.
+    ///
+    /// They keep their resources until the runner answers, so that nothing is claimed in their place.
+    private var stuck: [ContainerID: Allocation] = [:]
+    private var inherited: InheritedContainers
+    private var preparer: ContainerPreparer
+    private var endings: AttemptEndings
+    private var reaper = ContainerReaper()
+
+    init(inheriting containers: [AdoptedContainer], _ configuration: some ExecutionSettings) {
+        let timing = BlobTiming(profile: configuration.profile)
+        inherited = InheritedContainers(containers)
+        mutation = configuration.mutation
+        preparer = ContainerPreparer(inheriting: containers, configuration)
+        endings = AttemptEndings(timing: timing, mutation: mutation)
+    }
+
+    // MARK: Events
+
+    /// Carries out a command.
+    mutating func handle(
+        _ command: Command, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        switch command {
+        case .run(let claim): run(claim, context, table)
+        case .resume(let id, let hearing): prepare(id) { $0.resume(&$1, hearing, context, table) }
+        case .end(let id, let cause): end(id, because: cause, context, table)
+        case .forfeit(let id): endings.forfeit(id, table) ?? forfeit(id, context, table)
+        case .signal(let id, let signal): allocations[id]?.send(signal) ?? []
+        case .startIfReady(let task): startIfReady(task, context, table)
+        case .preempt(let preemption): preempt(preemption, context, table)
+        case .createIfRoom(let id): createIfRoom(id, context)
+        case .rank(let id, let order): prepare(id) { $1.obey(order, &$0, context) }
+        case .removeOnceStored(let id): reaper.add(id, table)
+        case .checkpointTaken(let id, let last): endings.checkpointTaken(id, last, context)
+        case .outputsStored(let id, let outputs): endings.stored(id, outputs, context)
+        case .outputCopied(let id, let tree): endings.copied(tree, of: id)
+        case .settle(let id): settle(id)
+        }
+    }
+
+    /// Takes in what the runner reports about a container.
+    mutating func handle(
+        _ event: ContainerEvent, of id: ContainerID, _ context: ExecutionContext,
+        _ table: TaskTable, _ membership: Membership
+    ) -> [Action] {
+        guard !endings.isStoring(id) else { return [] }
+        guard let allocation = live(id) else { return cleanUp(id, after: event) }
+        if allocation.claim.rank != nil, allocations[id]?.holdsBack(event) == true {
+            return [.wakeRanks]
+        }
+        switch event {
+        case .created:
+            return [.capacity(.containerCreated)] + prepare(id) { $0.created(&$1, context) }
+                + [.supervisor(.startIfReady(id.task))]
+        case .started: return started(allocation, context, table)
+        case .killed where mutation.isOn(.failsDisplacedTasks): break
+        case .exitedBeforeStop where mutation.isOn(.ignoresExitBeforeStop): break
+        case .noted, .killed, .used, .stopped, .exitedBeforeStop: allocations[id]?.learn(event)
+        case .exited(let status): return exited(allocation, status, failure: nil, context, table)
+        case .failed(let failure):
+            let status = ExitStatus(code: failure.code)
+            return exited(allocation, status, failure: failure.message, context, table)
+        case .vanished(let reason):
+            return [markEnded(allocation), .container(id, .remove)]
+                + vanished(allocation, reason, pausesNode: true, context, table, membership)
+        case .declined(let reason):
+            return [markEnded(allocation), .container(id, .remove)]
+                + vanished(allocation, reason, pausesNode: false, context, table, membership)
+        }
+        return []
+    }
+
+    /// Acts on a deadline, if it still matters.
+    mutating func expired(
+        _ timer: Timer, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
+    ) -> [Action] {
+        switch timer {
+        case .graceEnded(let id): live(id) == nil ? [] : [.container(id, .kill)]
+        case .creationOverdue(let id): creationOverdue(id, context, table, membership)
+        case .roomOverdue(let id): prepare(id) { $0.roomOverdue(&$1, context, table, membership) }
+        case .timedOut(let id): end(id, because: .timedOut, context, table)
+        case .storeOverdue(let id): endings.storeOverdue(id, context)
+        case .copyOverdue(let id): endings.endCopyWait(id)
+        }
+    }
+
+    /// Creates the containers that waited only for this image or tree.
+    mutating func arrived(_ root: BlobRoot, _ stored: TreeRetention, at now: Instant) -> [Action] {
+        let (ready, requests) = preparer.arrived(root, stored)
+        return ready.flatMap { id in prepare(id) { .goesOn($0.create(&$1, at: now)) } } + requests
+    }
+
+    /// Ends the waits for an image that can't be fetched; returns the containers that waited.
+    mutating func imageFailed(_ image: ImageDigest) -> [ContainerID] {
+        preparer.failed(.image(image))
+    }
+
+    /// Takes a new offer; ends the waits of containers whose devices it may void, and returns them.
+    package mutating func devicesChanged(_ offer: DeviceOffer) -> [ContainerID] {
+        preparer.devicesChanged(offer, users: claims { !$0.spec.resources.counts.isEmpty })
+            + claims {
+                $0.awaitsRoster && $0.phase == .creating && !$0.spec.resources.counts.isEmpty
+            }
+    }
+
+    /// Releases the claims whose inputs can't be fetched, and fails tasks that have waited too long.
+    mutating func inputsFailed(
+        _ tree: BlobDigest, cause: String, _ context: ExecutionContext, _ table: TaskTable,
+        _ membership: Membership
+    ) -> [Action] {
+        preparer.failed(.tree(tree)).flatMap { id in
+            prepare(id) { $0.lacks(tree, cause: cause, &$1, context, table, membership) }
+        }
+    }
+
+    /// A container's resources are free: those that wait for preempted ones look again.
+    package func roomFreed() -> [Action] {
+        preparer.room.waiting.map { .supervisor(.createIfRoom($0)) }
+    }
+
+    /// This node's changes to a task are on disk: its exited containers can go.
+    package mutating func taskStored(_ task: TaskID, _ table: TaskTable) -> [Action] {
+        reaper.reap(task, table)
+    }
+
+    /// The disk refused a write of the task table.
+    package func freeDiskSpace() -> [Action] { reaper.freeDiskSpace() }
+
+    /// A new session has kept this claim; if it was forfeited meanwhile, it must be released.
+    package mutating func claimKept(_ id: ContainerID) {
+        endings.claimKept(id)
+        if allocations[id]?.endCause == .forfeited { allocations[id]?.endCause = .handedBack }
+    }
+
+    // MARK: Queries
+
+    /// Whether the node holds no claim.
+    package var isEmpty: Bool { allocations.isEmpty }
+
+    /// Whether any of its programs has not ended.
+    package var hasLiveContainers: Bool { allocations.values.contains { $0.phase != .ended } }
+
+    /// Whether the node holds this claim.
+    package func holds(_ id: ContainerID) -> Bool { allocations[id] != nil }
+
+    /// Whether the node holds this claim, and its program has not ended.
+    func isLive(_ id: ContainerID) -> Bool { live(id) != nil }
+
+    /// Whether the program has not ended, and its claim is not forfeited.
+    func runsUnderClaim(_ id: ContainerID) -> Bool {
+        live(id).map { $0.endCause != .forfeited && $0.claim.rank?.exit == nil } ?? false
+    }
+
+    /// The allocation of a claim that this node holds.
+    subscript(id: ContainerID) -> Allocation? { allocations[id] }
+
+    /// The claims whose allocation meets a condition, in order.
+    package func claims(where isIncluded: (Allocation) -> Bool = { _ in true }) -> [ContainerID] {
+        allocations.values.filter(isIncluded).map(\.id).sorted()
+    }
+
+    /// Whether a container may be alive on this machine that no session keeps.
+    var hasUnleasedContainers: Bool {
+        inherited.mayBeAlive || allocations.values.contains { $0.endCause == .forfeited }
+    }
+
+    /// Whether any container may be stopped for another task.
+    package var hasPreemptible: Bool { !preparer.room.stoppable.isEmpty }
+
+    /// Those containers, and those that are being preempted already.
+    package var preemptible: [Allocation] {
+        preparer.room.stoppable.sorted().compactMap(live)
+            .filter { $0.endCause == nil || $0.endCause?.preemptor != nil }
+    }
+
+    /// How many containers are stuck in creation.
+    package var stuckCount: Int { stuck.count }
+
+    /// What those containers reserve.
+    package var stuckResources: Resources { stuck.values.reduce(.zero) { $0 + $1.spec.resources } }
+
+    /// How far each live container's measured use exceeds its reservation.
+    package func overuse(in uses: [MeasuredUse]) -> [MeasuredUse] {
+        uses.compactMap { use in
+            live(use.container).map {
+                MeasuredUse(container: use.container, resources: $0.spec.overuse(at: use.resources))
+            }
+        }
+    }
+
+    private func live(_ id: ContainerID) -> Allocation? {
+        allocations[id].flatMap { $0.phase == .ended ? nil : $0 }
+    }
+
+    // MARK: Starting
+
+    private mutating func run(
+        _ claim: Claim, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        var allocation = Allocation(
+            claim: claim, claimed: context.wallTime, pressureReports: context.pressureReports,
+            phase: .creating)
+        let graces = claim.preemptions.compactMap { live($0.victim)?.spec.grace }
+        allocation.victimGrace = graces.max() ?? .zero
+        return [add(allocation)] + prepare(claim.id) { $0.begin(&$1, context, table) }
+    }
+
+    /// Stores an allocation; its resources stay reserved until its program has ended.
+    private mutating func add(_ allocation: Allocation) -> Action {
+        allocations[allocation.id] = allocation
+        preparer.admit(allocation)
+        return .capacity(.reserved(allocation.spec.resources))
+    }
+
+    /// Lends a live allocation to the preparer for one step.
+    private mutating func prepare(
+        _ id: ContainerID,
+        _ step: (inout ContainerPreparer, inout Allocation) -> ContainerPreparer.Result
+    ) -> [Action] {
+        guard var allocation = live(id) else { return [] }
+        let result = step(&preparer, &allocation)
+        allocations[id] = allocation
+        switch result {
+        case .goesOn(let actions): return actions
+        case .ends(let actions): return [markEnded(allocation)] + actions
+        }
+    }
+
+    /// Starts a created container once the disk has stored, or refused, its attempt.
+    ///
+    /// A restarted daemon takes a container without a row for an orphan, and the task would run
+    /// twice.
+    private mutating func startIfReady(
+        _ task: TaskID, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        guard let row = table.record(task)?.attempts.last(where: { $0.node == context.node }),
+            let allocation = allocations[ContainerID(task: task, token: row.token)],
+            allocation.isCreated, allocation.phase == .creating
+        else { return [] }
+        let id = allocation.id
+        // A container that must end needs no row.
+        if let cause = allocation.endCause { return kill(id, because: cause) }
+        guard !allocation.awaitsRanks else { return [] }
+        guard !table.isStoring(task) || table.isRefused(task) else { return [] }
+        guard context.isLeaseHeld || mutation.isOn(.startsUnchecked) else {
+            // Nothing has run. Without a lease the claim is lost, or is handed back.
+            let cause: EndCause = allocation.isLeaseBound ? .forfeited : .handedBack
+            allocations[id]?.endCause = cause
+            return kill(id, because: cause)
+        }
+        allocations[id]?.phase = .starting
+        return [.container(id, .start)]
+    }
+
+    private mutating func started(
+        _ starting: Allocation, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        var allocation = starting
+        let actions = allocation.run(context)
+        allocations[allocation.id] = allocation
+        return actions + stopIfDecided(allocation, context, table)
+    }
+
+    // MARK: Preemption
+
+    private mutating func preempt(
+        _ preemption: Preemption, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        guard let victim = live(preemption.victim), victim.endCause == nil else { return [] }
+        return [.preempted(preemption)]
+            + end(victim.id, because: .preempted(for: preemption.task), context, table)
+    }
+
+    private mutating func createIfRoom(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
+        guard let victims = preparer.room.victims(of: id),
+            victims.allSatisfy({ live($0) == nil && stuck[$0] == nil })
+                || mutation.isOn(.startsBesideVictims)
+        else { return [] }
+        return prepare(id) { $0.takeRoom(&$1, context) }
+    }
+
+    // MARK: Stopping
+
+    /// Decides that a container must end; the first cause stands, except against a lost lease.
+    private mutating func end(
+        _ id: ContainerID, because cause: EndCause, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        guard var allocation = live(id), allocation.endCause == nil || cause == .forfeited
+        else { return [] }
+        allocation.endCause = cause
+        allocation.endDecided = context.now
+        allocations[id] = allocation
+        return stopIfDecided(allocation, context, table)
+            + (allocation.claim.rank == nil ? [] : [.wakeRanks])
+    }
+
+    private mutating func stopIfDecided(
+        _ allocation: Allocation, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        guard let cause = allocation.endCause else { return [] }
+        let id = allocation.id
+        guard allocation.claim.rank?.exit == nil else { return [.container(id, .noteEnd(cause))] }
+        let graceEnd = context.now + allocation.spec.grace
+        switch allocation.phase {
+        case .creating:
+            let due = context.now + Self.abortTimeMax
+            return [.timer(.supervisor(.creationOverdue(id)), due: due)]
+                + abortCreation(allocation, because: cause, context, table)
+        case .starting where cause != .forfeited:
+            // It may be running already. `.started` will find the cause, and stop it.
+            return [.timer(.supervisor(.graceEnded(id)), due: graceEnd + Self.abortTimeMax)]
+        case .running where cause != .forfeited:
+            return [
+                .container(id, .noteEnd(cause)),
+                .container(id, .stop(allocation.spec.options.stopSignal)),
+                .timer(.supervisor(.graceEnded(id)), due: graceEnd),
+            ]
+        case .starting, .running: return kill(id, because: cause)
+        case .ended: return []
+        }
+    }
+
+    private mutating func abortCreation(
+        _ allocation: Allocation, because cause: EndCause, _ context: ExecutionContext,
+        _ table: TaskTable
+    ) -> [Action] {
+        if preparer.abort(allocation) {
+            let reason = AttemptReason.endedBeforeCreation
+            return exited(allocation, ExitStatus(code: 125), failure: reason, context, table)
+        }
+        // Otherwise `.created` will find the cause. Only a kill stops the unpacking of inputs.
+        let killsNow = allocation.isCreated || cause == .forfeited || allocation.spec.files != nil
+        return killsNow ? kill(allocation.id, because: cause) : []
+    }
+
+    /// Records the cause first: the next daemon would take the kill for the program's own exit.
+    private func kill(_ id: ContainerID, because cause: EndCause) -> [Action] {
+        [.container(id, .noteEnd(cause)), .container(id, .kill)]
+    }
+
+    private mutating func forfeit(
+        _ id: ContainerID, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        guard allocations[id]?.phase == .ended else {
+            return end(id, because: .forfeited, context, table)
+        }
+        // The end is in the table, but the lock may never have heard of it. This node may be the
+        // only one that can close the task.
+        allocations[id] = nil
+        return [.reconsider(id.task)]
+    }
+
+    /// The runner hangs, perhaps on a network volume that is down.
+    ///
+    /// Nothing has run, and a container that appears late is killed. It keeps its resources until
+    /// then, so a node that can't create any container fills up and stops claiming.
+    private mutating func creationOverdue(
+        _ id: ContainerID, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
+    ) -> [Action] {
+        guard let allocation = allocations[id], allocation.phase == .creating,
+            allocation.isCreateRequested, !allocation.awaitsRanks
+        else { return [] }
+        // The disk has neither stored nor refused the attempt.
+        if allocation.isCreated { return end(id, because: .handedBack, context, table) }
+        allocations[id]?.phase = .ended
+        stuck[id] = allocation
+        preparer.forget(id, keepsDevices: true)
+        var actions = allocation.spec.files == nil ? [] : kill(id, because: .forfeited)
+        var reason = AttemptReason.endedDuringCreation
+        if allocation.endCause == nil {
+            reason = AttemptReason.creationTimedOut(after: allocation.creationTimeMax)
+            actions.append(.warning(about: id.task, reason))
+        }
+        // The task's own image or volume may be the cause, so other tasks go on.
+        return actions + vanished(allocation, reason, pausesNode: false, context, table, membership)
+    }
+
+    // MARK: Ended containers
+
+    private mutating func markEnded(_ allocation: Allocation) -> Action {
+        allocations[allocation.id]?.phase = .ended
+        preparer.forget(allocation.id)
+        return .capacity(.released(allocation))
+    }
+
+    /// The program has exited; with a failure, it never started.
+    private mutating func exited(
+        _ allocation: Allocation, _ exit: ExitStatus, failure: String?, _ context: ExecutionContext,
+        _ table: TaskTable
+    ) -> [Action] {
+        var allocation = allocation
+        let released = [markEnded(allocation)] + StageTimes.ended(allocation, context, table)
+        if allocation.endCause == .forfeited {
+            allocations[allocation.id] = nil
+        } else if allocation.exitedBeforeDecision(by: context.clock) {
+            allocation.endCause = nil
+        }
+        return released + endings.begin(allocation, exit, failure: failure, context, table)
+    }
+
+    private mutating func vanished(
+        _ allocation: Allocation, _ reason: String, pausesNode: Bool, _ context: ExecutionContext,
+        _ table: TaskTable, _ membership: Membership
+    ) -> [Action] {
+        let id = allocation.id
+        if allocation.endCause == .forfeited { allocations[id] = nil }
+        guard allocation.endCause == nil, allocation.phase == .creating else {
+            return StageTimes.ended(allocation, context, table)
+                + AttemptReport(allocation, context).vanished(reason: reason).actions
+        }
+        var allocation = allocation
+        let actions = allocation.giveUp(reason, context, table, membership)
+        allocations[id]?.yieldedUntil = allocation.yieldedUntil
+        return pausesNode && allocation.isCreateRequested
+            ? [.capacity(.creationFailed(id.task, reason))] + actions : actions
+    }
+
+    private mutating func settle(_ id: ContainerID) -> [Action] {
+        guard let allocation = allocations[id], allocation.phase == .ended else { return [] }
+        allocations[id] = nil
+        guard let end = allocation.yieldedUntil else { return [.reconsider(id.task)] }
+        return [.reconsider(id.task), .yielded(id.task, until: end)]
+    }
+
+    /// Makes sure that nothing is left of a container without a live allocation.
+    private mutating func cleanUp(_ id: ContainerID, after event: ContainerEvent) -> [Action] {
+        switch event {
+        case .created, .started: return kill(id, because: .forfeited)
+        case .noted, .used, .stopped, .killed, .exitedBeforeStop: return []
+        case .exited, .failed, .vanished, .declined:
+            preparer.forget(id)
+            var actions: [Action] = [.container(id, .remove)]
+            if let late = stuck.removeValue(forKey: id) {
+                actions.append(.capacity(.released(late)))
+            }
+            return actions + inherited.ended(id)
+        }
+    }
+
+    // MARK: Adoption
+
+    /// Returns the containers of an earlier daemon; pass each to `adopt`, then call `endAdoption`.
+    package mutating func beginAdoption() -> [AdoptedContainer] { inherited.beginAdoption() }
+
+    /// Takes over the ended attempts whose outputs an earlier daemon may not have copied.
+    package mutating func resumeCopies(_ context: ExecutionContext, _ table: TaskTable) -> [Action]
+    {
+        table.openTasks.flatMap { task -> [Action] in
+            guard let record = table.record(task),
+                let allocation = Allocation(withOutputsIn: record, context), !holds(allocation.id)
+            else { return [] }
+            allocations[allocation.id] = allocation
+            return endings.resume(allocation, of: record, at: context.now)
+        }
+    }
+
+    /// Every inherited container is accounted for.
+    package mutating func endAdoption() { inherited.endAdoption() }
+
+    /// Takes over a container of an earlier daemon, or disposes of it.
+    package mutating func adopt(
+        _ container: AdoptedContainer, _ context: ExecutionContext, _ table: TaskTable,
+        _ membership: Membership
+    ) -> [Action] {
+        switch Adoption(of: container, context, table, mutation: mutation) {
+        case .discard: return inherited.discard(container)
+        case .resume(let allocation, let actions):
+            // The earlier daemon may have died before it sent the stop signal.
+            return [add(allocation)] + actions + stopIfDecided(allocation, context, table)
+        case .kill(let allocation, let cause):
+            return [add(allocation)] + kill(allocation.id, because: cause)
+        case .ended(let allocation):
+            return [add(allocation)]
+                + handle(container.state, of: allocation.id, context, table, membership)
+        }
+    }
+}

@@ -1,0 +1,104 @@
+import Content
+import Model
+
+/// The containers that can't be created until their image and all their input trees are on this node.
+struct CreationWaits: Sendable {
+    private struct Wait: Sendable {
+        /// All trees that the container needs.
+        let trees: [BlobDigest]
+        /// What was asked for and has not arrived.
+        var lacking: [BlobRoot] = []
+        /// The trees that have not been asked for yet.
+        var unasked: ArraySlice<BlobDigest>
+    }
+
+    /// How many images and trees one container asks for at a time; an array may leave thousands.
+    static let requestsMax = 2 * FetchQueue.activeMax
+
+    private var waiting: [BlobRoot: Set<ContainerID>] = [:]
+    private var waits: [ContainerID: Wait] = [:]
+
+    /// Starts a container's wait; returns the first requests, or none when it lacks nothing.
+    mutating func add(_ id: ContainerID, for spec: TaskSpec, _ stored: TreeRetention) -> [Action] {
+        let trees = spec.inputTrees
+        var wait = Wait(trees: trees, unasked: trees[...])
+        var requests: [Action] = []
+        if let image = spec.rootfs.imageDigest {
+            waiting[.image(image), default: []].insert(id)
+            wait.lacking.append(.image(image))
+            requests.append(.images(.need(image)))
+        }
+        return requests + ask(id, wait, stored)
+    }
+
+    /// Starts the wait of a container that does not know yet what it needs; `remove` ends it.
+    mutating func hold(_ id: ContainerID) { waits[id] = Wait(trees: [], unasked: []) }
+
+    /// Ends one container's wait; returns whether it was waiting.
+    @discardableResult
+    mutating func remove(_ id: ContainerID) -> Bool {
+        guard let wait = waits.removeValue(forKey: id) else { return false }
+        for root in wait.lacking {
+            waiting[root]?.remove(id)
+            if waiting[root]?.isEmpty == true { waiting[root] = nil }
+        }
+        return true
+    }
+
+    /// An image or a tree is here; returns the containers that lack nothing else, and new requests.
+    mutating func arrived(
+        _ root: BlobRoot, _ stored: TreeRetention
+    ) -> (ready: [ContainerID], requests: [Action]) {
+        var (ready, requests): ([ContainerID], [Action]) = ([], [])
+        for id in (waiting.removeValue(forKey: root) ?? []).sorted() {
+            guard var wait = waits.removeValue(forKey: id) else { continue }
+            wait.lacking.removeAll { $0 == root }
+            requests += ask(id, wait, stored)
+            if waits[id] == nil {
+                // A tree that was here may have turned out to be damaged while the others came.
+                let again = Wait(trees: wait.trees, unasked: wait.trees[...])
+                requests += ask(id, again, stored)
+            }
+            if waits[id] == nil { ready.append(id) }
+        }
+        return (ready, requests)
+    }
+
+    /// An image or a tree can't be fetched; ends the waits for it, and returns the containers in order.
+    mutating func failed(_ root: BlobRoot) -> [ContainerID] {
+        let containers = (waiting[root] ?? []).sorted()
+        for id in containers { remove(id) }
+        return containers
+    }
+
+    /// Skips the trees that are here: their arrival would be reported at once, by recursion.
+    private mutating func ask(_ id: ContainerID, _ wait: Wait, _ stored: TreeRetention) -> [Action]
+    {
+        var (wait, requests): (Wait, [Action]) = (wait, [])
+        while wait.lacking.count < CreationWaits.requestsMax, let tree = wait.unasked.popFirst() {
+            guard stored[tree] == nil, waiting[.tree(tree), default: []].insert(id).inserted
+            else { continue }
+            wait.lacking.append(.tree(tree))
+            requests.append(.trees(.need(tree)))
+        }
+        if !wait.lacking.isEmpty { waits[id] = wait }
+        return requests
+    }
+}
+
+extension FileTree {
+    /// The time that a slow disk needs to unpack the tree: 4 MiB or 100 entries a second, up to a day.
+    var unpackTime: Duration {
+        .milliseconds(min(sizeBytes >> 22, 86_400) * 1_000 + min(entryCount, 8_640_000) * 10)
+    }
+}
+
+extension Allocation {
+    /// How long creating the container may take; its files add up to a day.
+    var creationTimeMax: Duration {
+        let trees = (spec.software?.folders.map(\.tree) ?? []) + (spec.checkpoint?.startTrees ?? [])
+        let unpackTime = trees.map(\.unpackTime).reduce(
+            importTime + (spec.files?.inputs?.unpackTime ?? .zero), +)
+        return ContainerSupervisor.creationTimeMax + min(unpackTime, .seconds(86_400))
+    }
+}

@@ -1,0 +1,89 @@
+package import Model
+
+/// Hands out this node's devices, each to one container at a time.
+///
+/// The scheduler only counts; this decides which devices a container gets. The runner stores each
+/// assignment with its container, so a restarted daemon rebuilds the pool from what it inherits.
+struct DevicePool: Sendable {
+    /// The node's devices; a resource without any is a plain count.
+    private var offered: Set<Device>
+    /// The longest unused first, so that a task which a broken device turned away tries another.
+    private var free: [Device]
+    private var held: [ContainerID: [Device]] = [:]
+
+    /// Starts with the devices of all containers that may still have processes.
+    init(_ devices: [Device], inheriting containers: [AdoptedContainer], mutation: NodeMutation?) {
+        offered = Set(devices)
+        for container in containers where !mutation.isOn(.forgetsInheritedDevices) {
+            switch container.state {
+            case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop:
+                held[container.id] = container.devices
+            case .exited, .failed, .vanished, .declined: break
+            }
+        }
+        let taken = Set(held.values.joined())
+        free = devices.filter { !taken.contains($0) }
+    }
+
+    /// Offers other devices from now on; containers keep theirs, under the new names.
+    mutating func replace(with offer: DeviceOffer) {
+        offered = Set(offer.devices)
+        for (id, devices) in offer.held where held[id] != nil { held[id] = devices }
+        let taken = Set(held.values.joined())
+        free = offer.devices.filter { !taken.contains($0) }
+    }
+
+    /// Assigns devices to a container; `false`, and nothing changes, when too few are free.
+    mutating func assign(_ counts: ResourceCounts, to id: ContainerID) -> Bool {
+        var chosen: [Device] = []
+        for entry in counts.entries where offered.contains(where: { $0.resource == entry.name }) {
+            let available = free.filter { $0.resource == entry.name }
+            // A device that is no longer offered counts until its holder ends.
+            let heldCount = Set(held.values.joined()).count { $0.resource == entry.name }
+            let unusedCount = offered.count { $0.resource == entry.name } - heldCount
+            guard min(available.count, unusedCount) >= entry.count else { return false }
+            chosen += available.prefix(Int(entry.count))
+        }
+        guard !chosen.isEmpty else { return true }
+        free.removeAll(where: Set(chosen).contains)
+        held[id] = chosen
+        return true
+    }
+
+    /// Takes back the devices of a container that has no processes, and will get none.
+    mutating func release(_ id: ContainerID) {
+        guard let devices = held.removeValue(forKey: id) else { return }
+        // A container whose record was unreadable shares its devices with their real holders.
+        let taken = Set(held.values.joined())
+        free += devices.filter { offered.contains($0) && !taken.contains($0) }
+    }
+
+    /// The devices of a container.
+    func devices(of id: ContainerID) -> [Device] { held[id] ?? [] }
+}
+
+extension ResourceCounts {
+    /// These counts, raised to cover the devices that a container holds.
+    func covering(_ devices: [Device]) -> ResourceCounts {
+        var held = ResourceCounts()
+        for device in devices { held[device.resource] += 1 }
+        return self + held.left(after: self)
+    }
+}
+
+/// What a node offers besides CPU and memory, after a change.
+package struct DeviceOffer: Sendable {
+    /// The amount of each resource.
+    package var counts: ResourceCounts
+    /// The devices behind some of the counts, one for each unit.
+    package var devices: [Device]
+    /// The devices that containers already have, by their new names.
+    var held: [ContainerID: [Device]]
+
+    /// Describes an offer.
+    package init(counts: ResourceCounts, devices: [Device], held: [ContainerID: [Device]]) {
+        self.counts = counts
+        self.devices = devices
+        self.held = held
+    }
+}

@@ -1,0 +1,37 @@
+package import Content
+package import Model
+
+/// What the container supervisor reads about the rest of the node at one instant.
+package struct ExecutionContext {
+    let node: NodeID
+    let now: Instant
+    let clock: WallClock
+    /// Whether the node holds a lease that has not expired.
+    let isLeaseHeld: Bool
+    /// Whether it has no lease, and most of the lock's voters are unreachable.
+    let isQuorumLost: Bool
+    /// When the guard ends the lease-bound containers, as it was last told.
+    let guardDeadline: Instant?
+    /// How many pressure reports the machine has sent; see `Stealer.release`.
+    let pressureReports: Int
+    /// Whether every member can handle logs that are stored as file trees.
+    let storesLogs: Bool
+    /// Whether every member keeps `AttemptOutputs.marks` with a chunk's result.
+    let keepsMarks: Bool
+    /// The file trees on this node's disk.
+    let storedTrees: TreeRetention
+
+    /// Describes the node at one instant.
+    package init(
+        node: NodeID, now: Instant, clock: WallClock, isLeaseHeld: Bool, isQuorumLost: Bool,
+        guardDeadline: Instant?, pressureReports: Int, storesLogs: Bool, keepsMarks: Bool,
+        storedTrees: TreeRetention
+    ) {
+        (self.node, self.now, self.clock, self.isLeaseHeld) = (node, now, clock, isLeaseHeld)
+        (self.isQuorumLost, self.guardDeadline) = (isQuorumLost, guardDeadline)
+        (self.pressureReports, self.storesLogs) = (pressureReports, storesLogs)
+        (self.keepsMarks, self.storedTrees) = (keepsMarks, storedTrees)
+    }
+
+    var wallTime: WallTime { clock.time(at: now) }
+}

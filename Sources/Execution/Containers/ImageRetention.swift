@@ -1,0 +1,24 @@
+package import Content
+package import Model
+package import Table
+
+/// Decides which images the local store must not evict.
+package enum ImageRetention {
+    /// Those of the stored images that are still needed.
+    ///
+    /// Until a task has ended it needs the image that its name meant at submission, whichever node
+    /// runs it and whatever the name means by then.
+    package static func needed(
+        of stored: [ImageDigest], _ images: ImageReplica, _ supervisor: ContainerSupervisor,
+        _ table: TaskTable
+    ) -> Set<ImageDigest> {
+        let kept = Set(
+            stored.filter { digest in
+                let origins = images.catalog.origins(of: digest)
+                let claims = supervisor.claims { $0.spec.rootfs.imageDigest == digest }
+                return origins.contains(images.node) || !claims.isEmpty
+                    || (!origins.isEmpty && images.isKeeper(of: digest))
+            })
+        return kept.union(table.imagesOfOpenTasks(among: Set(stored).subtracting(kept)))
+    }
+}

@@ -1,0 +1,174 @@
+package import Model
+package import Table
+
+/// The outputs of its parents that a task takes as inputs.
+package struct ParentOutputs {
+    /// Why a task can't get all of them.
+    package enum Failure: Error {
+        /// This node does not know a parent's result at the moment.
+        case unknown(String)
+        /// A parent's outputs were not stored or are not kept, so no node will ever have them.
+        case unstored(String)
+    }
+
+    /// What the runner unpacks, in the order of the dependencies.
+    package private(set) var imports: [ImportedFiles] = []
+    /// How long unpacking it may take.
+    private(set) var unpackTime = Duration.zero
+    /// Says which ranks of a parent are left out, if any are.
+    private(set) var notice = ""
+
+    /// Finds the trees in the parents' committed outcomes.
+    package init(for spec: TaskSpec, _ table: TaskTable, mutation: NodeMutation?) throws(Failure) {
+        for dependency in spec.dependencies {
+            guard let path = dependency.upload else { continue }
+            guard let parent = table.record(dependency.parent), let outcome = parent.outcome,
+                ParentOutputs.areKnown(of: parent, table) || mutation.isOn(.importsPartOfOutputs)
+            else {
+                throw .unknown("the results of task \(dependency.parent) are not on its node")
+            }
+            var imported = ImportedFiles(parent: parent.id, parts: [], path: path)
+            if let array = parent.spec.array {
+                var chunks: [ChunkFiles] = []
+                for earlier in parent.spec.retried {
+                    chunks += try files(of: earlier, table, for: &imported)
+                }
+                chunks += try files(of: parent.id, array, table, for: &imported).chunks
+                imported.parts = ChunkFiles.parts(of: chunks)
+                imported.omittedMemberCount = parent.spec.omittedMemberCount
+            } else {
+                // The outputs of a complete task have the folder as the program left it.
+                if outcome.kind != .complete {
+                    imported.checkpoint = take(checkpointOf: parent, for: path)
+                }
+                if imported.checkpoint?.folders.contains(where: path.isAtOrBelow) != true {
+                    imported.parts = try parts(of: parent, outcome, table)
+                }
+            }
+            imports.append(imported)
+        }
+    }
+
+    /// The trees that a task takes from parents that are no arrays, whose outputs lie on many nodes.
+    package static func ofSingleTasks(for spec: TaskSpec, _ table: TaskTable) -> [FileTree] {
+        spec.dependencies.filter { $0.upload != nil }.compactMap {
+            table.record($0.parent)?.outcome?.reason.outputs.files
+        }
+    }
+
+    /// Whether this node knows what an ended parent has left: for an array, every chunk's result.
+    ///
+    /// An array's close may arrive before its summary and its pages.
+    package static func areKnown(of parent: TaskRecord, _ table: TaskTable) -> Bool {
+        guard let array = parent.spec.array else { return table.hasRankResults(of: parent) }
+        return ChunkResults(of: parent.id, table).count >= array.chunkCount
+    }
+
+    /// The files of a task that is no array: its own, and those of its other ranks.
+    private mutating func parts(of parent: TaskRecord, _ outcome: TaskOutcome, _ table: TaskTable)
+        throws(Failure) -> [OutputPart]
+    {
+        var all = [outcome.reason.outputs]
+        if let attempt = outcome.reason.rankZero {
+            all += parent.otherRanks.map {
+                table.rank($0, of: parent.id)?.row(serving: attempt)?.outputs
+                    ?? AttemptOutputs(failure: "rank \($0) was removed from the history")
+            }
+        } else if !parent.otherRanks.isEmpty, parent.hasStarted {
+            notice = "took only rank 0's files from task \(parent.id), which lost a rank"
+        }
+        var parts: [OutputPart] = []
+        for (number, outputs) in all.enumerated() {
+            guard let tree = try take(outputs, parent.id) else { continue }
+            let index = all.count > 1 ? UInt32(number) : nil
+            parts.append(OutputPart(tree: tree, marks: outputs.marks?.digest, firstIndex: index))
+        }
+        return parts
+    }
+
+    /// The files of an array that the parent is a retry of, with those of all its complete members.
+    private mutating func files(
+        of earlier: RetriedArray, _ table: TaskTable, for imported: inout ImportedFiles
+    ) throws(Failure) -> [ChunkFiles] {
+        if let array = table.record(earlier.id)?.spec.array {
+            let found = try files(of: earlier.id, array, table, for: &imported)
+            if found.completeCount >= earlier.completeCount { return found.chunks }
+        }
+        guard table.isCollected(array: earlier.id) else {
+            throw .unknown("the results of task \(earlier.id) are not on its node")
+        }
+        throw .unstored(
+            "task \(imported.parent) is a retry of task \(earlier.id), which was removed from the "
+                + "history with the files of its members; run the whole array again")
+    }
+
+    /// The files of the chunks that have a complete member, in order.
+    private mutating func files(
+        of id: TaskID, _ array: ArraySpec, _ table: TaskTable, for imported: inout ImportedFiles
+    ) throws(Failure) -> (chunks: [ChunkFiles], completeCount: Int) {
+        var completeCount = 0
+        var found: [(outputs: AttemptOutputs, indices: MemberIndices, failed: MemberIndices)] = []
+        ChunkResults(of: id, table).forEach(below: array.chunkCount) { chunk in
+            let indices = array.indices(ofChunks: chunk.number...chunk.number)
+            let failed = chunk.incompleteMembers(among: indices)
+            completeCount += indices.count - failed.count
+            let hasFiles = chunk.outputs.files != nil || chunk.outputs.failure != nil
+            if hasFiles, failed != indices { found.append((chunk.outputs, indices, failed)) }
+        }
+        var chunks: [ChunkFiles] = []
+        for (outputs, indices, failed) in found {
+            guard let tree = try take(outputs, id) else { continue }
+            imported.overwritten = imported.overwritten ?? outputs.overwritten
+            chunks.append(
+                ChunkFiles(
+                    tree: tree, marks: outputs.marks?.digest, indices: indices, failed: failed))
+        }
+        return (chunks, completeCount)
+    }
+
+    /// Counts a parent's newest checkpoint, and returns it if the path has any of it.
+    private mutating func take(checkpointOf parent: TaskRecord, for path: String)
+        -> ImportedCheckpoint?
+    {
+        let named = parent.spec.checkpoint?.folders ?? []
+        let folders = named.filter { folder in
+            (path.isAtOrBelow(folder) || folder.isAtOrBelow(path))
+                && !named.contains { $0 != folder && folder.isAtOrBelow($0) }
+        }
+        guard !folders.isEmpty, let tree = parent.checkpoints.first?.tree else { return nil }
+        unpackTime += tree.unpackTime
+        return ImportedCheckpoint(folders: folders, tree: tree.digest)
+    }
+
+    /// Counts the tree that a task or one of its chunks has left, and returns it.
+    private mutating func take(_ outputs: AttemptOutputs, _ task: TaskID) throws(Failure)
+        -> BlobDigest?
+    {
+        if let failure = outputs.failure {
+            throw .unstored(
+                "task \(task) could not store the files that this task needs (\(failure)); run "
+                    + "both tasks again")
+        }
+        unpackTime += outputs.files?.unpackTime ?? .zero
+        return outputs.files?.digest
+    }
+}
+
+extension String {
+    /// Whether this relative path is another one, or lies below it.
+    fileprivate func isAtOrBelow(_ other: String) -> Bool {
+        other == CheckpointSpec.wholeWork
+            || split(separator: "/").starts(with: other.split(separator: "/"))
+    }
+}
+
+extension ChunkResults.Chunk {
+    /// The members that a retry runs again.
+    fileprivate func incompleteMembers(among indices: MemberIndices) -> MemberIndices {
+        guard kind != .complete else { return MemberIndices() }
+        guard kind == .failed, let failed = outputs.failedMembers, failed.count > 0 else {
+            return indices
+        }
+        return MemberIndices(rising: indices.indices.filter(failed.contains).map { indices[$0] })
+    }
+}

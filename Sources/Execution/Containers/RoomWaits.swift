@@ -1,0 +1,55 @@
+package import Model
+package import Table
+
+/// The containers that may be preempted, and those that can't be created until their victims have ended.
+struct RoomWaits: Sendable {
+    /// How long a task waits for its victims beyond their grace periods.
+    static let margin: Duration = .seconds(60)
+
+    /// The live containers of preemptible tasks.
+    private(set) var stoppable: Set<ContainerID> = []
+    private var waits: [ContainerID: [ContainerID]] = [:]
+
+    /// A preemptible task holds room.
+    mutating func admit(_ id: ContainerID) { stoppable.insert(id) }
+
+    /// Stops those of a claim's victims that are still alive, and starts its wait.
+    mutating func begin(_ claim: Claim, grace: Duration, at now: Instant) -> [Action] {
+        waits[claim.id] = claim.preemptions.map(\.victim)
+        return claim.preemptions.map { .supervisor(.preempt($0)) } + [
+            .timer(.supervisor(.roomOverdue(claim.id)), due: now + grace + RoomWaits.margin),
+            .supervisor(.createIfRoom(claim.id)),
+        ]
+    }
+
+    /// A container's victims have ended.
+    mutating func endWait(of id: ContainerID) { waits[id] = nil }
+
+    /// A container neither waits nor is preempted from now on.
+    mutating func forget(_ id: ContainerID) {
+        stoppable.remove(id)
+        waits[id] = nil
+    }
+
+    /// The containers that wait, in order.
+    var waiting: [ContainerID] { waits.keys.sorted() }
+
+    /// What a container waits for; `nil` if it does not wait.
+    func victims(of id: ContainerID) -> [ContainerID]? { waits[id] }
+}
+
+extension TaskRecord {
+    /// How often the task was preempted before the attempt with this token.
+    package func preemptionCount(before token: FencingToken) -> UInt32 {
+        guard spec.isPreemptible else { return 0 }
+        let known = attempts.compactMap { row in row.reason.preempted.map { (row.token, $0.count) }
+        }
+        // A record keeps only its newest attempts.
+        return known.last { $0.0 < token }?.1 ?? known.first.map { max($0.1, 1) - 1 } ?? 0
+    }
+
+    /// The number that users see of an attempt; preempted ones get one too, though they use up none.
+    package func number(of row: AttemptRow) -> Int {
+        Int(row.count.used) + Int(row.reason.preempted?.count ?? preemptionCount(before: row.token))
+    }
+}

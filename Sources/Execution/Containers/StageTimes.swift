@@ -1,0 +1,55 @@
+import Model
+import Table
+
+/// A stage of an attempt whose duration is measured.
+package enum AttemptStage: String, Hashable, Sendable, CaseIterable {
+    /// From when a task may start to its first claim.
+    case queue
+    /// From the request for a claim to the lock's grant.
+    case claim
+    /// From the grant to the program's start, with fetching its image and inputs.
+    case start
+    /// From the program's start to its end.
+    case run
+}
+
+/// Measures the stages of this node's attempts, so that each is counted by one node, once.
+enum StageTimes {
+    /// The wait that this claim ends; nothing for a task that was claimed before.
+    ///
+    /// A task does not wait for a node before its start time, or before its parents have ended.
+    static func queued(_ allocation: Allocation, _ table: TaskTable) -> [Action] {
+        let task = allocation.id.task
+        guard table.record(task)?.latestAttempt == nil, allocation.spec.kind.isQueued,
+            let record = table.record(allocation.spec.kind.owner ?? task)
+        else { return [] }
+        var ready = max(record.submitted, record.spec.notBefore ?? record.submitted)
+        for dependency in record.spec.dependencies {
+            let parent = table.record(dependency.parent)
+            let started = dependency.condition == .start ? parent?.latestAttempt?.started : nil
+            ready = max(ready, started ?? parent?.closed ?? ready)
+        }
+        return report(.queue, of: allocation.id, allocation.claimed - ready)
+    }
+
+    /// The program has started.
+    static func started(_ allocation: Allocation, _ context: ExecutionContext) -> [Action] {
+        report(.start, of: allocation.id, context.wallTime - allocation.claimed)
+    }
+
+    /// The program has ended; nothing if it never started, or an earlier daemon saw its end.
+    static func ended(
+        _ allocation: Allocation, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        let row = table.attempt(allocation.id)
+        guard let started = allocation.started, row?.exit == nil,
+            row.map({ $0.phase <= .lost }) ?? true
+        else { return [] }
+        return report(.run, of: allocation.id, AttemptReport(allocation, context).endTime - started)
+    }
+
+    /// Wall clocks differ and can be set back, so a duration may come out negative.
+    static func report(_ stage: AttemptStage, of id: ContainerID, _ time: Duration) -> [Action] {
+        [.stageEnded(stage, id, max(time, .zero))]
+    }
+}

@@ -1,0 +1,53 @@
+package import Model
+package import Table
+
+/// Which claims of other nodes no longer count, although the table still shows them.
+package struct VoidClaims: Sendable {
+    /// A node's claims up to this token are void, because the lock expired its session.
+    private var expiredUpTo: [NodeID: FencingToken] = [:]
+    /// No task waits for a node's claims up to this token, because an operator forgot the node.
+    private var forgottenUpTo: [NodeID: FencingToken] = [:]
+
+    /// Starts with none.
+    package init() {}
+
+    /// The lock expired a session of `holder`; returns whether that is news.
+    package mutating func expire(_ holder: NodeID, upTo token: FencingToken) -> Bool {
+        guard !isExpired(token, of: holder) else { return false }
+        expiredUpTo[holder] = token
+        return true
+    }
+
+    /// An operator declared `holder` gone for good; returns whether that is news.
+    package mutating func forget(_ holder: NodeID, upTo token: FencingToken) -> Bool {
+        guard !isForgotten(token, of: holder) else { return false }
+        forgottenUpTo[holder] = token
+        return true
+    }
+
+    /// Whether the lock has expired the session of this claim.
+    package func isExpired(_ token: FencingToken, of holder: NodeID) -> Bool {
+        token <= expiredUpTo[holder] ?? .zero
+    }
+
+    /// Whether an operator has forgotten the holder of this claim.
+    package func isForgotten(_ token: FencingToken, of holder: NodeID) -> Bool {
+        token <= forgottenUpTo[holder] ?? .zero
+    }
+
+    /// Whether the lock has freed a task that the table still shows as held.
+    package func isFreed(_ record: TaskRecord) -> Bool {
+        guard let attempt = record.latestAttempt, record.spec.onPartition == .rerun else {
+            return false
+        }
+        return isExpired(attempt.token, of: attempt.node)
+    }
+
+    /// Whether a task waits for the node of its newest attempt, however long that is away.
+    package func waitsForHolder(_ record: TaskRecord) -> Bool {
+        guard record.spec.onPartition == .wait, let attempt = record.latestAttempt else {
+            return false
+        }
+        return !isForgotten(attempt.token, of: attempt.node)
+    }
+}

@@ -1,0 +1,344 @@
+import Content
+package import Gossip
+package import Messaging
+package import Model
+package import Table
+
+/// Reads task logs for clients, wherever they are, and replicates the tails of this node's logs.
+///
+/// A log is read on the node that ran the attempt. If that node does not answer or no longer has
+/// it, the stored log is fetched and read here. Only if there is none, the nodes that may keep a copy
+/// of its tail are asked. `LogCopier` paces the replication.
+package struct LogService: Sendable {
+    /// The deadlines of reads and copies.
+    package enum Timer {
+        /// The nodes that were asked have not answered in time.
+        case readUnanswered(LogReadID)
+        /// The copier wants to look at this log again.
+        case copyDue(ContainerID)
+    }
+
+    /// How far a client's read has come.
+    private enum Query: Sendable {
+        /// The holder was asked.
+        case original(LogRead)
+        /// The stored log is being fetched, or read.
+        case stored(LogRead)
+        /// Copies were asked for; `best` reaches farthest of those found so far.
+        case copies(LogRead, waitingFor: Set<NodeID>, best: LogChunk?)
+    }
+
+    /// How many reads may be in flight.
+    static let readsMax = 4_096
+    /// How long a peer's answer may take, beyond the wait for output.
+    private static let answerWait: Duration = .seconds(3)
+    /// How long a client waits for a stored log to arrive; the fetch goes on after that.
+    private static let fetchWait: Duration = .seconds(20)
+    /// How many nodes are asked for a copy: more than keep one, since members may have changed.
+    private static let copiesAskedMax = 4
+    /// How long one read for the copier waits for output.
+    private static let copyWait: Duration = .seconds(30)
+    /// The time between resuming two logs; each one scans all members.
+    private static let resumeInterval: Duration = .milliseconds(10)
+
+    private let node: NodeID
+    /// How many other nodes keep the tail of each log.
+    private let copyCount: Int
+    private var queries = QueryTable<LogChunk, Query>(countMax: readsMax)
+    /// The reads that wait for each stored log to arrive.
+    private var awaitingTree: [BlobDigest: [LogReadID]] = [:]
+    private var copier: LogCopier
+    /// The reads of local logs that feed the copier.
+    private var copierReads: [LogReadID: ContainerID] = [:]
+    private var unstored = UnstoredLogs()
+
+    init(node: NodeID, copyCount: Int, _ table: TaskTable, at now: Instant) {
+        self.node = node
+        self.copyCount = copyCount
+        copier = LogCopier(at: now)
+        for record in table.records { unstored.update(record) }
+    }
+
+    /// How many reads for clients and peers are in flight.
+    var readCount: Int { queries.count }
+
+    // MARK: Events
+
+    /// Reads the log of one attempt for a client; of the newest, when none is named.
+    package mutating func read(
+        _ subject: LogSubject, attempt: FencingToken?, from start: LogStart, waitAtMost: Duration,
+        for request: RequestID, _ table: TaskTable, _ membership: Membership,
+        _ counter: inout QueryCounter, at now: Instant
+    ) throws(Refusal) -> [Action] {
+        let (record, hasEnded) = try subject.record(in: table)
+        guard var read = LogRead(of: record, attempt: attempt, from: start, for: request) else {
+            let empty = LogChunk(entries: [], next: start.fallback, isEnd: hasEnded)
+            return [.reply(request, .log(empty, attempt: nil))]
+        }
+        let (container, holder) = (read.container, read.holder)
+        if record.isLogEmpty(of: container.token) {
+            return [.reply(request, read.reply(original: nil, table))]
+        }
+        guard !queries.isFull else {
+            throw Refusal(.overloaded, "too many logs are being read; try again later")
+        }
+        // The original of a stored log is deleted with the chunk's row.
+        if table.record(record.id) == nil, read.storedLog(table) != nil {
+            read.isOriginalGone = true
+        }
+        guard !read.isOriginalGone, holder == node || membership.isReachable(holder) else {
+            return readStored(read, table, membership, &counter, at: now)
+        }
+        let wait = min(max(waitAtMost, .zero), PeerMessage.waitMax)
+        let id = queries.add(.client(.original(read)), &counter)
+        if holder == node { return [.readLog(id, container, start, waitAtMost: wait)] }
+        let query = PeerMessage.LogQuery(
+            read: id, container: container, start: start, waitAtMost: wait)
+        return [
+            .timer(.logs(.readUnanswered(id)), due: now + wait + LogService.answerWait),
+            .send(.logQuery(query), to: holder),
+        ]
+    }
+
+    /// Takes in a peer's message about logs; other messages are ignored.
+    package mutating func received(
+        _ message: PeerMessage, from peer: NodeID, _ table: TaskTable, _ membership: Membership,
+        _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        switch message {
+        case .logQuery(let query):
+            guard !queries.isFull else { return [.drop("too many log readings")] }
+            let id = queries.add(.peer(peer, query.read), &counter)
+            return [.readLog(id, query.container, query.start, waitAtMost: query.waitAtMost)]
+        case .copyQuery(let theirs, let container, let start):
+            guard !queries.isFull else { return [.drop("too many log readings")] }
+            let id = queries.add(.peer(peer, theirs), &counter)
+            return [.logCopy(container, .read(id, start))]
+        case .logAnswer(let id, let chunk):
+            return answered(id, chunk, by: peer, table, membership, &counter, at: now)
+        case .logCopy(let container, let chunk):
+            // A node may only send its own logs. It repeats itself, so a copy that arrives before
+            // the attempt's row is not lost.
+            guard table.attempt(container)?.node == peer else {
+                return [.drop("copy of an unknown log")]
+            }
+            return [
+                .logCopy(container, .keep(chunk)),
+                .send(.logKept(container, chunk.next), to: peer),
+            ]
+        case .logKept(let container, let cursor):
+            let step = copier.kept(container, by: peer, upTo: cursor, at: now)
+            return actions(for: step, of: container, &counter)
+        default:
+            return []
+        }
+    }
+
+    /// A local log or copy was read; the chunk is `nil` when there is none.
+    package mutating func readLocally(
+        _ id: LogReadID, _ chunk: LogChunk?, _ table: TaskTable, _ membership: Membership,
+        _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        if let container = copierReads.removeValue(forKey: id) {
+            let targets = copyTargets(of: container.task, membership)
+            let step = copier.read(container, chunk, targets: targets, at: now)
+            return actions(for: step, of: container, sending: chunk, &counter)
+        }
+        if case .copies = queries.clientQuery(id) {
+            return answered(id, chunk, by: node, table, membership, &counter, at: now)
+        }
+        switch queries.remove(id) {
+        case .client(.original(let read)):
+            return originalRead(read, chunk, table, membership, &counter, at: now)
+        case .client(.stored(let read)):
+            guard let chunk else { return readCopies(read, table, membership, &counter, at: now) }
+            return [.reply(read.request, .log(chunk, attempt: read.container.token))]
+        case .peer(let peer, let theirs): return [.send(.logAnswer(theirs, chunk), to: peer)]
+        case .client(.copies), nil: return []
+        }
+    }
+
+    /// Acts on a deadline, if it still matters.
+    mutating func expired(
+        _ timer: Timer, _ table: TaskTable, _ membership: Membership,
+        _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        switch timer {
+        case .copyDue(let container):
+            let targets = copyTargets(of: container.task, membership)
+            let step = copier.due(container, targets: targets, at: now)
+            return actions(for: step, of: container, &counter)
+        case .readUnanswered(let id):
+            switch queries.removeClientQuery(id, where: { _ in true }) {
+            case .original(let read): return readStored(read, table, membership, &counter, at: now)
+            case .stored(let read): return abandonWait(id, read, table)
+            case .copies(let read, _, let best):
+                return [.reply(read.request, read.reply(copy: best, table, membership))]
+            case nil: return []
+            }
+        }
+    }
+
+    /// Reads a stored log that has arrived for those who waited.
+    mutating func treeArrived(_ tree: BlobDigest) -> [Action] {
+        (awaitingTree.removeValue(forKey: tree) ?? []).compactMap { id in
+            guard case .stored(let read) = queries.clientQuery(id) else { return nil }
+            return .store(.readLog(id, read.container, tree: tree, read.start))
+        }
+    }
+
+    /// Falls back on the copies of a log's tail, since the stored log can't be fetched.
+    mutating func treeUnavailable(
+        _ tree: BlobDigest, _ table: TaskTable, _ membership: Membership,
+        _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        (awaitingTree.removeValue(forKey: tree) ?? []).flatMap {
+            readLocally($0, nil, table, membership, &counter, at: now)
+        }
+    }
+
+    /// Starts to replicate the log of a local program that runs or has ended.
+    package mutating func replicate(_ container: ContainerID, at now: Instant) -> [Action] {
+        guard copyCount > 0, copier.add(container, at: now) else { return [] }
+        return [.timer(.logs(.copyDue(container)), due: now)]
+    }
+
+    /// Resumes the logs that no peer took, and those of running programs that found no slot.
+    package mutating func peersChanged(running: [ContainerID], at now: Instant) -> [Action] {
+        let resumed: [Action] = copier.resume(at: now).enumerated().map { place, container in
+            .timer(.logs(.copyDue(container)), due: now + LogService.resumeInterval * place)
+        }
+        return resumed + running.flatMap { replicate($0, at: now) }
+    }
+
+    /// A task's record has changed.
+    package mutating func taskChanged(_ record: TaskRecord) { unstored.update(record) }
+
+    /// Deletes the logs of a collected task, and any copies that this node keeps of them.
+    package mutating func collected(
+        _ task: TaskID, attempts: [FencingToken], _ table: TaskTable
+    ) -> [Action] {
+        unstored.collected(task, attempts: attempts, table).flatMap { container -> [Action] in
+            copier.remove(container)
+            return [.container(container, .removeLog), .logCopy(container, .remove)]
+        }
+    }
+
+    // MARK: Reading
+
+    private mutating func originalRead(
+        _ read: LogRead, _ chunk: LogChunk?, _ table: TaskTable, _ membership: Membership,
+        _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        guard chunk == nil, read.storedLog(table) != nil else {
+            return [.reply(read.request, read.reply(original: chunk, table))]
+        }
+        var read = read
+        read.isOriginalGone = true
+        return readStored(read, table, membership, &counter, at: now)
+    }
+
+    private mutating func readStored(
+        _ read: LogRead, _ table: TaskTable, _ membership: Membership,
+        _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        guard let tree = read.storedLog(table) else {
+            return readCopies(read, table, membership, &counter, at: now)
+        }
+        let id = queries.add(.client(.stored(read)), &counter)
+        awaitingTree[tree, default: []].append(id)
+        return [
+            .timer(.logs(.readUnanswered(id)), due: now + LogService.fetchWait),
+            .trees(.need(tree)),
+        ]
+    }
+
+    private mutating func abandonWait(
+        _ id: LogReadID, _ read: LogRead, _ table: TaskTable
+    ) -> [Action] {
+        if let tree = read.storedLog(table) { awaitingTree[tree]?.removeAll { $0 == id } }
+        let text =
+            "the log of \(read.subject) is still being fetched from another node; try again"
+        return [.refuse(read.request, Refusal(.unavailable, text))]
+    }
+
+    private mutating func readCopies(
+        _ read: LogRead, _ table: TaskTable, _ membership: Membership,
+        _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        let asked = ranked(for: read.container.task, except: read.holder, membership)
+            .prefix(LogService.copiesAskedMax)
+        let id = queries.add(.client(.copies(read, waitingFor: Set(asked), best: nil)), &counter)
+        let timer = Action.timer(.logs(.readUnanswered(id)), due: now + LogService.answerWait)
+        guard !asked.isEmpty else {
+            return [timer] + expired(.readUnanswered(id), table, membership, &counter, at: now)
+        }
+        let asks: [Action] = asked.map { member in
+            member == node
+                ? .logCopy(read.container, .read(id, read.start))
+                : .send(.copyQuery(id, read.container, read.start), to: member)
+        }
+        return [timer] + asks
+    }
+
+    private mutating func answered(
+        _ id: LogReadID, _ chunk: LogChunk?, by member: NodeID, _ table: TaskTable,
+        _ membership: Membership, _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        switch queries.clientQuery(id) {
+        case .original(let read) where read.holder == member:
+            queries.remove(id)
+            return originalRead(read, chunk, table, membership, &counter, at: now)
+        case .copies(let read, var waitingFor, var best):
+            guard waitingFor.remove(member) != nil else { return [] }
+            if let chunk, best.map({ $0.next < chunk.next || chunk.isEnd }) ?? true { best = chunk }
+            guard waitingFor.isEmpty || best?.isEnd == true else {
+                queries.update(id, to: .copies(read, waitingFor: waitingFor, best: best))
+                return []
+            }
+            queries.remove(id)
+            return [.reply(read.request, read.reply(copy: best, table, membership))]
+        case .original, .stored, nil:
+            return []
+        }
+    }
+
+    // MARK: Replicating
+
+    private mutating func actions(
+        for step: LogCopier.Step, of container: ContainerID, sending chunk: LogChunk? = nil,
+        _ counter: inout QueryCounter
+    ) -> [Action] {
+        switch step {
+        case .rest: return []
+        case .wait(let until): return [.timer(.logs(.copyDue(container)), due: until)]
+        case .read(let start):
+            let id = LogReadID(counter.next())
+            copierReads[id] = container
+            return [.readLog(id, container, start, waitAtMost: LogService.copyWait)]
+        case .send(let targets):
+            guard let chunk else { return [] }
+            var actions: [Action] = []
+            if let due = copier.answersDue(container) {
+                actions.append(.timer(.logs(.copyDue(container)), due: due))
+            }
+            let payload = PeerMessage.logCopy(container, chunk).encoded
+            return actions + targets.map { .gossip(.send(payload: payload, to: $0, via: .stream)) }
+        }
+    }
+
+    private func copyTargets(of task: TaskID, _ membership: Membership) -> [NodeID] {
+        Array(ranked(for: task, except: node, membership).prefix(copyCount))
+    }
+
+    /// The reachable members in the order of a hash on which all nodes agree.
+    private func ranked(for task: TaskID, except holder: NodeID, _ membership: Membership)
+        -> [NodeID]
+    {
+        membership.members
+            .filter { $0.id != holder && $0.state.isInReach }
+            .map { (CandidateRing.place(of: $0.id, for: task), $0.id) }
+            .sorted { $0 < $1 }
+            .map(\.1)
+    }
+}

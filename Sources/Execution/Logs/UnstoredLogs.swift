@@ -1,0 +1,55 @@
+import Model
+import Table
+
+/// Keeps the logs of collected chunks that no tree holds, until their array is collected too.
+///
+/// The runner and the store of copies bound what they keep. A log that is forgotten here, at the
+/// bound or in a restart, is deleted when it expires there.
+struct UnstoredLogs: Sendable {
+    /// How many logs of one array are remembered.
+    static let countMax = 16_384
+
+    /// The chunks with a row whose newest attempt may have written output that no tree holds.
+    private var rows: [TaskID: (array: TaskID, token: FencingToken)] = [:]
+    private var kept: [TaskID: [ContainerID]] = [:]
+
+    /// A record has changed.
+    mutating func update(_ record: TaskRecord) {
+        guard let array = record.spec.chunk?.array, let row = record.latestAttempt else { return }
+        let isSafe = record.outputs(of: row.token).log != nil || record.isLogEmpty(of: row.token)
+        rows[record.id] = isSafe ? nil : (array, row.token)
+    }
+
+    /// A record was collected; returns the logs that are no longer needed.
+    mutating func collected(
+        _ task: TaskID, attempts: [FencingToken], _ table: TaskTable
+    ) -> [ContainerID] {
+        var logs = attempts.map { ContainerID(task: task, token: $0) }
+        if let (array, token) = rows.removeValue(forKey: task), table.record(array) != nil {
+            logs.removeAll { $0.token == token }
+            if kept[array]?.count ?? 0 < UnstoredLogs.countMax {
+                kept[array, default: []].append(ContainerID(task: task, token: token))
+            }
+        }
+        return logs + (kept.removeValue(forKey: task) ?? [])
+    }
+}
+
+extension TaskRecord {
+    /// What an attempt has left, by its row or else by the close under its token.
+    func outputs(of token: FencingToken) -> AttemptOutputs {
+        let reported = attempts.last { $0.token == token }?.outputs ?? AttemptOutputs()
+        guard reported.isEmpty, let close, close.token == token else { return reported }
+        return close.outcome.reason.outputs
+    }
+
+    /// Whether this is a chunk whose attempt succeeded without writing any output.
+    func isLogEmpty(of token: FencingToken) -> Bool {
+        guard kind.isFolded else { return false }
+        let hasSucceeded =
+            attempts.last { $0.token == token }?.phase == .complete
+            || close?.token == token && outcome?.kind == .complete
+        let outputs = outputs(of: token)
+        return hasSucceeded && outputs.log == nil && !outputs.isLogUnstored
+    }
+}

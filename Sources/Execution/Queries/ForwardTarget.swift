@@ -1,0 +1,42 @@
+package import Gossip
+package import Messaging
+package import Model
+package import Table
+
+/// Where the connections that are forwarded to a task go.
+package struct ForwardTarget: Sendable {
+    /// The attempt that runs.
+    package let container: ContainerID
+    /// The node that runs it; `nil` for this one.
+    package let peer: (id: NodeID, name: String, address: PeerAddress)?
+
+    /// Finds a task's attempt for a forwarded connection; `unavailable` means that it may work later.
+    package static func of(_ task: TaskID, _ table: TaskTable, _ membership: Membership) -> Result<
+        Self, Refusal
+    > {
+        guard let record = table.record(task) else { return .failure(.noSuchTask(task)) }
+        guard record.state == .running, let attempt = record.latestAttempt else {
+            return .failure(
+                Refusal(
+                    record.state.isTerminal ? .conflict : .unavailable,
+                    "task \(task) is not running (\(record.state.rawValue))"))
+        }
+        let container = ContainerID(task: task, token: attempt.token)
+        guard attempt.node != membership.id else {
+            return .success(ForwardTarget(container: container, peer: nil))
+        }
+        let place = "task \(task) is on node \(membership.displayName(of: attempt.node))"
+        guard let holder = membership.member(attempt.node), membership.isReachable(holder.id) else {
+            return .failure(Refusal(.unavailable, "\(place), which does not answer"))
+        }
+        guard holder.metadata.features >= .release3 else {
+            return .failure(
+                Refusal(
+                    .conflict,
+                    "\(place), whose version (\(holder.metadata.release)) cannot forward ports; "
+                        + "upgrade that node"))
+        }
+        return .success(
+            ForwardTarget(container: container, peer: (holder.id, holder.name, holder.address)))
+    }
+}

@@ -1,0 +1,85 @@
+import Messaging
+import Model
+
+/// How nodes with `FeatureLevel.schedules` ask what each other's tasks use; any of it may be lost.
+enum UseMessage: Equatable {
+    /// Asks. `sent` is the sender's monotonic clock, which the answer repeats.
+    case query(sent: Instant)
+    /// The CPU and memory that the sender's tasks use; `nil` when it has no recent measurement.
+    case answer(Resources?, sent: Instant)
+    /// Asks for a part of the receiver's `UseHistory`; only for peers with `FeatureLevel.release3`.
+    case historyQuery(MeasureID, UseQuery)
+    /// What a history query gave.
+    case history(MeasureID, TimeSeries<Resources>)
+}
+
+extension UseMessage: WireCodable {
+    func encode(into writer: inout ByteWriter) {
+        switch self {
+        case .query(let sent):
+            writer.byte(1)
+            writer.signed(sent.nanoseconds)
+        case .answer(let use, let sent):
+            writer.byte(use == nil ? 2 : 3)
+            writer.signed(sent.nanoseconds)
+            if let use { Self.write(use, into: &writer) }
+        case .historyQuery(let id, let query):
+            writer.byte(4)
+            writer.varint(id.value)
+            writer.varint(UInt64(query.rangeSeconds))
+            writer.bool(query.container != nil)
+            query.container?.encode(into: &writer)
+        case .history(let id, let series):
+            writer.byte(5)
+            writer.varint(id.value)
+            writer.varint(UInt64(series.intervalSeconds))
+            writer.varint(UInt64(series.samples.count))
+            for sample in series.samples {
+                writer.signed(sample.time.milliseconds)
+                Self.write(sample.value, into: &writer)
+            }
+        }
+    }
+
+    init(from reader: inout ByteReader) throws(CodecError) {
+        switch try reader.byte() {
+        case 1: self = .query(sent: Instant(nanoseconds: try reader.signed()))
+        case 2: self = .answer(nil, sent: Instant(nanoseconds: try reader.signed()))
+        case 3:
+            let sent = Instant(nanoseconds: try reader.signed())
+            self = .answer(try Self.readUse(&reader), sent: sent)
+        case 4:
+            let (id, range) = (MeasureID(try reader.varint()), try reader.varint32())
+            let container = try reader.bool() ? try ContainerID(from: &reader) : nil
+            self = .historyQuery(id, UseQuery(container: container, rangeSeconds: range))
+        case 5:
+            let id = MeasureID(try reader.varint())
+            var series = TimeSeries<Resources>(intervalSeconds: Int(try reader.varint32()))
+            for _ in 0..<(try reader.varint(max: UInt64(TimeSeries<Resources>.samplesMax))) {
+                let time = WallTime(milliseconds: try reader.signed())
+                series.samples.append(.init(time: time, value: try Self.readUse(&reader)))
+            }
+            self = .history(id, series)
+        default: throw .malformed
+        }
+    }
+
+    private static func write(_ use: Resources, into writer: inout ByteWriter) {
+        writer.varint(UInt64(use.cpuMillis))
+        writer.varint(use.memoryBytes)
+    }
+
+    private static func readUse(_ reader: inout ByteReader) throws(CodecError) -> Resources {
+        let cpu = try reader.varint32()
+        return Resources(cpuMillis: cpu, memoryBytes: try reader.varint())
+    }
+}
+
+extension Action {
+    /// Sends a message to a peer, which must have `FeatureLevel.schedules`.
+    static func send(use message: UseMessage, to peer: NodeID, via channel: Channel = .datagram)
+        -> Action
+    {
+        .send(.nodeUse(message.encoded[...]), to: peer, via: channel)
+    }
+}

@@ -1,0 +1,87 @@
+package import Messaging
+package import Model
+
+/// Knows what the tasks of each node use, and asks peers only while a client does.
+///
+/// It has no timer: a client's request starts a round of queries, and is answered at once with what
+/// earlier rounds have brought. A node without a recent reading is left out, never shown as idle.
+package struct UsePoller: Sendable {
+    private struct Peer {
+        /// When it was last asked.
+        var asked: Instant
+        /// When the newest query that it answered was sent.
+        var answered: Instant?
+        var use: Resources?
+    }
+
+    /// The most peers asked in one round; those that were asked longest ago come first.
+    static let roundSizeMax = 100
+    /// The least time between two rounds.
+    static let roundInterval: Duration = .milliseconds(800)
+    /// The least time between two queries to one peer, which measures every 2 s.
+    static let peerInterval: Duration = .milliseconds(1_800)
+    /// How long this node's own measurement counts.
+    static let measurementAgeMax: Duration = .seconds(6)
+
+    private let node: NodeID
+    private var measurement: (use: Resources, time: Instant)?
+    private var peers: [NodeID: Peer] = [:]
+    private var lastRound: Instant?
+
+    init(node: NodeID) {
+        self.node = node
+    }
+
+    /// How long a peer's reading counts: long enough to ask all peers with a round every 2 s.
+    static func readingAgeMax(peerCount: Int) -> Duration {
+        .seconds(8 + 2 * (1 + peerCount / roundSizeMax))
+    }
+
+    /// The runner has measured this node's running containers.
+    package mutating func measured(_ uses: [MeasuredUse], at now: Instant) {
+        measurement = (uses.reduce(.zero) { $0 + $1.resources }, now)
+    }
+
+    /// Answers a client, and asks those of the `reachable` peers whose turn it is.
+    package mutating func report(
+        for request: RequestID, reachable: [NodeID], _ supervisor: ContainerSupervisor,
+        at now: Instant
+    ) -> [Action] {
+        peers = reachable.reduce(into: [:]) { $0[$1] = peers[$1] }
+        let ageMax = UsePoller.readingAgeMax(peerCount: reachable.count)
+        var uses = peers.compactMapValues { peer in
+            peer.answered.flatMap { now - $0 <= ageMax ? peer.use : nil }
+        }
+        uses[node] = ownUse(supervisor, at: now)
+        let asked = beginRound(among: reachable, at: now)
+        let reply = NodeReply.nodeUse(uses, awaitsAnswers: asked.contains { uses[$0] == nil })
+        return asked.map { .send(use: .query(sent: now), to: $0) } + [.reply(request, reply)]
+    }
+
+    /// Takes in a peer's answer to the query that was sent then.
+    mutating func answered(_ use: Resources?, sent: Instant, by peer: NodeID) {
+        // A reading is as old as its query, so a late answer never passes for a recent one.
+        guard let known = peers[peer], sent <= known.asked,
+            sent > known.answered ?? Instant(nanoseconds: 0)
+        else { return }
+        peers[peer] = Peer(asked: known.asked, answered: sent, use: use)
+    }
+
+    private mutating func beginRound(among reachable: [NodeID], at now: Instant) -> [NodeID] {
+        if let lastRound, now - lastRound < UsePoller.roundInterval { return [] }
+        let due = reachable.compactMap { id -> (asked: Int64, id: NodeID)? in
+            guard let asked = peers[id]?.asked else { return (.min, id) }
+            return now - asked >= UsePoller.peerInterval ? (asked.nanoseconds, id) : nil
+        }
+        let round = due.sorted { $0 < $1 }.prefix(UsePoller.roundSizeMax).map(\.id)
+        for id in round { peers[id, default: Peer(asked: now)].asked = now }
+        if !round.isEmpty { lastRound = now }
+        return round
+    }
+
+    /// What this node's tasks use; `nil` while that is not known.
+    package func ownUse(_ supervisor: ContainerSupervisor, at now: Instant) -> Resources? {
+        guard !supervisor.claims(where: { $0.phase == .running }).isEmpty else { return .zero }
+        return measurement.flatMap { now - $0.time <= UsePoller.measurementAgeMax ? $0.use : nil }
+    }
+}

@@ -1,0 +1,21 @@
+import Model
+
+extension AttemptReport {
+    /// How a rank ends because of the others; `nil` if its own end counts.
+    func endingByRanks(_ exit: ExitStatus?) -> Ending? {
+        switch (allocation.endCause, allocation.claim.rank?.verdict) {
+        case (.forfeited, _), (.canceled, _), (.handedBack, _), (.drained, _), (.withdrawn, _): nil
+        case (_, .abandoned(let reason, let backoff)): neverRan(reason: reason, backoff: backoff)
+        case (_, .failed(let exit, let reason, _)): failed(exit, reason: reason)
+        case (.abandoned, _): neverRan(reason: AttemptReason.ranksAbandoned, backoff: .zero)
+        case (_, .lost(let reason)): ended(.loss, as: .lost, exit: nil, reason: reason)
+        case (.orphaned, _) where allocation.phase != .creating:
+            ended(.loss, as: .lost, exit: nil, reason: AttemptReason.rankOrphaned)
+        case (.orphaned, nil), (.ranksEnded, nil):
+            close(
+                .canceled, exit: allocation.started == nil ? nil : exit,
+                reason: AttemptReason.rankStopped)
+        default: nil
+        }
+    }
+}

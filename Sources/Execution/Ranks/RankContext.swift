@@ -1,0 +1,43 @@
+package import Gossip
+import Messaging
+package import Model
+package import Table
+
+/// What the rules for ranks read at one instant, and the questions that several of them ask.
+package struct RankContext {
+    /// The task table.
+    package let table: TaskTable
+    /// The members.
+    package let membership: Membership
+    let voids: VoidClaims
+
+    /// Describes the cluster at one instant.
+    package init(table: TaskTable, membership: Membership, voids: VoidClaims) {
+        (self.table, self.membership, self.voids) = (table, membership, voids)
+    }
+
+    /// Whether a claim is known to have ended, or to be void; a node that knows too little says no.
+    package func isOver(_ token: FencingToken, of record: TaskRecord) -> Bool {
+        if record.outcome != nil { return true }
+        guard let row = record.latestAttempt, row.token >= token else { return false }
+        if row.token > token || row.phase.isTerminal { return true }
+        // Its node reports the exit even without a lease.
+        if row.isStoringOutputs, membership.isReachable(row.node) { return false }
+        return voids.isExpired(token, of: row.node)
+    }
+
+    /// For each rank from 0, the claim that a reachable node holds for an attempt.
+    package func claims(for attempt: FencingToken, of task: TaskRecord) -> [AttemptRow?] {
+        var nodes: Set<NodeID> = []
+        return (0..<task.spec.rankCount).map { number in
+            guard let record = number == 0 ? task : table.rank(number, of: task.id),
+                let row = record.latestAttempt,
+                (number == 0 ? row.token : row.reason.rankZero) == attempt,
+                !isOver(row.token, of: record), membership.isReachable(row.node),
+                // A node that has lost its disk may have claimed a second rank.
+                nodes.insert(row.node).inserted
+            else { return nil }
+            return row
+        }
+    }
+}

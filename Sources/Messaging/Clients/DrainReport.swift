@@ -1,0 +1,66 @@
+package import Model
+
+/// How far a node has come with its drain, as that node knows it.
+package struct DrainReport: Hashable, Sendable {
+    /// What a draining node waits for, in the usual order; the numbers are sent to peers.
+    package enum Step: UInt8, Sendable {
+        /// Programs are still running.
+        case tasks = 1
+        /// Their outputs are being stored, or the lock has not confirmed their ends.
+        case results
+        /// The node has no lease, so it can't know that the lock has all its results.
+        case quorum
+        /// Other nodes are taking copies of its files.
+        case files
+        /// Other nodes have not confirmed that they have all unfinished tasks.
+        case taskTable
+        /// Another voter is taking over as the lock's leader.
+        case leadership
+        /// The other members are being told that the node is drained.
+        case gossip
+    }
+
+    /// A task that the deadline does not stop, because its checkpoint would be lost.
+    package struct Unsaved: Hashable, Sendable {
+        /// The task.
+        package let task: TaskID
+        /// Why its checkpoint cannot be stored or copied.
+        package let failure: CheckpointFailure
+
+        /// Names a task and its obstacle.
+        package init(task: TaskID, failure: CheckpointFailure) {
+            (self.task, self.failure) = (task, failure)
+        }
+    }
+
+    /// The drain; `nil` when the node takes work.
+    package var drain: NodeDrain?
+    /// What the node waits for; `nil` unless it is draining and has something to wait for.
+    package var step: Step?
+    /// The time until the deadline, zero after it; `nil` without one.
+    package var timeLeft: Duration?
+    /// How many tasks run on the node.
+    package var runningCount = 0
+    /// Up to `unmovableMax` of those that the deadline does not stop: they may not run again, or are unsaved.
+    package var unmovable: [TaskID] = []
+    /// Those of `unmovable` that are unsaved.
+    package var unsaved: [Unsaved] = []
+    /// Whether the node has tried for long enough to save them; it still moves one that it can save.
+    package var isStalled = false
+    /// How many stored inputs, outputs and logs no other node has taken.
+    package var uncopiedCount = 0
+
+    /// Makes a report.
+    package init(
+        drain: NodeDrain? = nil, step: Step? = nil, timeLeft: Duration? = nil,
+        runningCount: Int = 0, unmovable: [TaskID] = [], unsaved: [Unsaved] = [],
+        isStalled: Bool = false, uncopiedCount: Int = 0
+    ) {
+        (self.drain, self.step, self.timeLeft) = (drain, step, timeLeft)
+        (self.runningCount, self.unmovable, self.unsaved) = (runningCount, unmovable, unsaved)
+        (self.isStalled, self.uncopiedCount) = (isStalled, uncopiedCount)
+    }
+
+    /// How many unmovable tasks a report names.
+    package static let unmovableMax = 64
+}

@@ -1,0 +1,25 @@
+/// The names of some nodes in a message, which stays short however many they are.
+package struct NameList: CustomStringConvertible {
+    private let names: [String]
+    private let shownMax: Int
+
+    /// Takes the names in the order in which they are shown.
+    package init(_ names: [String], shownMax: Int = 8) {
+        self.names = names
+        self.shownMax = shownMax
+    }
+
+    /// "a, b", or "a, b and 7 more".
+    package var description: String {
+        let shown = names.prefix(shownMax).joined(separator: ", ")
+        return names.count > shownMax ? "\(shown) and \(names.count - shownMax) more" : shown
+    }
+
+    /// "node a", or "nodes a, b".
+    package var nodes: String { "\(names.count == 1 ? "node" : "nodes") \(self)" }
+}
+
+/// A number and its noun, as in "1 task" and "2 tasks".
+package func counted(_ count: Int, _ noun: String) -> String {
+    "\(count) \(noun)\(count == 1 ? "" : "s")"
+}

@@ -1,0 +1,88 @@
+import Model
+
+/// Why a task waits, what a person can do about it, and how long it lasts.
+///
+/// `client run`, `status` and `why` all show this one value.
+package struct WaitReason: Hashable, Sendable {
+    /// The ways of waiting; the raw values are part of the API.
+    package enum Kind: String, Sendable, CaseIterable {
+        /// Most of the lock's voters are unreachable, or do not answer.
+        case noQuorum = "no_quorum"
+        /// A forced quorum waits for the leases of the lost one.
+        case recovery
+        /// The lease under which the task last ran has not expired.
+        case lease
+        /// The task waits for its unreachable node for any length of time.
+        case absentNode = "absent_node"
+        /// No reachable node can run the task, however much room it has.
+        case noEligibleNode = "no_eligible_node"
+        /// Only nodes that do not advertise what they allow might run the task.
+        case unknownEligibility = "unknown_eligibility"
+        /// Only drained nodes could run the task.
+        case drained
+        /// Every node that can run the task is full.
+        case noRoom = "no_room"
+        /// Nodes keep room for the task, or for another that comes before it.
+        case keptRoom = "kept_room"
+        /// The task's node is stopping preemptible tasks for it.
+        case preemption
+        /// The task's ranks lack nodes or containers, or an earlier task is gathering its own.
+        case ranks
+        /// Nothing is known to be in the way.
+        case turn
+        /// A parent has not ended.
+        case parents
+        /// The start time has not come.
+        case startTime = "start_time"
+        /// The task's schedule holds it back.
+        case schedule
+        /// The pause before the next attempt is not over.
+        case backoff
+        /// As many members of the array run as it allows.
+        case arrayLimit = "array_limit"
+        /// The submitter's running tasks leave too little of one of its limits.
+        case userLimit = "user_limit"
+        /// The task alone needs more than one of its submitter's limits.
+        case userLimitTooLow = "user_limit_too_low"
+        /// The image or the input files are being fetched, or are missing.
+        case fetch
+    }
+
+    /// What the task waits for; of several things, the one that an operator should see to first.
+    package var kind: Kind
+    /// The cause, in lower case and without a full stop.
+    package var reason: String
+    /// What a person can do; `nil` if the wait ends by itself.
+    package var remedy: String?
+    /// How long the wait still lasts, where that is known.
+    package var timeLeft: Duration?
+
+    /// Makes a reason.
+    package init(_ kind: Kind, _ reason: String, remedy: String? = nil, timeLeft: Duration? = nil) {
+        self.kind = kind
+        self.reason = reason
+        self.remedy = remedy
+        self.timeLeft = timeLeft
+    }
+
+    /// Joins waits that must all end, under the kind of the last one; `nil` if there is none.
+    package init?(allOf waits: [WaitReason?]) {
+        let waits = waits.compactMap { $0 }
+        guard let last = waits.last else { return nil }
+        let (remedies, times) = (waits.compactMap(\.remedy), waits.compactMap(\.timeLeft))
+        self.init(
+            last.kind, waits.map(\.reason).joined(separator: "; "),
+            remedy: remedies.isEmpty ? nil : remedies.joined(separator: "; also, "),
+            timeLeft: times.count == waits.count ? times.max() : nil)
+    }
+
+    /// The same wait, with a clause before its reason.
+    package func prefixed(_ clause: String) -> WaitReason {
+        WaitReason(kind, clause + reason, remedy: remedy, timeLeft: timeLeft)
+    }
+}
+
+extension Duration {
+    /// The whole seconds, rounded up, so that a countdown shows 0 only when it is over.
+    package var secondsRoundedUp: Int { Int(max(seconds, 0).rounded(.up)) }
+}

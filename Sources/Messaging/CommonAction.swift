@@ -1,0 +1,64 @@
+package import Gossip
+package import Model
+
+/// What a component of any target may ask `Node` to do.
+///
+/// A component changes its own state, and returns a list of its target's actions. `Node` performs them
+/// in order, and each may call into any component, the same one included. So a step that depends on the
+/// result of an earlier action must be an action itself.
+package enum CommonAction: Sendable {
+    /// Answer a client.
+    case reply(RequestID, NodeReply)
+    /// Send something to a peer, or change what this node advertises.
+    case gossip(GossipEvent)
+    /// Write a line into the log, perhaps about one task.
+    case notice(Severity, String, task: TaskID? = nil)
+    /// Count a peer's message as dropped; the reason is the label of a metric.
+    case drop(String)
+}
+
+/// How urgent a notice is.
+package enum Severity: String, Sendable {
+    /// Good to know.
+    case info
+    /// Something does not work as it should, and is being worked around.
+    case warning
+    /// A person is needed.
+    case error
+}
+
+/// The actions of one target.
+package protocol TargetAction { static func common(_ action: CommonAction) -> Self }
+
+extension TargetAction {
+    /// Answers a client.
+    package static func reply(_ request: RequestID, _ reply: NodeReply) -> Self {
+        .common(.reply(request, reply))
+    }
+
+    /// Turns a client down.
+    package static func refuse(_ request: RequestID, _ refusal: Refusal) -> Self {
+        .reply(request, .refused(refusal))
+    }
+
+    /// Gives membership an event.
+    package static func gossip(_ event: GossipEvent) -> Self { .common(.gossip(event)) }
+
+    /// Sends a message to a member; it may be lost.
+    package static func send(
+        _ message: PeerMessage, to peer: NodeID, via channel: Channel = .stream
+    ) -> Self { .gossip(.send(payload: message.encoded, to: peer, via: channel)) }
+
+    /// Writes a line into the log.
+    package static func notice(_ severity: Severity, _ text: String) -> Self {
+        .common(.notice(severity, text))
+    }
+
+    /// Logs a warning that begins with a task's ID.
+    package static func warning(about task: TaskID, _ text: String) -> Self {
+        .common(.notice(.warning, "task \(task): \(text)", task: task))
+    }
+
+    /// Counts a peer's message as dropped.
+    package static func drop(_ reason: String) -> Self { .common(.drop(reason)) }
+}

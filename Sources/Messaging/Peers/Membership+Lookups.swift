@@ -1,0 +1,36 @@
+package import Gossip
+package import Model
+
+/// Questions about members that several components ask.
+extension Membership {
+    /// A member's name, or its ID when the name is not known.
+    package func displayName(of node: NodeID) -> String { member(node)?.name ?? "\(node)" }
+
+    /// Whether a node is a member that is alive or suspect.
+    package func isReachable(_ node: NodeID) -> Bool { member(node)?.state.isInReach == true }
+
+    /// The other members that are alive or suspect, in order of their IDs.
+    package var reachablePeers: [NodeID] {
+        members.filter { $0.id != id && $0.state.isInReach }.map(\.id)
+    }
+
+    /// Whether there is no other member, not even a dead one: the cluster ends with this node.
+    package var isLastMember: Bool {
+        members.allSatisfy { $0.id == id || $0.state == .left || $0.state == .evicted }
+    }
+
+    /// How many other members there are, dead ones included.
+    package var otherMemberCount: Int {
+        members.count { $0.id != id && $0.state != .left && $0.state != .evicted }
+    }
+}
+
+extension MembershipState {
+    /// Whether messages to such a member make sense.
+    package var isInReach: Bool {
+        switch self {
+        case .alive, .suspect: true
+        case .dead, .left, .evicted: false
+        }
+    }
+}

@@ -1,0 +1,95 @@
+package import Gossip
+
+/// Something that is wrong with one node, and that only that node can find out.
+///
+/// Each node advertises its own, so that all give the same answer. The raw value is the bit in
+/// `NodeReport.troubles`.
+package enum NodeTrouble: UInt16, CaseIterable, Sendable {
+    case noLease = 0
+    case lockStalled = 1
+    case diskFailing = 2
+    case diskHanging = 3
+    /// It has just failed to create a container, and the task was not the cause.
+    case runtimeFailing = 4
+    /// That was some time ago, and it has had no task since.
+    case runtimeUnproven = 5
+    case containersStuck = 6
+    case memoryLow = 7
+    case blobStoreFull = 8
+    case voteLost = 9
+    case leaving = 10
+    case duplicateKey = 11
+
+    /// What a member advertises; `nil` when its version does not say.
+    package static func advertised(by member: NodeMetadata) -> [NodeTrouble]? {
+        member.report.map { report in
+            report.troubles == 0 ? [] : allCases.filter { report.troubles & $0.bit != 0 }
+        }
+    }
+
+    /// Its bit in `NodeReport.troubles`.
+    package var bit: UInt16 { 1 << rawValue }
+
+    /// Whether the node starts no task of the usual size.
+    package var stopsWork: Bool {
+        ![.runtimeUnproven, .blobStoreFull, .voteLost, .duplicateKey].contains(self)
+    }
+
+    /// Whether it only leaves the node without room, so that a smaller task may still fit.
+    package var isShortage: Bool { self == .containersStuck || self == .memoryLow }
+
+    /// Whether a fault of the whole lock causes it too.
+    package var concernsLock: Bool { self == .noLease || self == .lockStalled }
+}
+
+/// How troubles are shown.
+extension NodeTrouble {
+    /// The trouble as a predicate, to follow the names of one or several nodes.
+    package func predicate(isPlural: Bool = false) -> String {
+        let (has, its) = isPlural ? ("have", "their") : ("has", "its")
+        return switch self {
+        case .noLease: "\(has) no lease from the lock, and can't start tasks"
+        case .lockStalled: "\(has) had no answer from the lock for longer than a lease"
+        case .diskFailing: "can't write to \(its) data directory: the disk is full or failing"
+        case .diskHanging: "\(has) waited longer than a lease for a write to \(its) data directory"
+        case .runtimeFailing: "could not create a container, and will try again within a minute"
+        case .runtimeUnproven:
+            "could not create \(its) last container, and \(has) had no task since"
+        case .containersStuck:
+            "\(has) no room: containers that are stuck in creation hold \(its) resources"
+        case .memoryLow: "\(has) no room: other programs have used up the machine's memory"
+        case .blobStoreFull:
+            "\(has) more task files than --files-max allows, and may refuse uploads"
+        case .voteLost: "can no longer vote: \(its) data directory was copied, restored or damaged"
+        case .leaving: "\(isPlural ? "are" : "is") leaving the cluster"
+        case .duplicateKey: "\(has) refused another daemon that runs with \(its) key"
+        }
+    }
+
+    /// What to do on a node that has it; `nil` if it ends by itself.
+    package func remedy(on node: String) -> String? {
+        switch self {
+        case .noLease: "read the daemon's log on \(node), and check its network and its CPU"
+        case .lockStalled: "check the voters' disks, and the network between them and \(node)"
+        case .diskFailing:
+            "free space on \(node), for example with 'client image prune' there, or read the "
+                + "daemon's log"
+        case .diskHanging: "check that disk on \(node) and what else uses it, or stop the daemon"
+        case .runtimeFailing, .runtimeUnproven:
+            "run 'daemon doctor' on \(node) and read the daemon's log (this ends when a task starts "
+                + "there, or the daemon restarts)"
+        case .containersStuck: "look for a mount or a container runtime that hangs on \(node)"
+        case .memoryLow: "free memory on \(node)"
+        case .blobStoreFull:
+            "restart \(node) with a larger --files-max, or cancel queued tasks with large inputs"
+        case .voteLost:
+            "to make \(node) a voter again, run 'daemon leave' there, which hands its tasks and "
+                + "files to other nodes, and join with a new --data-dir; keep the old directory "
+                + "until the cluster is healthy"
+        case .leaving: nil
+        case .duplicateKey:
+            "find its address in the daemon's log on \(node), and have that machine join with a "
+                + "new --data-dir"
+        }
+    }
+}

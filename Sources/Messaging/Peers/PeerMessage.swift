@@ -1,0 +1,257 @@
+package import Model
+
+/// What nodes say to each other beyond membership: the payload of a verified packet.
+package enum PeerMessage {
+    /// For the task table.
+    case table(ArraySlice<UInt8>)
+    /// For the lock.
+    case lock(ArraySlice<UInt8>)
+    /// Read a log of yours from there on; wait for output when there is none yet.
+    case logQuery(LogQuery)
+    /// What a log query gave; `nil` when there is no such log.
+    case logAnswer(LogReadID, LogChunk?)
+    /// Keep this excerpt of the end of a log of mine.
+    case logCopy(ContainerID, LogChunk)
+    /// The copy of a log of yours goes so far.
+    case logKept(ContainerID, LogCursor)
+    /// Read the copy that you may keep of that log; answered by `logAnswer`.
+    case copyQuery(LogReadID, ContainerID, LogStart)
+    /// Measure a container of yours.
+    case usageQuery(MeasureID, ContainerID)
+    /// What a measurement gave; `nil` when there is no such container.
+    case usageAnswer(MeasureID, UsageSample?)
+    /// A `UseMessage`; only for peers with `FeatureLevel.schedules`.
+    case nodeUse(ArraySlice<UInt8>)
+    /// Carry out a call's command at a container of yours; the number is that of the call.
+    case callQuery(CallQueryID, ContainerID, number: UInt64, ExecSessionCommand)
+    /// What came of a call's command.
+    case callAnswer(CallQueryID, ExecSessionReply)
+    /// Send a signal to a container of yours.
+    case signal(MeasureID, ContainerID, Int32)
+    /// Whether there was such a container for a signal to go to.
+    case signalAnswer(MeasureID, Bool)
+    /// The lock expired a session of this node: its claims up to the token are void.
+    case gone(NodeID, FencingToken)
+    /// A person has said that this node is gone for good: its claims up to the token are free, those of
+    /// tasks that waited for it, too.
+    case forgotten(NodeID, FencingToken)
+    /// About images.
+    case image(ArraySlice<UInt8>)
+    /// A `BlobMessage`; only for peers with `FeatureLevel.files`.
+    case blobs(ArraySlice<UInt8>)
+    /// A `CancelMessage`; only for peers with `FeatureLevel.arrays`.
+    case cancel(ArraySlice<UInt8>)
+    /// A `ClockMessage`; only for peers with `FeatureLevel.schedules`.
+    case clock(ArraySlice<UInt8>)
+    /// A `DrainMessage`; only for peers with `FeatureLevel.schedules`.
+    case drain(ArraySlice<UInt8>)
+    /// A `LimitMessage`; only for peers with `FeatureLevel.release3`.
+    case limits(ArraySlice<UInt8>)
+
+    /// A question for another node's log.
+    package struct LogQuery {
+        /// The asker's number for the query.
+        package var read: LogReadID
+        /// Whose log it is.
+        package var container: ContainerID
+        /// Where to begin.
+        package var start: LogStart
+        /// How long to wait for output when there is none yet.
+        package var waitAtMost: Duration
+
+        /// Makes a query.
+        package init(read: LogReadID, container: ContainerID, start: LogStart, waitAtMost: Duration)
+        {
+            (self.read, self.container, self.start) = (read, container, start)
+            self.waitAtMost = waitAtMost
+        }
+    }
+
+    private enum Kind: UInt8 {
+        case table = 1
+        case lock = 2
+        case logQuery = 3
+        case logAnswer = 4
+        case gone = 6
+        case logCopy = 7
+        case logKept = 8
+        case copyQuery = 9
+        case usageQuery = 20
+        case usageAnswer = 21
+        // 5 was a signal that nobody answered.
+        case signal = 22
+        case signalAnswer = 23
+        case forgotten = 24
+        case nodeUse = 28
+        case callQuery = 30
+        case callAnswer = 31
+        case image = 40
+        case blobs = 41
+        case cancel = 42
+        case clock = 45
+        case drain = 57
+        case limits = 78
+    }
+
+    /// The longest wait that a peer may ask for.
+    package static let waitMax: Duration = .seconds(30)
+
+    /// Payloads of a kind that no version uses, bare and wrapped, for simulations of upgrades.
+    package static func fromFutureVersion(_ fields: [UInt8]) -> [[UInt8]] {
+        let content = [250] + fields
+        return [content, wrap(.table, content), wrap(.lock, content)]
+    }
+
+    private static func wrap(_ kind: Kind, _ bytes: some Collection<UInt8>) -> [UInt8] {
+        var writer = ByteWriter(reservingBytes: bytes.count + 1)
+        writer.byte(kind.rawValue)
+        writer.raw(bytes)
+        return writer.bytes
+    }
+
+    /// The whole payload.
+    package var encoded: [UInt8] {
+        var writer = ByteWriter()
+        switch self {
+        case .table(let bytes): return PeerMessage.wrap(.table, bytes)
+        case .lock(let bytes): return PeerMessage.wrap(.lock, bytes)
+        case .image(let bytes): return PeerMessage.wrap(.image, bytes)
+        case .blobs(let bytes): return PeerMessage.wrap(.blobs, bytes)
+        case .cancel(let bytes): return PeerMessage.wrap(.cancel, bytes)
+        case .clock(let bytes): return PeerMessage.wrap(.clock, bytes)
+        case .drain(let bytes): return PeerMessage.wrap(.drain, bytes)
+        case .limits(let bytes): return PeerMessage.wrap(.limits, bytes)
+        case .logQuery(let query):
+            writer.byte(Kind.logQuery.rawValue)
+            writer.varint(query.read.value)
+            query.container.encode(into: &writer)
+            query.start.encode(into: &writer)
+            writer.varint(UInt64(clamping: query.waitAtMost.nanoseconds))
+        case .logAnswer(let read, let chunk):
+            writer.byte(Kind.logAnswer.rawValue)
+            writer.varint(read.value)
+            writer.bool(chunk != nil)
+            chunk?.encode(into: &writer)
+        case .logCopy(let container, let chunk):
+            writer.byte(Kind.logCopy.rawValue)
+            container.encode(into: &writer)
+            chunk.encode(into: &writer)
+        case .logKept(let container, let cursor):
+            writer.byte(Kind.logKept.rawValue)
+            container.encode(into: &writer)
+            cursor.encode(into: &writer)
+        case .copyQuery(let read, let container, let start):
+            writer.byte(Kind.copyQuery.rawValue)
+            writer.varint(read.value)
+            container.encode(into: &writer)
+            start.encode(into: &writer)
+        case .nodeUse(let bytes): return PeerMessage.wrap(.nodeUse, bytes)
+        case .usageQuery(let id, let container):
+            writer.byte(Kind.usageQuery.rawValue)
+            writer.varint(id.value)
+            container.encode(into: &writer)
+        case .usageAnswer(let id, let sample):
+            writer.byte(Kind.usageAnswer.rawValue)
+            writer.varint(id.value)
+            writer.bool(sample != nil)
+            sample?.encode(into: &writer)
+        case .callQuery(let id, let container, let number, let command):
+            writer.byte(Kind.callQuery.rawValue)
+            writer.varint(id.value)
+            container.encode(into: &writer)
+            writer.varint(number)
+            command.encode(into: &writer)
+        case .callAnswer(let id, let answer):
+            writer.byte(Kind.callAnswer.rawValue)
+            writer.varint(id.value)
+            answer.encode(into: &writer)
+        case .signal(let id, let container, let signal):
+            writer.byte(Kind.signal.rawValue)
+            writer.varint(id.value)
+            container.encode(into: &writer)
+            writer.signed(Int64(signal))
+        case .signalAnswer(let id, let isHeard):
+            writer.byte(Kind.signalAnswer.rawValue)
+            writer.varint(id.value)
+            writer.bool(isHeard)
+        case .forgotten(let node, let token):
+            writer.byte(Kind.forgotten.rawValue)
+            node.encode(into: &writer)
+            token.encode(into: &writer)
+        case .gone(let node, let token):
+            writer.byte(Kind.gone.rawValue)
+            node.encode(into: &writer)
+            token.encode(into: &writer)
+        }
+        return writer.bytes
+    }
+
+    /// Reads a payload; throws on anything that is not one.
+    package init(decoding payload: [UInt8]) throws(CodecError) {
+        var reader = ByteReader(payload)
+        guard let kind = Kind(rawValue: try reader.byte()) else { throw .malformed }
+        switch kind {
+        case .table: self = .table(reader.rest())
+        case .lock: self = .lock(reader.rest())
+        case .image: self = .image(reader.rest())
+        case .blobs: self = .blobs(reader.rest())
+        case .cancel: self = .cancel(reader.rest())
+        case .clock: self = .clock(reader.rest())
+        case .drain: self = .drain(reader.rest())
+        case .limits: self = .limits(reader.rest())
+        case .logQuery:
+            let read = LogReadID(try reader.varint())
+            let container = try ContainerID(from: &reader)
+            let start = try LogStart(from: &reader)
+            let wait = try reader.varint(max: UInt64(PeerMessage.waitMax.nanoseconds))
+            self = .logQuery(
+                LogQuery(
+                    read: read, container: container, start: start,
+                    waitAtMost: .nanoseconds(Int64(wait))))
+        case .logAnswer:
+            let read = LogReadID(try reader.varint())
+            self = .logAnswer(read, try reader.bool() ? try LogChunk(from: &reader) : nil)
+        case .logCopy:
+            let container = try ContainerID(from: &reader)
+            self = .logCopy(container, try LogChunk(from: &reader))
+        case .logKept:
+            let container = try ContainerID(from: &reader)
+            self = .logKept(container, try LogCursor(from: &reader))
+        case .copyQuery:
+            let read = LogReadID(try reader.varint())
+            let container = try ContainerID(from: &reader)
+            self = .copyQuery(read, container, try LogStart(from: &reader))
+        case .nodeUse: self = .nodeUse(reader.rest())
+        case .usageQuery:
+            let id = MeasureID(try reader.varint())
+            self = .usageQuery(id, try ContainerID(from: &reader))
+        case .usageAnswer:
+            let id = MeasureID(try reader.varint())
+            self = .usageAnswer(id, try reader.bool() ? try UsageSample(from: &reader) : nil)
+        case .callQuery:
+            let id = CallQueryID(try reader.varint())
+            let container = try ContainerID(from: &reader)
+            let number = try reader.varint()
+            self = .callQuery(id, container, number: number, try ExecSessionCommand(from: &reader))
+        case .callAnswer:
+            let id = CallQueryID(try reader.varint())
+            self = .callAnswer(id, try ExecSessionReply(from: &reader))
+        case .signal:
+            let id = MeasureID(try reader.varint())
+            let container = try ContainerID(from: &reader)
+            let signal = try reader.signed()
+            guard (1...64).contains(signal) else { throw .outOfBounds }
+            self = .signal(id, container, Int32(signal))
+        case .signalAnswer:
+            let id = MeasureID(try reader.varint())
+            self = .signalAnswer(id, try reader.bool())
+        case .forgotten:
+            let node = try NodeID(from: &reader)
+            self = .forgotten(node, try FencingToken(from: &reader))
+        case .gone:
+            let node = try NodeID(from: &reader)
+            self = .gone(node, try FencingToken(from: &reader))
+        }
+        try reader.end()
+    }
+}

@@ -1,0 +1,84 @@
+package import Model
+
+/// Names one reading of a log; drawn by the core.
+package typealias LogReadID = Serial<LogChunk>
+
+/// Names one measurement of a container; drawn by the core.
+package typealias MeasureID = Serial<UsageSample>
+
+/// Names one command of a call; drawn by the core.
+package typealias CallQueryID = Serial<ExecSessionReply>
+
+/// Numbers all queries of one process.
+package struct QueryCounter: Sendable {
+    private var last: UInt64
+
+    /// Starts at a random number, so that an answer to an earlier process matches no query.
+    package init(using random: inout SeededGenerator) {
+        last = random.next() >> 16
+    }
+
+    /// A number that no earlier query had.
+    package mutating func next() -> UInt64 {
+        last += 1
+        return last
+    }
+}
+
+/// The queries of one kind that wait for an answer: log reads, stats and signals, or exec commands.
+///
+/// Only the node that runs a container can answer a query about it. The client's node keeps a
+/// `client` entry. If the container is elsewhere it forwards the query, and the other node keeps a
+/// `peer` entry while its runner works on it.
+package struct QueryTable<Answer, Query: Sendable>: Sendable {
+    /// The identifier under which a query and its answer travel.
+    package typealias ID = Serial<Answer>
+
+    /// Who waits for the answer.
+    package enum Asker: Sendable {
+        /// A client of this node.
+        case client(Query)
+        /// Another node, which knows the query by this ID.
+        case peer(NodeID, ID)
+    }
+
+    private let countMax: Int
+    private var askers: [ID: Asker] = [:]
+
+    /// Makes an empty table with this bound.
+    package init(countMax: Int) {
+        self.countMax = countMax
+    }
+
+    /// How many queries wait.
+    package var count: Int { askers.count }
+
+    /// Whether new queries must be turned away.
+    package var isFull: Bool { askers.count >= countMax }
+
+    /// Registers a query under a new ID.
+    package mutating func add(_ asker: Asker, _ counter: inout QueryCounter) -> ID {
+        let id = ID(counter.next())
+        askers[id] = asker
+        return id
+    }
+
+    /// The query with this ID, if a client of this node asked it.
+    package func clientQuery(_ id: ID) -> Query? {
+        if case .client(let query) = askers[id] { query } else { nil }
+    }
+
+    /// Replaces a client's query that has had only part of its answers.
+    package mutating func update(_ id: ID, to query: Query) { askers[id] = .client(query) }
+
+    /// Ends a query; `nil` when it has ended already.
+    @discardableResult
+    package mutating func remove(_ id: ID) -> Asker? { askers.removeValue(forKey: id) }
+
+    /// Ends a client's query if it meets a condition, such as that the right peer has answered.
+    package mutating func removeClientQuery(_ id: ID, where isMatch: (Query) -> Bool) -> Query? {
+        guard let query = clientQuery(id), isMatch(query) else { return nil }
+        askers[id] = nil
+        return query
+    }
+}

@@ -1,0 +1,11 @@
+extension Array {
+    /// The length of the leading run for which `isBefore` holds; it must hold for no later element.
+    @inlinable public func partitionPoint(_ isBefore: (Element) -> Bool) -> Int {
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low &+ high) / 2
+            if isBefore(self[middle]) { low = middle &+ 1 } else { high = middle }
+        }
+        return low
+    }
+}

@@ -1,0 +1,97 @@
+/// The words in which released versions store a cause; they act on them, so none may change.
+///
+/// This folder has the only code that looks into a message (`Docs/Internals/Decisions/0069`).
+extension OutcomeReason.Cause {
+    private static let preemption = "preempted for "
+
+    /// The stored wording.
+    package var text: String {
+        switch self {
+        case .timedOut(let limit): "used up its run time of \(limit)"
+        case .outOfMemory(let detail): "out of memory: \(detail)"
+        case .inputsMissing(let detail): "could not fetch the task's input files: \(detail)"
+        case .imageMissing(let image, let detail): "the image \(image) can't be had: \(detail)"
+        case .memberCanceled(let detail): "canceled while it waited: \(detail)"
+        case .preempted(let task, let count, let note):
+            "\(Self.preemption)\(task)\(count > 1 ? " (\(count) preemptions so far)" : "")\(note)"
+        case .skipped(let skip, let later):
+            skip.text + (later > 0 ? "; later runs skipped with it: \(later)" : "")
+        }
+    }
+
+    /// Finds the cause in a stored text, or in a reason as the API gives it; `nil` if it is only for people.
+    package init?(text: String) {
+        guard let cause = Self.withDetail(text) ?? Self.preempted(text) ?? Self.skipped(text) else {
+            return nil
+        }
+        self = cause
+    }
+
+    private static func withDetail(_ text: String) -> Self? {
+        let digest = String(text.split(separator: " ", maxSplits: 3).dropFirst(2).first ?? "")
+        let image = { Self.imageMissing(digest: digest, $0) }
+        for make in [timedOut, outOfMemory, inputsMissing, memberCanceled, image] {
+            let start = make("").text
+            if text.hasPrefix(start) { return make(String(text.dropFirst(start.count))) }
+        }
+        return nil
+    }
+
+    private static func preempted(_ text: String) -> Self? {
+        guard text.utf8.starts(with: preemption.utf8) else { return nil }
+        let words = text.prefix { $0 != ";" }.split(separator: " ").dropFirst(2)
+        let count = words.dropFirst().first.flatMap { UInt32($0.dropFirst()) } ?? 1
+        return words.first.flatMap { TaskID($0) }.map {
+            .preempted(for: $0, count: count, note: String(text.drop { $0 != ";" }))
+        }
+    }
+
+    /// A node starts the later runs unless it finds a skip byte for byte.
+    private static func skipped(_ text: String) -> Self? {
+        guard
+            let skip = OutcomeReason.Skip.allCases.first(where: {
+                text.utf8.starts(with: $0.text.utf8)
+            })
+        else { return nil }
+        let cause = skipped(
+            skip, laterRuns: text.split(separator: " ").last.flatMap { UInt64($0) } ?? 0)
+        return cause.text.utf8.elementsEqual(text.utf8) ? cause : nil
+    }
+}
+
+extension OutcomeReason.Skip {
+    fileprivate var text: String {
+        switch self {
+        case .paused: "skipped (paused): the schedule was paused"
+        case .overlap: "skipped (overlap): an earlier run had not ended"
+        case .missed: "skipped (missed): no node started it before the next run was due"
+        case .deadline: "skipped (deadline): no node started it in time"
+        case .removed: "skipped (removed): the schedule was removed"
+        }
+    }
+}
+
+/// What a released version says only in the words of an error.
+package enum ReleasedError: Sendable {
+    /// The runner's or the runtime's reason for exit code 127, as opposed to a program's own exit.
+    case programMissing
+    /// The task takes no input, or takes none any more.
+    case noInput
+    /// The API has no such route.
+    case unknownPath
+    /// The API does not know a field of a task's description.
+    case unknownField(String)
+    /// It knows none of the fields that describe the submitter's folder and shell.
+    case unknownLocalField
+
+    /// Whether a message says this.
+    package func isSaid(by message: String) -> Bool {
+        switch self {
+        case .programMissing: message.contains("not found")
+        case .noInput: message.contains("input")
+        case .unknownPath: message.contains("/openapi.json")
+        case .unknownField(let name): message.contains("field spec.\(name);")
+        case .unknownLocalField: message.contains("field spec.local_")
+        }
+    }
+}

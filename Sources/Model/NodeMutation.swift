@@ -1,0 +1,113 @@
+/// Rules of the node that tests break one by one: each must be noticed.
+package enum NodeMutation: String, MutationSwitch {
+    /// Starts what is made without another look at the lease.
+    case startsUnchecked
+    /// Counts tasks at their reservations, whatever they use.
+    case ignoresMeasuredUse
+    /// Takes the kill of a task that gave way to a reservation for that task's own failure.
+    case failsDisplacedTasks
+    /// Takes all devices for free after a restart of the daemon.
+    case forgetsInheritedDevices
+    /// Reserves no named resources for the containers of an earlier daemon.
+    case forgetsInheritedCounts
+    /// Closes an end that an earlier holder reported without that holder's outputs.
+    case closesWithoutOutputs
+    /// Drops file trees after their grace period, although a task names them.
+    case dropsNamedTrees
+    /// Counts the copies of a submission's inputs without waiting for them.
+    case acknowledgesBeforeCopy
+    /// Makes no new copy of a file tree when a holder is lost.
+    case skipsRepair
+    /// Runs a task's software whether or not the node has the system files that it needs.
+    case ignoresSystemFiles
+    /// Asks for a task as soon without its data as with it.
+    case ignoresMissingData
+    /// Starts from the checkpoint in its own table without asking the members.
+    case skipsCheckpointInquiry
+    /// Records a periodic checkpoint that no other node has.
+    case recordsUncopiedCheckpoints
+    /// Takes no checkpoint when an attempt ends.
+    case skipsFinalCheckpoint
+    /// Releases a task without waiting for the copy of its final checkpoint.
+    case releasesBeforeCheckpointCopy
+    /// Takes the folder of a killed program for a whole checkpoint.
+    case trustsKilledPrograms
+    /// Starts from an older checkpoint without saying so.
+    case hidesCheckpointCaveat
+    /// Forgets a folder that may be half-written instead of setting it aside.
+    case discardsDoubtfulFolders
+    /// Merges the folders of ranks without asking whether they have changed since they were read.
+    case skipsRoundConfirmation
+    /// Makes a final checkpoint of the ranks that are left.
+    case mergesWithoutLostRanks
+    /// Lets any task use room that is kept for another.
+    case givesKeptRoomAway
+    /// Stops tasks for a higher priority, preemptible or not.
+    case preemptsAnyTask
+    /// Creates a preempting task's container while its victims still run.
+    case startsBesideVictims
+    /// Stops another submitter's task whatever the shares are afterwards.
+    case preemptsWithoutShares
+    /// Preempts by share while an earlier claim of the submitter still waits for its victims.
+    case preemptsOnStaleShares
+    /// Lets a chunk start for every closed one, also a stopped or a later one.
+    case countsStoppedChunks
+    /// Closes a canceled array without closing its chunks.
+    case endsArrayOnFlag
+    /// Takes a chunk that the lock has collected for complete.
+    case takesCollectedAsComplete
+    /// Starts tasks without looking at their parents.
+    case ignoresDependencies
+    /// Decides a dependency by the parent's reported end, before the lock has committed it.
+    case trustsReportedEnds
+    /// Fails a task whose parent has not reached this node yet.
+    case takesUnknownParentAsCollected
+    /// Starts a task that takes an array's outputs before every chunk's result is here.
+    case importsPartOfOutputs
+    /// Evicts outputs although an open task takes them as inputs.
+    case evictsNeededOutputs
+    /// Ceases to name a collected chunk's trees before its result page has arrived.
+    case forgetsTreesOfUnpagedChunks
+    /// Goes on claiming tasks while a bulk cancel is on its way to them.
+    case skipsCancelHold
+    /// Skips a run although an attempt of it has begun.
+    case skipsStartedRuns
+    /// Starts a schedule's next run before the last has ended, although overlap is forbidden.
+    case startsOverlappingRuns
+    /// Starts every run that has a record, due or not.
+    case trustsRunRows
+    /// Closes a removed schedule without closing its next run.
+    case removesScheduleOnFlag
+    /// Starts a run that was due during a pause.
+    case firesPausedRuns
+    /// Goes by its own wall clock, whatever its peers' clocks show.
+    case trustsOwnClock
+    /// Adds or resumes a schedule by clock readings from before the request, which lag after a freeze.
+    case trustsOldClockReadings
+    /// Starts a delayed task at once.
+    case ignoresStartTime
+    /// Checks each task of a batch against its submitter's limits, but not their sum.
+    case limitsIgnoreOwnBatch
+    /// Goes on counting a task against its submitter's limits after it has ended.
+    case limitsCountEndedTasks
+    /// Accepts submissions beyond a limit of unfinished tasks.
+    case ignoresTaskLimit
+    /// Starts a rank as soon as its container exists, in the roster or not.
+    case startsOutsideRoster
+    /// Reports rank 0's exit without waiting for the other ranks.
+    case endsWithRankZero
+    /// Lets a rank run on although its rank 0 was lost.
+    case outlivesRankZero
+    /// Gathers ranks on nodes that an earlier task waits for.
+    case neverGivesWay
+    /// Takes work again after a restart, although it was drained.
+    case forgetsDrain
+    /// Stops a task at a drain's deadline although it may not run again.
+    case movesLastAttempts
+    /// Stops a task at a drain's deadline although its checkpoint cannot be stored or copied.
+    case movesUnsavedTasks
+    /// A program that had exited when its stop came counts as stopped.
+    case ignoresExitBeforeStop
+    /// Reports that it is drained while it still holds claims.
+    case drainsWithoutWaiting
+}

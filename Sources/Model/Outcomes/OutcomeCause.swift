@@ -1,0 +1,52 @@
+extension OutcomeReason {
+    /// The causes that code acts on; a text in one is a detail for people.
+    package indirect enum Cause: Hashable, Sendable {
+        /// The attempt ran for longer than this limit.
+        case timedOut(String)
+        /// Memory ran out, and the node has this to add.
+        case outOfMemory(String)
+        /// No node could supply the task's inputs.
+        case inputsMissing(String)
+        /// No node could supply the image with this short digest.
+        case imageMissing(digest: String, String)
+        /// A member of an array was canceled alone, before it started.
+        case memberCanceled(String)
+        /// The program was stopped for another task or an array; the count includes this time.
+        case preempted(for: TaskID, count: UInt32, note: String = "")
+        /// A run of a schedule is skipped, with so many runs after it.
+        case skipped(Skip, laterRuns: UInt64)
+
+        /// The cause of an attempt that ran for longer than a spec allows.
+        package init(timeoutOf spec: TaskSpec) {
+            self = .timedOut("\(spec.timeout?.seconds ?? 0) s")
+        }
+
+        /// The wording for users; released clients find causes in it, so all but an image's are as stored.
+        package var message: String {
+            guard case .imageMissing(let image, let detail) = self else { return text }
+            return "could not fetch image \(image): \(detail)"
+        }
+    }
+
+    /// Why runs of a schedule are skipped.
+    package enum Skip: String, CaseIterable, Sendable {
+        /// They were due while the schedule was paused.
+        case paused
+        /// An earlier run had not ended.
+        case overlap
+        /// A later run became due before they could start.
+        case missed
+        /// The schedule's deadline passed before the run could start.
+        case deadline
+        /// The schedule was removed; this covers all later runs.
+        case removed
+    }
+
+    /// The preemption that ended the attempt, if one did; such attempts are not in the task's count.
+    package var preempted: (task: TaskID, count: UInt32)? {
+        if case .preempted(let task, let count, _) = cause { (task, count) } else { nil }
+    }
+
+    /// What users are shown.
+    package var message: String { cause?.message ?? text }
+}

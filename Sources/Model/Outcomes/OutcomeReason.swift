@@ -1,0 +1,212 @@
+/// Why a task or an attempt ended so, and what it has left in the blob store.
+///
+/// The bytes are a text, then fields that each start with a NUL byte and a letter; a new fact is a new
+/// field. The cause is found once, when the value is made. Equality, joins and fingerprints use the bytes,
+/// which keeps what a newer version wrote.
+public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolation {
+    /// The longest reason that a record carries.
+    package static let sizeBytesMax = 512
+    /// How much of `AttemptOutputs.failure` a reason carries.
+    package static let failureSizeBytesMax = 160
+
+    /// The stored form, in UTF-8.
+    package let bytes: [UInt8]
+    /// The cause; `nil` when the text is only for people.
+    package let cause: Cause?
+
+    /// Takes a reason as it was stored.
+    package init(stored: String) {
+        self.init(bytes: Array(stored.cut(toBytes: Self.sizeBytesMax).utf8))
+    }
+
+    /// Makes a reason that has only a cause.
+    package init(_ cause: Cause) { self.init(cause.text) }
+
+    private init(bytes: [UInt8]) {
+        let head = bytes.prefix { $0 != 0 }
+        let found = head.isEmpty ? nil : Cause(text: String(decoding: head, as: UTF8.self))
+        self.bytes = bytes
+        // Released nodes take a skip with fields for none.
+        if case .skipped = found, head.count < bytes.count { cause = nil } else { cause = found }
+    }
+
+    /// Makes a reason without outputs.
+    public init(stringLiteral text: String) {
+        self.init(stored: Self.plain(text, Self.sizeBytesMax))
+    }
+
+    /// Makes a reason; its text is shortened to make room for the outputs.
+    ///
+    /// NUL bytes in the text are replaced, so text from a task cannot pose as outputs. The remarks
+    /// for people get the room that is left.
+    package init(
+        _ text: String, outputs: AttemptOutputs = AttemptOutputs(), start: CheckpointStart? = nil,
+        rankZero: FencingToken? = nil, cancels: FinalCancels? = nil
+    ) {
+        var fields: [UInt8] = []
+        func add(_ field: String) { fields += [0] + field.utf8 }
+        if let files = outputs.files { add("f" + Self.field(files)) }
+        if let marks = outputs.marks { add("d" + Self.field(marks)) }
+        if let log = outputs.log { add("l" + Self.field(log)) }
+        if let checkpoint = outputs.checkpoint { add("c" + Self.field(checkpoint)) }
+        if let start { add("b" + Self.field(start)) }
+        if let rankZero { add("z\(rankZero.generation):\(rankZero.index)") }
+        if let cancels { add("k" + cancels.text) }
+        if outputs.isLogUnstored { add("u") }
+        if outputs.isFromRow { add("r") }
+        if let members = outputs.failedMembers { add("m" + members.text) }
+        if let error = outputs.failure { add("e" + Self.plain(error, Self.failureSizeBytesMax)) }
+        let head = Self.plain(text, Self.sizeBytesMax - fields.count).utf8
+        // Each remark keeps room for its cause: a NUL and two letters.
+        let remarks = outputs.remarks.prefix(
+            max(Self.sizeBytesMax - head.count - fields.count, 0) / 3)
+        var reserved = 3 * remarks.count
+        func room() -> Int { Self.sizeBytesMax - head.count - fields.count - reserved }
+        for case (let key, let notice?) in [("o", outputs.overwritten), ("n", outputs.inputNotice)]
+        {
+            let kept = Self.plain(notice, room() - 2)
+            if !kept.isEmpty { add(key + kept) }
+        }
+        for remark in remarks {
+            let fits = remark.detail.utf8.count <= room()
+            add("x\(remark.cause.letter)" + (fits ? Self.plain(remark.detail, room()) : ""))
+            reserved -= 3
+        }
+        self.init(bytes: Array(head) + fields)
+    }
+
+    /// Whether there is neither a text nor a field.
+    package var isEmpty: Bool { bytes.isEmpty }
+
+    /// Whether anything is said beyond the fields.
+    package var hasText: Bool { bytes.first ?? 0 != 0 }
+
+    /// The text as it is stored, to make another reason from; users get `message`.
+    package var text: String { String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self) }
+
+    /// What the attempt has left; fields of a newer version, and malformed ones, are skipped.
+    package var outputs: AttemptOutputs {
+        var outputs = AttemptOutputs()
+        for field in fields {
+            let content = String(decoding: field.dropFirst(), as: UTF8.self)
+            switch field.first {
+            case UInt8(ascii: "f"): outputs.files = Self.tree(content)
+            case UInt8(ascii: "d"): outputs.marks = Self.tree(content)
+            case UInt8(ascii: "x"): outputs.remarks += Self.remark(field.dropFirst())
+            case UInt8(ascii: "l"): outputs.log = Self.tree(content)
+            case UInt8(ascii: "c"): outputs.checkpoint = Self.checkpoint(content)
+            case UInt8(ascii: "u"): outputs.isLogUnstored = true
+            case UInt8(ascii: "r"): outputs.isFromRow = true
+            case UInt8(ascii: "m"): outputs.failedMembers = MemberBitmap(text: Array(content.utf8))
+            case UInt8(ascii: "e"): outputs.failure = content
+            case UInt8(ascii: "o"): outputs.overwritten = content
+            case UInt8(ascii: "n"): outputs.inputNotice = content
+            default: continue
+            }
+        }
+        return outputs
+    }
+
+    /// Where the attempt began; only in the row of a task with checkpoints, once its program has started.
+    package var start: CheckpointStart? {
+        guard let field = fields.last(where: { $0.first == UInt8(ascii: "b") }) else { return nil }
+        let parts = String(decoding: field.dropFirst(), as: UTF8.self)
+            .split(separator: ":", omittingEmptySubsequences: false)
+        return CheckpointStart(
+            time: parts.first.flatMap { Int64($0) }.map { WallTime(milliseconds: $0) },
+            caveat: parts.dropFirst().first.flatMap { .init(rawValue: String($0)) })
+    }
+
+    /// The claim of rank 0 that a rank's row serves.
+    ///
+    /// The end of the task itself has it if all its ranks have reported their ends for that claim.
+    package var rankZero: FencingToken? {
+        guard let field = fields.last(where: { $0.first == UInt8(ascii: "z") }) else { return nil }
+        let parts = String(decoding: field.dropFirst(), as: UTF8.self).split(separator: ":")
+        guard parts.count == 2, let generation = UInt32(parts[0]), let index = UInt64(parts[1])
+        else { return nil }
+        return FencingToken(generation: generation, index: index)
+    }
+
+    /// The members' cancels that count; only in the close of a stopped array, from `FeatureLevel.release4`.
+    package var cancels: FinalCancels? {
+        fields.last { $0.first == UInt8(ascii: "k") }
+            .flatMap { FinalCancels(text: String(decoding: $0.dropFirst(), as: UTF8.self)) }
+    }
+
+    /// The reason for a row that is lost, which keeps where that attempt began and whom it served.
+    package func lost(_ text: String) -> OutcomeReason {
+        OutcomeReason(text, start: start, rankZero: rankZero)
+    }
+
+    private var fields: [ArraySlice<UInt8>] { bytes.drop { $0 != 0 }.split(separator: 0) }
+
+    private static func field(_ start: CheckpointStart) -> String {
+        "\(start.time.map { String($0.milliseconds) } ?? ""):\(start.caveat?.rawValue ?? "")"
+    }
+
+    private static func field(_ checkpoint: Checkpoint) -> String {
+        "\(checkpoint.token.generation):\(checkpoint.token.index):\(checkpoint.sequence):"
+            + "\(checkpoint.time.milliseconds):\(field(checkpoint.tree))"
+    }
+
+    private static func checkpoint(_ field: String) -> Checkpoint? {
+        let parts = field.split(separator: ":", maxSplits: 4)
+        guard parts.count == 5, let generation = UInt32(parts[0]), let index = UInt64(parts[1]),
+            let sequence = UInt64(parts[2]), sequence <= Checkpoint.finalSequence,
+            let time = Int64(parts[3]), let tree = tree(String(parts[4]))
+        else { return nil }
+        return Checkpoint(
+            token: FencingToken(generation: generation, index: index), sequence: sequence,
+            tree: tree, time: WallTime(milliseconds: time))
+    }
+
+    private static func remark(_ field: ArraySlice<UInt8>) -> [OutputRemark] {
+        OutputRemark.Cause.allCases.filter { $0.letter.asciiValue == field.first }.map {
+            OutputRemark($0, detail: String(decoding: field.dropFirst(), as: UTF8.self))
+        }
+    }
+
+    private static func field(_ tree: FileTree) -> String {
+        "\(tree.digest.hex):\(tree.sizeBytes):\(tree.entryCount)"
+    }
+
+    private static func tree(_ field: String) -> FileTree? {
+        let parts = field.split(separator: ":").map(String.init)
+        guard parts.count == 3, let digest = BlobDigest(hex: parts[0]),
+            let size = UInt64(parts[1]), let count = UInt64(parts[2])
+        else { return nil }
+        return FileTree(digest: digest, sizeBytes: size, entryCount: count)
+    }
+
+    private static func plain(_ text: String, _ sizeBytesMax: Int) -> String {
+        var kept = String.UnicodeScalarView()
+        var sizeBytes = 0
+        for scalar in text.unicodeScalars {
+            sizeBytes += UTF8.width(scalar)
+            guard sizeBytes <= sizeBytesMax else { break }
+            kept.append(scalar == "\0" ? " " : scalar)
+        }
+        return String(kept)
+    }
+}
+
+extension OutcomeReason: WireCodable {
+    /// Writes the bytes as they came.
+    public func encode(into writer: inout ByteWriter) { writer.blob(bytes) }
+
+    /// Reads a reason within its bound.
+    public init(from reader: inout ByteReader) throws(CodecError) {
+        self.init(stored: try reader.string(max: Self.sizeBytesMax))
+    }
+}
+
+extension String {
+    /// The longest start that fits in so many bytes of UTF-8, cut between two characters.
+    package func cut(toBytes limit: Int) -> String {
+        guard utf8.count > limit else { return self }
+        var kept = prefix(limit)
+        while kept.utf8.count > limit { kept.removeLast() }
+        return String(kept)
+    }
+}

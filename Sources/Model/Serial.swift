@@ -1,0 +1,11 @@
+/// Numbers a question, so that its answer finds it; the answer's type keeps the kinds apart.
+public struct Serial<Answer>: Hashable, Comparable, Sendable {
+    /// The number.
+    public var value: UInt64
+
+    /// Takes a number.
+    @inlinable public init(_ value: UInt64) { self.value = value }
+
+    /// Orders by number.
+    @inlinable public static func < (left: Self, right: Self) -> Bool { left.value < right.value }
+}

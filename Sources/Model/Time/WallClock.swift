@@ -1,0 +1,14 @@
+/// Converts the monotonic clock to the time of day, by this node's own unchecked clock.
+package struct WallClock: Sendable {
+    private let reading: WallTime
+    private let readAt: Instant
+
+    /// Takes a reading.
+    package init(_ reading: WallTime, at now: Instant) {
+        self.reading = reading
+        readAt = now
+    }
+
+    /// What the wall clock shows at an instant, going by its last reading.
+    package func time(at instant: Instant) -> WallTime { reading + (instant - readAt) }
+}

@@ -1,0 +1,163 @@
+package import Administration
+import Gossip
+import Lock
+import Messaging
+package import Scheduling
+
+/// Whether work can start, how many more nodes may fail, and what is wrong, as one node sees it.
+///
+/// Nodes advertise their own troubles, so all that are in touch give the same answer.
+///
+/// A *failure* needs a person. A *note* is planned, passing, or the operator's choice.
+package struct ClusterHealth: Hashable, Sendable {
+    /// One thing that is wrong, or worth knowing.
+    package struct Finding: Hashable, Sendable {
+        /// What it is about, for programs.
+        package enum Code: String, Sendable, CaseIterable {
+            case notMember = "not_member"
+            case noQuorum = "no_quorum"
+            case recovering
+            case lockStalled = "lock_stalled"
+            case noWorkers = "no_workers"
+            case nodeDead = "node_dead"
+            case tasksHeld = "tasks_held"
+            case noLease = "no_lease"
+            case diskFailing = "disk_failing"
+            case runtimeFailing = "runtime_failing"
+            case memoryLow = "memory_low"
+            case blobStoreFull = "blob_store_full"
+            case voteLost = "vote_lost"
+            case clockSkew = "clock_skew"
+            case draining
+            case drained
+            case maintenance
+            case nodeSuspect = "node_suspect"
+            case votersPending = "voters_pending"
+            case fewNodes = "few_nodes"
+            case mixedVersions = "mixed_versions"
+            case stateUnknown = "state_unknown"
+            case noTasks = "no_tasks"
+            case runtimeUnproven = "runtime_unproven"
+            case leaving
+            case duplicateKey = "duplicate_key"
+
+            /// Whether it makes the cluster unhealthy; otherwise it is a note.
+            var isFailure: Bool {
+                switch self {
+                case .notMember, .noQuorum, .recovering, .lockStalled, .noWorkers, .nodeDead,
+                    .tasksHeld, .noLease, .diskFailing, .runtimeFailing, .memoryLow, .blobStoreFull,
+                    .voteLost, .clockSkew:
+                    true
+                case .draining, .drained, .maintenance, .nodeSuspect, .votersPending, .fewNodes,
+                    .mixedVersions, .stateUnknown, .noTasks, .runtimeUnproven, .leaving,
+                    .duplicateKey:
+                    false
+                }
+            }
+        }
+
+        /// What it is about.
+        package let code: Code
+        /// What is the case, as a clause without a full stop.
+        package let message: String
+        /// What a person can do about it.
+        package let remedy: String?
+        /// The names of the nodes that it is about, sorted.
+        package let nodes: [String]
+        /// Whether it is a trouble that peers report of themselves, and that this node does not have.
+        package var isPeersOwn = false
+
+        /// Whether it makes the cluster unhealthy; otherwise it is a note.
+        package var isFailure: Bool { code.isFailure }
+    }
+
+    /// The name of the node whose view this is.
+    package let nodeName: String
+    /// How many members have not left and were not evicted.
+    package let nodeCount: Int
+    /// How many of them are alive or suspect.
+    package let aliveCount: Int
+    /// How many of those take tasks.
+    package let acceptingCount: Int
+    /// How many of those run a version that would not report a full disk or a broken runtime.
+    package let unconfirmedCount: Int
+    /// How many nodes vote in the lock.
+    package let voterCount: Int
+    /// How many of them are alive or suspect, and can still vote.
+    package let reachableVoterCount: Int
+    /// Whether the lock can grant claims, and a node would ask for them.
+    package let canStartWork: Bool
+    /// Whether only this node is known to be out of touch with the lock.
+    private let isOutOfTouch: Bool
+    /// Failures first, the gravest of them first.
+    package let findings: [Finding]
+
+    /// Runs all checks.
+    package init(_ checks: HealthChecks) {
+        nodeName = checks.configuration.name
+        nodeCount = checks.members.count
+        aliveCount = checks.members.count { $0.state.isInReach }
+        let workers = checks.workers
+        acceptingCount = workers.count
+        unconfirmedCount = workers.count { checks.troubles(of: $0) == nil }
+        voterCount = checks.lock.voters.count
+        reachableVoterCount = checks.members.count {
+            $0.state.isInReach && checks.lock.voters.contains($0.id)
+                && checks.troubles(of: $0)?.contains(.voteLost) != true
+        }
+        let all = checks.findings
+        findings = all.filter(\.isFailure) + all.filter { !$0.isFailure }
+        let own = all.filter { !$0.isPeersOwn }.map(\.code)
+        isOutOfTouch = own.contains(.noLease) || own.contains(.notMember)
+        let stops: [Finding.Code] = [.noQuorum, .recovering, .lockStalled, .noWorkers]
+        canStartWork = !isOutOfTouch && !own.contains(where: stops.contains)
+    }
+
+    /// Whether nothing needs a person.
+    package var isHealthy: Bool { !findings.contains(where: \.isFailure) }
+
+    /// How many more voters may fail at once; negative when the lock has no quorum.
+    package var quorumMargin: Int { reachableVoterCount - (voterCount / 2 + 1) }
+
+    /// Whether work can start, as a sentence.
+    package var summary: String {
+        if canStartWork {
+            let doubt = unconfirmedCount > 0 ? " (\(unconfirmedCount) of them unconfirmed)" : ""
+            return "Work can start on \(acceptingCount) of \(counted(nodeCount, "node"))\(doubt)."
+        }
+        return isOutOfTouch
+            ? "Node \(nodeName) can't confirm that work can start." : "No work can start."
+    }
+
+    /// How many more nodes may fail, as a sentence.
+    package var tolerance: String {
+        guard voterCount > 0 else { return "The lock's voters are not known yet." }
+        let voters = "(\(reachableVoterCount) of \(counted(voterCount, "voter")) reachable)."
+        if quorumMargin > 0 { return "\(counted(quorumMargin, "more node")) may fail \(voters)" }
+        guard quorumMargin < 0 else { return "No voter may fail \(voters)" }
+        return "\(counted(-quorumMargin, "voter")) must return \(voters)"
+    }
+}
+
+extension NodeTrouble {
+    var code: ClusterHealth.Finding.Code {
+        switch self {
+        case .noLease: .noLease
+        case .lockStalled: .lockStalled
+        case .diskFailing, .diskHanging: .diskFailing
+        case .runtimeFailing, .containersStuck: .runtimeFailing
+        case .runtimeUnproven: .runtimeUnproven
+        case .memoryLow: .memoryLow
+        case .blobStoreFull: .blobStoreFull
+        case .voteLost: .voteLost
+        case .leaving: .leaving
+        case .duplicateKey: .duplicateKey
+        }
+    }
+}
+
+/// What this target reads of `NodeConfiguration`.
+package protocol ReportSettings: SchedulingSettings, AdminSettings {
+    var version: String { get }
+    var admittedWarned: Int { get }
+}

@@ -1,0 +1,13 @@
+import Model
+
+/// Why one node has not taken a task.
+package struct NodeVerdict: Hashable, Sendable {
+    /// The node.
+    var node: NodeID
+    /// Its name.
+    package var name: String
+    /// The reason, in words for a person.
+    package var reason: String
+    /// What is ahead of the task in the cluster's queue; the same for all nodes, and `nil` if nothing is.
+    package var ahead: String?
+}

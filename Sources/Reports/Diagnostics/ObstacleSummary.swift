@@ -1,0 +1,72 @@
+import Execution
+import Messaging
+
+/// Puts into one sentence why none of many nodes runs a task, and into another what would help.
+///
+/// Nodes with the same reasons are named once, and those that lack the least come first.
+struct ObstacleSummary {
+    private struct Group {
+        let reasons: [Ineligibility]
+        /// In order; there is at least one.
+        let names: [String]
+
+        /// How many settings must change; a node that is meant to run no tasks comes last.
+        var distance: Int {
+            reasons == [.noTasks] ? .max : reasons.count { !$0.isTrouble && !$0.isDrain }
+        }
+    }
+
+    /// How many groups of nodes are described.
+    static let groupsMax = 4
+    /// How many reasons of one node are described.
+    static let reasonsMax = 4
+
+    private let groups: [Group]
+
+    init(_ nodes: [(name: String, reasons: [Ineligibility])]) {
+        groups = Dictionary(grouping: nodes, by: \.reasons)
+            .map { Group(reasons: $0.key, names: $0.value.map(\.name).sorted()) }
+            .sorted { left, right in
+                let (one, other) = (
+                    (left.distance, right.names.count, left.names[0]),
+                    (right.distance, left.names.count, right.names[0])
+                )
+                guard one == other else { return one < other }
+                return Self.predicate(left.reasons) < Self.predicate(right.reasons)
+            }
+    }
+
+    /// The reasons of one node, to follow "the node" or its name.
+    static func predicate(_ reasons: [Ineligibility]) -> String {
+        let rest = reasons.count - reasonsMax
+        return reasons.prefix(reasonsMax).map(\.description).joined(separator: ", and ")
+            + (rest > 0 ? ", and has \(counted(rest, "more obstacle"))" : "")
+    }
+
+    /// What keeps each group of nodes from running the task.
+    var reason: String {
+        var clauses = groups.prefix(Self.groupsMax).map { group in
+            let others = group.names.count == 1 ? "" : ", like \(group.names.count - 1) more,"
+            return "\(group.names[0])\(others) \(Self.predicate(group.reasons))"
+        }
+        let rest = groups.dropFirst(Self.groupsMax).reduce(0) { $0 + $1.names.count }
+        if rest > 0 {
+            clauses.append("'client why' gives the reasons of \(counted(rest, "more node"))")
+        }
+        return clauses.joined(separator: "; ")
+    }
+
+    /// Ways to get the task started, of which one is enough.
+    var remedies: [String] {
+        groups.prefix(Self.groupsMax).compactMap { group -> String? in
+            let steps = group.reasons.prefix(Self.reasonsMax).compactMap {
+                $0.remedy(on: group.names[0])
+            }
+            return steps.isEmpty ? nil : Self.unique(steps).joined(separator: ", and ")
+        }.reduce([]) { Self.unique($0 + [$1]) }
+    }
+
+    private static func unique(_ texts: [String]) -> [String] {
+        texts.reduce([]) { $0.contains($1) ? $0 : $0 + [$1] }
+    }
+}

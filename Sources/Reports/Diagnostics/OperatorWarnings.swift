@@ -1,0 +1,125 @@
+import Administration
+package import Gossip
+package import Messaging
+package import Model
+
+/// Warns of misconfigured members and a failing disk, without repeating itself.
+package struct OperatorWarnings: Sendable {
+    /// How often failed writes are logged.
+    private static let diskWarningInterval: Duration = .seconds(30)
+
+    private let node: NodeID
+    private let name: String
+    private let profile: TimingProfile
+    /// The count of admitted nodes from which the cluster's limit is announced.
+    private let admittedThreshold: Int
+    /// Whether the node can't vote because its data directory was last used on another machine.
+    private let isCopy: Bool
+    /// Other members with this node's name, and whether each was reported.
+    private(set) var namesakes: [NodeID: Bool] = [:]
+    private var reportedProfiles: Set<TimingProfile> = []
+    private var isAdmissionLimitReported = false
+    /// Failed writes since the last warning, and the earliest time for the next one.
+    private var diskFailures = 0
+    private var nextDiskWarning: Instant?
+
+    /// Starts without any warning given.
+    package init(node: NodeID, configuration: some ReportSettings, isCopy: Bool) {
+        self.node = node
+        name = configuration.name
+        profile = configuration.profile
+        admittedThreshold = configuration.admittedWarned
+        self.isCopy = isCopy
+    }
+
+    /// Checks the members that were on disk at the start.
+    package mutating func started(_ membership: Membership) -> [CommonAction] {
+        for member in membership.members { trackName(of: member) }
+        return checkAdmissions(membership.admittedCount)
+    }
+
+    /// Checks a member that is new or has changed.
+    package mutating func memberChanged(_ member: MemberInfo, admittedCount: Int) -> [CommonAction]
+    {
+        trackName(of: member)
+        return checkProfile(of: member) + checkAdmissions(admittedCount)
+    }
+
+    /// A member has sent something: if it has this node's name, that is reported once.
+    package mutating func heard(from member: NodeID, _ membership: Membership) -> [CommonAction] {
+        // A member that has restarted may not have announced its current name yet.
+        guard namesakes[member] == false, !membership.isOutdated(member) else { return [] }
+        namesakes[member] = true
+        let text =
+            "two nodes are named \(name): this one (\(node)) and \(member); restart one of them "
+            + "with another --name, and use their IDs in commands until then"
+        return [.notice(.warning, text)]
+    }
+
+    /// This node has joined: as the second one, it gets no vote.
+    package func joined(_ membership: Membership) -> [CommonAction] {
+        let others = membership.members.filter { $0.id != node && $0.state.isInReach }
+        guard others.count == 1, let voter = others.first?.name else { return [] }
+        let text =
+            "a cluster of two nodes does not survive the loss of \(voter), its only voter: tasks "
+            + "would stop until it returns or you run 'daemon recover-lock'; add a third node"
+        return [.notice(.warning, text)]
+    }
+
+    /// The disk refused a write.
+    package mutating func writeFailed(_ reason: String, at now: Instant) -> [CommonAction] {
+        diskFailures += 1
+        guard nextDiskWarning.map({ $0 <= now }) ?? true else { return [] }
+        let count = diskFailures == 1 ? "" : " (\(diskFailures) writes)"
+        diskFailures = 0
+        nextDiskWarning = now + OperatorWarnings.diskWarningInterval
+        return [.notice(.error, "writing to the data directory failed\(count): \(reason)")]
+    }
+
+    /// Says why the node can't use its copy of the lock's log.
+    package func voteLost(isPermanent: Bool) -> CommonAction {
+        let cause =
+            if isCopy {
+                "its data directory was used on, or copied from, another machine, which may still "
+                    + "be running"
+            } else if isPermanent {
+                "the disk has lost part of the lock's log"
+            } else {
+                "the lock's log was written by a newer version; upgrade this node"
+            }
+        let advice =
+            isPermanent
+            ? "; keep the data directory, which may be the last copy; if all other voters are "
+                + "permanently lost, run 'daemon recover-lock'" : ""
+        return .notice(.error, "this node can no longer vote: \(cause)\(advice)")
+    }
+
+    /// A namesake is not reported until it is heard from: it may be this machine's earlier identity,
+    /// whose disk was lost and which only seems alive.
+    private mutating func trackName(of member: MemberInfo) {
+        let isNamesake = member.id != node && member.name == name
+        namesakes[member.id] = isNamesake ? namesakes[member.id] ?? false : nil
+    }
+
+    /// With different timeouts, the hastier node declares the other dead when it is only slow.
+    private mutating func checkProfile(of member: MemberInfo) -> [CommonAction] {
+        guard let theirs = member.metadata.profile, member.id != node, member.state == .alive,
+            theirs != profile, reportedProfiles.insert(theirs).inserted
+        else { return [] }
+        let text =
+            "node \(member.name) (\(member.id)) runs with --profile \(theirs.rawValue), but this "
+            + "node with \(profile.rawValue); restart nodes so that all use the same profile, or "
+            + "healthy nodes may be declared dead"
+        return [.notice(.warning, text)]
+    }
+
+    private mutating func checkAdmissions(_ count: Int) -> [CommonAction] {
+        guard !isAdmissionLimitReported, count >= admittedThreshold else { return [] }
+        isAdmissionLimitReported = true
+        let text =
+            "the cluster has admitted \(count) nodes, and can admit \(Membership.admittedMax) in "
+            + "total, former members included; start a new cluster before it reaches that limit "
+            + "(Docs/Internals/Membership.md)"
+        return [.notice(.warning, text)]
+    }
+}

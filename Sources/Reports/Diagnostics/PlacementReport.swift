@@ -1,0 +1,328 @@
+import Content
+import Execution
+import Gossip
+import Messaging
+import Model
+import Scheduling
+import Table
+
+/// Explains why a task is not running on each member, without claiming what this node can't know.
+struct PlacementReport {
+    /// How many nodes a sentence names.
+    private static let namesMax = 4
+
+    /// The task.
+    let record: TaskRecord
+    /// Why no node starts another chunk, if the task is an array.
+    let arrayObstacle: String?
+    let membership: Membership
+    let members: [NodeStatus]
+    let scheduler: Scheduler
+    let room: RoomReport
+    let images: ImageReplica
+    let isLeaseHeld: Bool
+    /// Whether this node is neither starting, stopping nor being drained.
+    let takesWork: Bool
+    /// What is wrong with this node.
+    let ownTroubles: [NodeTrouble]
+    /// How many of this node's containers are stuck in creation.
+    let stuckCount: Int
+    /// The node of each rank in the newest attempt; `nil` for one that is missing.
+    var rankHolders: [NodeID?] = []
+
+    /// The node that reports.
+    private var node: NodeID { membership.id }
+    var reachable: [NodeStatus] {
+        members.filter { $0.state == .alive || $0.state == .suspect }
+    }
+
+    // MARK: The whole cluster
+
+    /// Why no reachable member can run a queued task; `nil` when one may.
+    var clusterWideObstacle: WaitReason? {
+        guard record.state == .queued, arrayObstacle == nil else { return nil }
+        var nodes: [(name: String, reasons: [Ineligibility])] = []
+        for member in reachable {
+            let reasons = obstacles(on: member)
+            guard !reasons.isEmpty else { return lackOfNodes }
+            nodes.append((member.name, reasons))
+        }
+        guard !nodes.isEmpty else { return nil }
+        let drained = nodes.filter { $0.reasons.allSatisfy(\.isDrain) }.map(\.name).sorted()
+        let isAnyTroubled = nodes.contains { $0.reasons.allSatisfy(\.isTrouble) }
+        if let first = drained.first, !isAnyTroubled {
+            return WaitReason(
+                .drained,
+                "every node that can run the task is drained or draining (\(Self.list(drained)))",
+                remedy: "run 'client nodes resume \(first)' when its maintenance is over")
+        }
+        if let wait = missingLabel { return wait }
+        let summary = ObstacleSummary(nodes)
+        let dead = members.filter {
+            // Only a running node looks for system files.
+            $0.state == .dead && isConfirmed($0) && lasting(on: $0).isEmpty
+                && record.spec.hostFiles.isEmpty
+        }
+        let start = dead.map(\.name).min().map { "start \($0), which can run it but is dead" }
+        let remedies = [start].compactMap { $0 } + summary.remedies
+        return WaitReason(
+            .noEligibleNode, "no available node can run the task (\(summary.reason))",
+            remedy: (remedies + ["cancel the task, which stays queued until then"])
+                .joined(separator: "; or "))
+    }
+
+    /// Why a task that never ran may wait for ever: only members that do not say so might run it.
+    var doubt: WaitReason? {
+        guard record.state == .queued, record.latestAttempt == nil, arrayObstacle == nil else {
+            return nil
+        }
+        var nodes: [(name: String, reasons: [Ineligibility])] = []
+        for member in reachable {
+            let reasons = obstacles(on: member)
+            guard !reasons.isEmpty || !isConfirmed(member) else { return nil }
+            nodes.append((member.name, reasons.isEmpty ? [unconfirmed(member)] : reasons))
+        }
+        let summary = ObstacleSummary(nodes)
+        return WaitReason(
+            .unknownEligibility,
+            "it is unknown whether any node can run the task (\(summary.reason))",
+            remedy: "if it stays queued, " + summary.remedies.joined(separator: "; or "))
+    }
+
+    /// A constraint that no reachable member meets.
+    private var missingLabel: WaitReason? {
+        let reachable = reachable
+        let missing = record.spec.constraints.first { label in
+            NodeConstraint(label) == nil && !reachable.contains { $0.labels.contains(label) }
+        }
+        guard let missing else { return nil }
+        let dead = members.filter { $0.state == .dead && $0.labels.contains(missing) }
+        let names = Self.list(dead.map(\.name).sorted())
+        let except =
+            dead.isEmpty ? "" : " (only \(names), which \(dead.count == 1 ? "is" : "are") dead)"
+        return WaitReason(
+            .noEligibleNode, "no node has this label: \(missing)\(except)",
+            remedy: "start \(dead.isEmpty ? "" : "\(names) or ")a node with --label "
+                + "\(Ineligibility.quoted(missing)), or cancel the task")
+    }
+
+    /// What a queued task's last attempt could not fetch.
+    var missingFiles: WaitReason? {
+        MissingImage.wait(of: record, failures: [:])
+            ?? missingInputs.map {
+                WaitReason(
+                    .fetch, $0, remedy: "start a node that has them, or submit the task again")
+            }
+    }
+
+    /// Why a task that some member can run is still queued.
+    var roomOrTurn: WaitReason {
+        let candidates = reachable.filter { obstacles(on: $0).isEmpty }
+        let ids = candidates.map(\.id)
+        let wait = room.wait(forRoomOn: ids) ?? roomOrTurn(among: candidates)
+        return room.addingPreemption(to: wait, members: ids)
+    }
+
+    private func roomOrTurn(among candidates: [NodeStatus]) -> WaitReason {
+        let open = candidates.filter { shortage(on: $0) == nil }
+        let local = candidates.first { $0.id == node }
+        // What peers can't see of this node's room, this node can't see of theirs.
+        let hidden = local.flatMap { reservedShortage(on: $0) == nil ? localShortage : nil }
+        let detail = hidden.map { " (\(local?.name ?? "this node"): \($0))" } ?? ""
+        guard !open.isEmpty else {
+            if let wait = room.wait(behindRoomOn: candidates.map(\.id)) { return wait }
+            return WaitReason(
+                .noRoom, "no node has room for the task\(detail)",
+                remedy: "wait for running tasks to end, or add a node")
+        }
+        let remedy =
+            open.contains { $0.id == node }
+            ? nil
+            : "if that lasts, run 'client why' on \(Self.list(open.map(\.name).sorted())); only a "
+                + "node itself knows how much room it has"
+        return WaitReason(.turn, "no node has claimed the task yet\(detail)", remedy: remedy)
+    }
+
+    /// What the reachable holder of a claimed task is fetching.
+    var preparation: WaitReason? {
+        if let wait = room.waitForVictims { return wait }
+        guard let holder = record.latestAttempt?.node, let work = fetching(on: holder) else {
+            return nil
+        }
+        return WaitReason(
+            .fetch, "node \(membership.displayName(of: holder)) has the task, and \(work)")
+    }
+
+    static func list(_ names: [String]) -> String {
+        NameList(names, shownMax: namesMax).description
+    }
+
+    // MARK: Each member
+
+    /// One reason for each member; the `sharedObstacles` keep all of them from starting the task.
+    func verdicts(absentHolder: String?, sharedObstacles: [String], ahead: String?) -> [NodeVerdict]
+    {
+        members.map { member in
+            let reason = reason(for: member, absentHolder: absentHolder, shared: sharedObstacles)
+            return NodeVerdict(node: member.id, name: member.name, reason: reason, ahead: ahead)
+        }
+    }
+
+    private func reason(for member: NodeStatus, absentHolder: String?, shared: [String]) -> String {
+        let state = record.state
+        if state.isTerminal { return "the task has ended (\(state.rawValue))" }
+        if let arrayObstacle { return arrayObstacle }
+        if state != .queued, let holder = record.latestAttempt?.node {
+            if let rank = rankHolders.firstIndex(of: member.id) {
+                return "the node has rank \(rank)"
+            }
+            if holder == member.id { return absentHolder ?? progress(on: holder) }
+            guard scheduler.voids.isFreed(record) || record.roster?.stage == .gathering else {
+                return "another node has the task"
+            }
+        }
+        guard member.state == .alive else { return "the node \(member.state.predicate)" }
+        let reasons = obstacles(on: member)
+        let obstacle =
+            reasons.isEmpty
+            ? missingImage(on: member.id) ?? missingInputs
+            : "the node \(ObstacleSummary.predicate(reasons))"
+        let all = shared + [obstacle].compactMap { $0 }
+        guard all.isEmpty else { return all.joined(separator: "; also, ") }
+        if room.keepsRoom(member.id) { return "the node keeps room for the task" }
+        guard member.id == node else { return verdict(onEligiblePeer: member) }
+        guard isLeaseHeld else { return "the node has no lease: the lock's voters do not answer" }
+        return shortage(on: member) ?? "the node may take the task at any moment"
+    }
+
+    private func verdict(onEligiblePeer member: NodeStatus) -> String {
+        guard isConfirmed(member) else { return "unknown: the node \(unconfirmed(member))" }
+        if let shortage = shortage(on: member) { return shortage }
+        guard troubles(of: member) == nil else { return "no known obstacle" }
+        return "unknown: the node runs release \(member.version), which does not report its state"
+    }
+
+    /// Why a member has no room for the task; `nil` if it has, as far as is known.
+    private func shortage(on member: NodeStatus) -> String? {
+        if let other = room.rival(on: member.id) {
+            return "the node keeps room for task \(other.id), which comes first"
+        }
+        if let shortage = reservedShortage(on: member) { return shortage }
+        guard member.id != node else { return localShortage }
+        return troubles(of: member)?.first(where: \.isShortage).map { "the node \($0.predicate())" }
+    }
+
+    private func reservedShortage(on member: NodeStatus) -> String? {
+        let free = member.capacity.left(after: member.reserved)
+        if let name = record.spec.resources.counts.entries.first(where: {
+            $0.count > free.counts[$0.name]
+        })?.name {
+            return "the node has no room: its tasks hold \(member.reserved.counts[name]) of its "
+                + "\(member.capacity.counts[name]) \(name)"
+        }
+        let demand = record.demand(on: member.id, membership)
+        guard !demand.fits(within: free) else { return nil }
+        if record.spec.resources.fits(within: free) {
+            return
+                "the node has no room for the \(demand.memoryBytes >> 20) MiB that the task used "
+                + "before it gave way"
+        }
+        return "the node has no room: its tasks (\(member.runningCount)) reserve too much"
+    }
+
+    /// What only this node knows about its own free resources.
+    private var localShortage: String? {
+        let stealer = scheduler.stealer
+        if stealer.isBlockedByOveruse(record.demand(on: node, membership)) {
+            return "the node has no room: its running tasks use more than they reserve"
+        }
+        if stealer.hasRoom(for: record.spec.resources) { return nil }
+        if ownTroubles.contains(.memoryLow) {
+            return "the node \(NodeTrouble.memoryLow.predicate())"
+        }
+        if stealer.isResting {
+            return "the node could not create a container, and will try again within a minute"
+        }
+        let noRoom = "the node has no room at the moment"
+        guard stuckCount > 0 else { return noRoom }
+        return "\(noRoom): containers that are stuck in creation (\(stuckCount)) hold its resources"
+    }
+
+    /// What the reachable holder is doing with the task.
+    private func progress(on holder: NodeID) -> String {
+        if record.latestAttempt?.isStoringOutputs == true {
+            return "the program has exited, and the node is storing its outputs"
+        }
+        if room.waitForVictims != nil {
+            return "the node has the task, and waits for the tasks that it preempts to end"
+        }
+        return fetching(on: holder).map { "the node has the task, and \($0)" }
+            ?? "the node has the task"
+    }
+
+    /// What the holder does before it can start the task, as a predicate.
+    private func fetching(on holder: NodeID) -> String? {
+        var needs: [String] = []
+        if case .image(let name, _) = record.spec.rootfs { needs.append("the image \(name)") }
+        if record.spec.files?.inputs != nil
+            || record.spec.dependencies.contains(where: { $0.upload != nil })
+        {
+            needs.append("the input files")
+        }
+        if record.spec.software?.folders.isEmpty == false { needs.append("the software") }
+        guard record.state == .claimed, !needs.isEmpty else { return nil }
+        guard let missing = missingImage(on: holder) ?? missingInputs else {
+            return "is fetching or unpacking " + needs.joined(separator: " and ")
+        }
+        return "is retrying; \(missing)"
+    }
+
+    private var missingInputs: String? { MissingInputs.obstacle(to: record)?.message }
+
+    /// Why a member can't get the task's image, by this node's own fetch or by the last attempt.
+    private func missingImage(on member: NodeID) -> String? {
+        guard let image = record.spec.rootfs.imageDigest,
+            member != node || !images.complete.contains(image)
+        else { return nil }
+        return MissingImage.obstacle(to: record, failures: member == node ? images.failures : [:])
+    }
+
+    // MARK: Eligibility
+
+    /// All that is known to keep a reachable member from running the task, however much room it has.
+    func obstacles(on member: NodeStatus) -> [Ineligibility] {
+        let reasons = lasting(on: member)
+        guard reasons != [.noTasks] else { return reasons }
+        // A node without a lease can't tell one node's trouble from that of the whole lock.
+        let passing = (troubles(of: member) ?? []).filter {
+            $0.stopsWork && !$0.isShortage && (isLeaseHeld || !$0.concernsLock)
+        }
+        let all = reasons + passing.map(Ineligibility.troubled)
+        return all.isEmpty && member.id == node && !takesWork ? [.stopping] : all
+    }
+
+    /// What a member's settings and its drain put in the way.
+    private func lasting(on member: NodeStatus) -> [Ineligibility] {
+        let own = member.id == node ? scheduler.obstacles(to: record.spec) : []
+        guard own.isEmpty, let metadata = metadata(of: member) else { return own }
+        return Eligibility.reasons(against: record.spec, on: metadata)
+    }
+
+    /// Whether a member without known obstacles is known to have none.
+    private func isConfirmed(_ member: NodeStatus) -> Bool {
+        member.id == node
+            || metadata(of: member).map { Eligibility.isConfirmed(record.spec, on: $0) } ?? false
+    }
+
+    private func unconfirmed(_ member: NodeStatus) -> Ineligibility {
+        .unconfirmed(release: metadata(of: member)?.report == nil ? member.version : nil)
+    }
+
+    private func troubles(of member: NodeStatus) -> [NodeTrouble]? {
+        member.id == node ? ownTroubles : metadata(of: member).flatMap(NodeTrouble.advertised)
+    }
+
+    private func metadata(of member: NodeStatus) -> NodeMetadata? {
+        membership.member(member.id)?.metadata
+    }
+}

@@ -1,0 +1,96 @@
+import Gossip
+import Model
+import Scheduling
+import Table
+
+/// Tells what is ahead of a queued task in the whole cluster, whichever nodes those tasks need.
+///
+/// It reads the whole table, so it answers `why` for one task and is never part of a list.
+struct QueuePosition {
+    /// Another submitter with a smaller share, and its queued tasks of the same priority.
+    private struct Rival {
+        let name: String
+        let share: Double
+        let count: Int
+    }
+
+    private let ownShare: Double
+    private var higherCount = 0
+    private var rivals: [Rival] = []
+    private var olderCount = 0
+
+    /// How many submitters the text names.
+    private static let namesMax = 5
+
+    /// `nil` when the task is not waiting for its turn.
+    init?(
+        of record: TaskRecord, _ table: TaskTable, _ arrays: TaskArrays, _ gate: StartGate,
+        _ holders: HolderIndex, _ membership: Membership
+    ) {
+        /// An array counts as its queued members, and its chunks' rows as nothing.
+        func waitingCount(_ record: TaskRecord) -> Int {
+            guard record.state == .queued, !record.isCancelRequested, record.kind.owner == nil,
+                record.kind.hasState, !gate.holdsBack(record)
+            else { return 0 }
+            guard let array = arrays.report(record.id) else { return 1 }
+            return array.obstacle == nil ? array.status.counts[.queued] ?? 0 : 0
+        }
+        guard record.state == .queued,
+            let task = table.record(record.queueID), waitingCount(task) > 0
+        else { return nil }
+        let key = QueueKey(task.spec)
+        var equals: [String: Int] = [:]
+        for other in table.records where other.spec.priority >= key.priority {
+            let count = waitingCount(other)
+            guard count > 0 else { continue }
+            if other.spec.priority > key.priority {
+                higherCount += count
+            } else if QueueKey(other.spec) != key {
+                equals[QueueKey(other.spec).submitter, default: 0] += count
+            } else if (Self.start(of: other), other.id) < (Self.start(of: task), task.id) {
+                olderCount += count
+            }
+        }
+        var shares = holders.shares
+        shares.capacity = holders.capacity(of: membership)
+        let ownShare = shares.share(of: key.submitter)
+        self.ownShare = ownShare
+        rivals = equals.map {
+            Rival(name: $0.key, share: shares.share(of: $0.key), count: $0.value)
+        }
+        .filter { $0.share < ownShare }.sorted { ($0.share, $0.name) < ($1.share, $1.name) }
+    }
+
+    /// What is ahead, as a phrase; `nil` when nothing is.
+    var text: String? {
+        var parts: [String] = []
+        if higherCount > 0 { parts.append("\(Self.tasks(higherCount)) with a higher priority") }
+        if !rivals.isEmpty {
+            var names = rivals.prefix(Self.namesMax).map {
+                "\($0.name.isEmpty ? "(unknown)" : $0.name) "
+                    + "(\(Self.percent($0.share)), \($0.count) queued)"
+            }
+            if rivals.count > names.count { names.append("and \(rivals.count - names.count) more") }
+            parts.append(
+                "submitters with a smaller share of the cluster than its submitter's "
+                    + "\(Self.percent(ownShare)): \(names.joined(separator: ", "))")
+        }
+        if olderCount > 0 {
+            parts.append("\(Self.tasks(olderCount, "older ")) of the same submitter")
+        }
+        return parts.isEmpty ? nil : parts.joined(separator: "; ")
+    }
+
+    private static func start(of record: TaskRecord) -> WallTime {
+        max(record.submitted, record.spec.notBefore ?? record.submitted)
+    }
+
+    private static func tasks(_ count: Int, _ kind: String = "") -> String {
+        "\(count) \(kind)\(count == 1 ? "task" : "tasks")"
+    }
+
+    private static func percent(_ share: Double) -> String {
+        let tenths = Int((min(share, 1) * 1_000).rounded())
+        return "\(tenths / 10)\(tenths % 10 == 0 ? "" : ".\(tenths % 10)")%"
+    }
+}

@@ -1,0 +1,101 @@
+import Gossip
+import Messaging
+import Model
+import Scheduling
+import Table
+
+/// Explains what kept room and preemption have to do with a task's wait, from what the members announce.
+struct RoomReport {
+    /// How many nodes a sentence names.
+    private static let namesMax = 4
+
+    /// The task, or the chunk that stands for its array.
+    let record: TaskRecord
+    /// The task or array for which this node keeps room, and its `KeptRoom.level`; its announcement may lag.
+    let favored: (task: TaskID, level: Int)?
+    let holders: HolderIndex
+    let table: TaskTable
+    let membership: Membership
+    /// `nil` where no time left is wanted.
+    let now: WallTime?
+
+    private var owner: TaskID { record.queueID }
+
+    /// That some of these members keep room for the task.
+    func wait(forRoomOn members: [NodeID]) -> WaitReason? {
+        let keepers = members.filter(keepsRoom)
+        guard !keepers.isEmpty else { return nil }
+        return WaitReason(
+            .keptRoom, "room is kept on \(names(keepers)); the task starts when enough is free",
+            timeLeft: timeUntilRoom(for: record, on: keepers))
+    }
+
+    /// That some of these members hold the task back, because they keep room for another.
+    func wait(behindRoomOn members: [NodeID]) -> WaitReason? {
+        guard let other = members.lazy.compactMap(rival).first else { return nil }
+        let keepers = members.filter { rival(on: $0)?.id == other.id }
+        return WaitReason(
+            .keptRoom,
+            "room is kept on \(names(keepers)) for task \(other.principalID), which comes first",
+            remedy: "wait for that task to start; a task with --preemptible, or with a --timeout "
+                + "that ends before the room is free, may use the room meanwhile",
+            timeLeft: timeUntilRoom(for: other, on: keepers))
+    }
+
+    /// Adds to a queued task's wait that it was preempted, and when one of these members will have room.
+    func addingPreemption(to wait: WaitReason, members: [NodeID]) -> WaitReason {
+        guard let task = record.latestAttempt?.reason.preempted?.task else { return wait }
+        var wait = wait.prefixed("preempted for \(task); ")
+        if wait.kind == .noRoom { wait.timeLeft = timeUntilRoom(for: record, on: members) }
+        return wait
+    }
+
+    /// That the holder of a claimed task has yet to stop others for it: it holds more than it has.
+    var waitForVictims: WaitReason? {
+        guard record.state == .claimed, let node = record.latestAttempt?.node,
+            let member = membership.member(node),
+            !holders[node].resources.fits(within: member.metadata.capacity),
+            holders.tasks(of: node).contains(where: {
+                $0 != record.id && table.record($0)?.spec.isPreemptible == true
+            })
+        else { return nil }
+        return WaitReason(
+            .preemption,
+            "node \(member.name) has the task, and starts it when the tasks that it preempts have "
+                + "ended")
+    }
+
+    /// Whether a member keeps room for the task.
+    func keepsRoom(_ node: NodeID) -> Bool { kept(on: node) == owner }
+
+    /// The other task for which a member keeps room, if this one neither outranks it nor fits beside it.
+    func rival(on node: NodeID) -> TaskRecord? {
+        guard let other = kept(on: node).flatMap(table.record), other.id != owner,
+            other.state == .queued,
+            record.spec.priority <= max(other.spec.priority, level(on: node)),
+            let capacity = membership.member(node)?.metadata.capacity
+        else { return nil }
+        let needed = holders[node].resources + other.spec.resources
+        return record.spec.resources.fits(within: capacity.left(after: needed)) ? nil : other
+    }
+
+    private func kept(on node: NodeID) -> TaskID? {
+        node == membership.id ? favored?.task : membership.member(node)?.metadata.report?.keptRoom
+    }
+
+    /// Only a node itself knows how far ageing has raised the task that it keeps room for.
+    private func level(on node: NodeID) -> Int32 {
+        favored.flatMap { node == membership.id ? Int32(clamping: $0.level) : nil } ?? .min
+    }
+
+    private func timeUntilRoom(for task: TaskRecord, on members: [NodeID]) -> Duration? {
+        guard let now else { return nil }
+        let keepers = RoomKeepers(holders: holders, table: table, membership: membership, now: now)
+        return members.compactMap(membership.member)
+            .compactMap { keepers.forecast(for: task, on: $0)?.limit }.min()
+    }
+
+    private func names(_ members: [NodeID]) -> NameList {
+        NameList(members.map { membership.displayName(of: $0) }.sorted(), shownMax: Self.namesMax)
+    }
+}

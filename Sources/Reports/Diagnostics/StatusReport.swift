@@ -1,0 +1,100 @@
+import Administration
+import Execution
+package import Gossip
+package import Lock
+package import Messaging
+import Model
+package import Scheduling
+import Table
+
+/// Builds the status of tasks and members that clients see.
+package enum StatusReport {
+    /// Every member, in order of IDs; `isActive` says whether this node takes work.
+    package static func members(
+        _ membership: Membership, _ lock: LockNode, _ holders: HolderIndex, isActive: Bool,
+        ownTroubles: [NodeTrouble]
+    ) -> [NodeStatus] {
+        let voters = Set(lock.voters)
+        let leader = lock.leader
+        return membership.members.map { member in
+            let usage = holders[member.id]
+            let troubles =
+                member.id == membership.id
+                ? ownTroubles : NodeTrouble.advertised(by: member.metadata)
+            let problems =
+                troubles?.map(\.code).filter(\.isFailure)
+                .reduce([]) { $0.contains($1) ? $0 : $0 + [$1] } as [ClusterHealth.Finding.Code]?
+            return NodeStatus(
+                id: member.id, name: member.name, address: member.address,
+                state: MemberState(member.state),
+                isEligible: member.state == .alive && member.metadata.isEligible
+                    && (member.id != membership.id || isActive)
+                    && troubles?.contains(where: \.stopsWork) != true,
+                isVoter: voters.contains(member.id),
+                // Until it has a new leader the lock names the last one, which may be gone.
+                isLeader: leader == member.id && member.state.isInReach,
+                runningCount: usage.count, capacity: member.metadata.capacity,
+                reserved: usage.resources, incarnation: member.incarnation,
+                version: member.metadata.release, labels: member.metadata.labels,
+                eviction: membership.evictionStatus(of: member.id),
+                drain: member.state == .left || member.state == .evicted
+                    ? nil : member.metadata.drain,
+                problems: member.state.isInReach ? problems : nil)
+        }
+    }
+
+    /// One task, with its attempts.
+    static func task(_ record: TaskRecord, _ membership: Membership) -> TaskStatus {
+        let attempt = record.latestAttempt
+        let isQueued = record.state == .queued
+        let reason = record.outcomeWithOutputs?.reason ?? attempt?.reason ?? ""
+        var status = TaskStatus(
+            id: record.id, state: record.state, spec: record.spec,
+            node: isQueued ? nil : attempt?.node,
+            exit: record.outcome?.exit ?? (isQueued ? nil : attempt?.reportedExit),
+            attempt: attempt.map(record.number) ?? 0,
+            isCancelRequested: record.isCancelRequested,
+            isUnconfirmed: record.state.isTerminal && record.outcome == nil,
+            submitted: record.submitted, reason: reason.message)
+        status.cause = reason.cause
+        status.nodeName = status.node.flatMap { membership.member($0)?.name }
+        (status.token, status.started) = (attempt?.token, attempt?.started)
+        status.ended = attempt?.ended ?? record.closed
+        // A note about limits is only in the row.
+        if status.reason.isEmpty, let attempt, attempt.phase != .lost {
+            status.reason = attempt.reason.message
+        }
+        if status.state.isTerminal { status.outputs = reason.outputs }
+        // The record may know of a newer one than the attempt that ended the task.
+        status.outputs.checkpoint = nil
+        status.checkpoint = record.checkpoints.first
+        status.previousCheckpoint = record.checkpoints.dropFirst().first
+        (status.setAside, status.checkpointRemark) = (record.setAside, record.checkpointRemark)
+        status.checkpointWarning = record.knownCheckpoints.warning
+        status.usage = attempt?.usage
+        status.attempts = record.attempts.map { self.attempt($0, of: record, membership) }
+        return status
+    }
+
+    /// One attempt.
+    static func attempt(
+        _ row: AttemptRow, of record: TaskRecord, _ membership: Membership
+    ) -> AttemptStatus {
+        let isOvertaken =
+            !row.phase.isTerminal
+            && (row.token != record.latestAttempt?.token || record.outcome != nil)
+        return AttemptStatus(
+            number: record.number(of: row), token: row.token, node: row.node,
+            nodeName: membership.member(row.node)?.name, phase: isOvertaken ? .lost : row.phase,
+            exit: row.reportedExit, claimed: row.claimed, started: row.started, ended: row.ended,
+            reason: isOvertaken
+                ? "its node was lost before it reported an exit" : row.reason.message,
+            start: row.reason.start, preemptedFor: row.reason.preempted?.task,
+            outputs: record.spec.files == nil ? AttemptOutputs() : row.outputs)
+    }
+}
+
+extension AttemptRow {
+    /// The exit as clients see it: not before the outputs that go with it.
+    fileprivate var reportedExit: ExitStatus? { isStoringOutputs ? nil : exit }
+}

@@ -1,0 +1,127 @@
+package import Administration
+package import Content
+package import Execution
+package import Gossip
+package import Lock
+package import Messaging
+package import Model
+package import Scheduling
+package import Table
+
+/// Remembers what this node's troubles depend on, and decides when peers hear of a change.
+///
+/// Each announcement is gossiped to every node and written to every disk. So a new trouble is announced
+/// at the next housekeeping, but its end only some time after the last announcement.
+package struct TroubleWatch: Sendable {
+    /// How long a node may be without a lease while the lock works, as it is after each start.
+    static let leaseGrace: Duration = .seconds(10)
+    /// How long a failed creation or a refused duplicate counts as recent: two of the longest pauses.
+    static let recentSpan: Duration = .seconds(120)
+    /// The least time between an announcement and one that takes a trouble back.
+    static let holdTime: Duration = .seconds(5)
+
+    private var leaselessSince: Instant?
+    /// When a container last could not be created, unless one was created since.
+    private var creationFailed: Instant?
+    private var duplicateSeen: Instant?
+    private var lastAnnouncement: Instant?
+
+    /// Starts without troubles.
+    package init() {}
+
+    // MARK: Events
+
+    /// Follows whether containers can be created.
+    package mutating func note(_ event: CapacityEvent, at now: Instant) {
+        if case .creationFailed = event { creationFailed = now }
+        if case .containerCreated = event { creationFailed = nil }
+    }
+
+    /// Another daemon with this node's key was told to stop.
+    package mutating func duplicateRefused(at now: Instant) { duplicateSeen = now }
+
+    /// Takes the present state; call it with each housekeeping.
+    package mutating func update(
+        isDiskFull: Bool, _ membership: Membership, _ lock: LockNode, _ lease: LeaseKeeper,
+        _ lifecycle: Lifecycle, at now: Instant
+    ) {
+        let lacksLease =
+            Self.lacksUsableLease(lock, lease, lifecycle, at: now) && !lock.isRecovering
+            && QuorumLoss(diagnosing: lock, membership) == nil
+        leaselessSince = lacksLease ? leaselessSince ?? now : nil
+        // No container can be created on a full disk, which says nothing about the runtime.
+        if isDiskFull { creationFailed = nil }
+    }
+
+    /// Updates the metadata that this node advertises, if that is due.
+    package mutating func announce(
+        _ troubles: [NodeTrouble], missingFiles: [String], in advertised: NodeMetadata,
+        at now: Instant
+    ) -> [CommonAction] {
+        guard let told = advertised.report else { return [] }
+        let isHeld = lastAnnouncement.map { now - $0 < TroubleWatch.holdTime } ?? false
+        var metadata = advertised
+        metadata.report?.troubles = troubles.reduce(isHeld ? told.troubles : 0) { $0 | $1.bit }
+        let kept = isHeld ? told.missingFiles : []
+        let files = kept + missingFiles.map(NodeAbilities.key).filter { !kept.contains($0) }
+        metadata.report?.missingFiles = Array(files.prefix(NodeReport.missingFilesMax))
+        while metadata.report?.missingFiles.isEmpty == false, !metadata.isWithinBounds {
+            metadata.report?.missingFiles.removeLast()
+        }
+        metadata.report?.missingFiles.sort()
+        guard metadata.report != told else { return [] }
+        lastAnnouncement = now
+        return [.gossip(.updateMetadata(metadata))]
+    }
+
+    // MARK: Queries
+
+    /// What is wrong with this node at the moment.
+    package func troubles(
+        _ configuration: some ReportSettings, _ lock: LockNode, _ table: TaskTable,
+        _ trees: TreeRetention, _ executor: Executor, _ stealer: Stealer, _ lifecycle: Lifecycle,
+        writeOpenSince: Instant?, at now: Instant
+    ) -> [NodeTrouble] {
+        func isOverdue(_ start: Instant?) -> Bool {
+            start.map { now - $0 > configuration.lock.leaseLength } ?? false
+        }
+        let wantsWork = configuration.takesTasks && lifecycle.takesWork
+        return NodeTrouble.allCases.filter { trouble in
+            switch trouble {
+            case .noLease:
+                return leaselessSince.map { now - $0 >= Self.leaseGrace } == true
+                    && Self.lacksUsableLease(lock, executor.lease, lifecycle, at: now)
+            case .lockStalled: return isOverdue(lock.unansweredSince) && lock.holdsLease(at: now)
+            case .diskFailing:
+                return stealer.pressure?.isDiskFull == true || table.writes.refused != nil
+            case .diskHanging: return isOverdue(writeOpenSince)
+            case .runtimeFailing, .runtimeUnproven: return wantsWork && runtime(at: now) == trouble
+            case .containersStuck:
+                return wantsWork && executor.supervisor.stuckCount > 0
+                    && !stealer.hasRoom(for: .defaultRequest)
+            case .memoryLow:
+                let needed = min(
+                    Resources.defaultRequest.memoryBytes, configuration.capacity.memoryBytes)
+                return wantsWork && executor.supervisor.isEmpty
+                    && stealer.pressure.map { $0.memoryAvailableBytes < needed } ?? false
+            // Below its budget the store makes room by itself.
+            case .blobStoreFull: return trees.budgetBytes.map { trees.usedBytes > $0 } ?? false
+            case .voteLost: return lock.isForsworn
+            case .leaving: return lifecycle.isDeparting
+            case .duplicateKey: return duplicateSeen.map { now - $0 < Self.recentSpan } ?? false
+            }
+        }
+    }
+
+    /// Whether the node has no lease, or one under which it may not claim: that of an earlier process.
+    private static func lacksUsableLease(
+        _ lock: LockNode, _ lease: LeaseKeeper, _ lifecycle: Lifecycle, at now: Instant
+    ) -> Bool { !lock.holdsLease(at: now) || lifecycle.phase == .active && !lease.allowsClaims }
+
+    /// What the last attempt to create a container says about the runtime.
+    private func runtime(at now: Instant) -> NodeTrouble? {
+        creationFailed.map {
+            now - $0 < TroubleWatch.recentSpan ? .runtimeFailing : .runtimeUnproven
+        }
+    }
+}

@@ -1,0 +1,292 @@
+import Administration
+package import Content
+import Execution
+package import Gossip
+package import Lock
+package import Messaging
+package import Model
+package import Scheduling
+package import Table
+
+/// Says why tasks wait, as one node sees it; the only source of a `WaitReason`.
+///
+/// The *standing* waits follow from a task's own record and the lock, and are cheap enough for lists.
+/// The others need a look at every member. It is a class, since a copy would retain each part of a node.
+package final class WaitReport {
+    let configuration: any ReportSettings
+    let membership: Membership
+    let lock: LockNode
+    let table: TaskTable
+    let images: ImageReplica
+    let dispatcher: Dispatcher
+    let clock: NodeClock
+    let takesWork: Bool
+    let ownTroubles: [NodeTrouble]
+    let stuckCount: Int
+    /// `nil` where no time left is wanted.
+    let now: Instant?
+    /// Why the lock grants nothing to anybody.
+    let outage: WaitReason?
+
+    /// Looks at a node's parts; without a time, the report names no time left.
+    package init(
+        _ configuration: any ReportSettings, _ membership: Membership, _ lock: LockNode,
+        _ table: TaskTable, _ images: ImageReplica, _ dispatcher: Dispatcher, _ clock: NodeClock,
+        takesWork: Bool, ownTroubles: [NodeTrouble], stuckCount: Int, at now: Instant?
+    ) {
+        outage = QuorumLoss(diagnosing: lock, membership)?.wait ?? lock.recoveryWait(at: now)
+        (self.configuration, self.membership, self.lock) = (configuration, membership, lock)
+        (self.table, self.images, self.dispatcher) = (table, images, dispatcher)
+        (self.clock, self.now, self.takesWork) = (clock, now, takesWork)
+        (self.ownTroubles, self.stuckCount) = (ownTroubles, stuckCount)
+    }
+
+    private var limits: LimitReport { LimitReport(dispatcher, table) }
+    private var ranks: RankReport { RankReport(dispatcher, table, membership) }
+
+    // MARK: The cluster
+
+    /// Why no task can start, as far as this node can tell; `nil` when the lock can grant tasks.
+    package var lockWait: WaitReason? { outage ?? missingLease }
+
+    /// How long the lease of an unreachable holder of tasks still lasts; `nil` if unknown or over.
+    func leaseLeft(of holder: NodeID) -> Duration? {
+        now.flatMap { lock.leaseLeft(of: holder, at: $0) }
+    }
+
+    private var missingLease: WaitReason? {
+        guard let now, !lock.holdsLease(at: now) else { return nil }
+        return WaitReason(
+            .noQuorum, "this node has no lease: the lock's voters do not answer",
+            remedy: "if that lasts, check the voters with 'client nodes' and in their logs")
+    }
+
+    // MARK: One task
+
+    /// Why a task waits; `nil` if it is unknown, runs normally, or has a confirmed end.
+    package func wait(of id: TaskID) -> WaitReason? {
+        guard let record = table.record(id), record.kind.hasState, record.outcome == nil
+        else { return nil }
+        if record.state.isTerminal {
+            return outage?.prefixed("the task's end is not confirmed; ")
+        }
+        guard record.state == .queued else {
+            return absentHolder(of: record) ?? cutOffHolder(of: record)
+                ?? ranks.wait(of: record) ?? placement(of: record).preparation
+        }
+        if record.isCancelRequested { return outage }
+        let placement = placement(of: record)
+        let blocked = [
+            dependencies(of: record).wait, lowLimit(for: placement), placement.clusterWideObstacle,
+            outage,
+        ]
+        if let wait = WaitReason(allOf: blocked) ?? arrayWait(of: record) { return wait }
+        guard placement.arrayObstacle == nil else { return nil }
+        if let wait = ranks.rivalry(of: record) { return wait }
+        return placement.missingFiles ?? delay(of: placement.record)
+            ?? (configuration.takesTasks ? missingLease : nil)
+            ?? limitWait(of: placement) ?? doubt(about: record, placement) ?? placement.roomOrTurn
+    }
+
+    /// For each member, why it has not taken a task; empty when there is no such task.
+    package func verdicts(on id: TaskID) -> [NodeVerdict] {
+        guard let record = table.record(id) else { return [] }
+        let position = QueuePosition(
+            of: record, table, dispatcher.arrays, dispatcher.gate, dispatcher.scheduler.holders,
+            membership)
+        var placement = placement(of: record)
+        if let attempt = record.roster?.token, attempt == record.latestAttempt?.token {
+            placement.rankHolders = ranks.context.claims(for: attempt, of: record).map { $0?.node }
+        }
+        // Missing files are the cause of their backoff, and each verdict names them.
+        let delay = placement.missingFiles == nil ? delay(of: placement.record) : nil
+        let limit = lowLimit(for: placement) ?? limitWait(of: placement)
+        let shared = [dependencies(of: record).wait, limit, outage ?? delay]
+        return placement.verdicts(
+            absentHolder: absentHolder(of: record)?.reason,
+            sharedObstacles: shared.compactMap { $0?.reason }, ahead: position?.text)
+    }
+
+    /// Why no reachable member is known to be able to run a queued task; `nil` when one is.
+    package func obstacleEverywhere(to id: TaskID) -> WaitReason? {
+        guard let record = table.record(id), record.state == .queued else { return nil }
+        let placement = placement(of: record)
+        return placement.clusterWideObstacle ?? lowLimit(for: placement)
+            ?? doubt(about: record, placement)
+    }
+
+    /// A task's status, with its standing wait.
+    package func status(of record: TaskRecord) -> TaskStatus {
+        var status = StatusReport.task(record, membership)
+        status.waitsFor = standingWait(of: record)?.reason
+        if !record.kind.startsAlone { ranks.complete(&status, of: record) }
+        if !record.spec.dependencies.isEmpty {
+            status.dependencies = dependencies(of: record).statuses
+        }
+        dispatcher.arrays.report(record.listedID)?.complete(&status) { chunk in
+            table.chunkRow(chunk).map { StatusReport.task($0, membership) }
+        }
+        return status
+    }
+
+    // MARK: Standing waits
+
+    private func standingWait(of record: TaskRecord) -> WaitReason? {
+        guard record.state == .queued else {
+            return absentHolder(of: record)
+                ?? (record.state.isTerminal ? nil : ranks.wait(of: record))
+        }
+        return WaitReason(allOf: [dependencies(of: record).wait, outage]) ?? arrayWait(of: record)
+    }
+
+    /// An array waits for the node of its lowest open chunk, or else for its running members.
+    private func arrayWait(of record: TaskRecord) -> WaitReason? {
+        guard record.spec.array != nil, let array = dispatcher.arrays.report(record.id) else {
+            return nil
+        }
+        if let chunk = array.lowestOpenChunk.flatMap(table.chunkRow),
+            let member = chunk.spec.chunk?.indices.first, let wait = absentHolder(of: chunk)
+        {
+            return wait.prefixed("member \(member): ")
+        }
+        return array.limitWait
+    }
+
+    /// What happens next to a task whose node is unreachable; `nil` for every other task.
+    private func absentHolder(of record: TaskRecord) -> WaitReason? {
+        guard !record.state.isTerminal, record.state != .queued, let attempt = record.latestAttempt,
+            let holder = membership.member(attempt.node), !holder.state.isInReach
+        else { return nil }
+        let name = holder.name
+        // From a minority, nodes that are working fine look dead.
+        if let outage, outage.kind == .noQuorum {
+            return outage.prefixed("its node \(name) is unreachable; ")
+        }
+        let cause = "its node \(name) \(MemberState(holder.state).predicate); "
+        // A forced quorum can't know whether a task that must run only once is still running.
+        let isInherited = attempt.token.generation < lock.generation
+        let waits = record.spec.onPartition == .wait || record.spec.restart == .never && isInherited
+        if waits, holder.state != .evicted {
+            return WaitReason(
+                .absentNode, cause + "the task waits for it, or for 'client nodes forget \(name)'",
+                remedy: "start node \(name); forget it only once its machine is switched off, or "
+                    + "the task may run twice")
+        }
+        if let outage { return outage.prefixed(cause) }
+        if !record.isCancelRequested, dispatcher.scheduler.voids.isFreed(record) {
+            return WaitReason(.turn, cause + "the task waits for another node")
+        }
+        let future =
+            record.isCancelRequested
+            ? "is canceled, and ends"
+            : record.spec.runsAgain(after: .loss, attempt.count)
+                ? "will run elsewhere" : "will be marked lost"
+        return WaitReason(
+            .lease, cause + "the task \(future) when that node's lease expires",
+            timeLeft: leaseLeft(of: holder.id))
+    }
+
+    // MARK: Other waits
+
+    /// A task that runs on this node, and will be stopped unless the quorum returns.
+    private func cutOffHolder(of record: TaskRecord) -> WaitReason? {
+        guard var wait = outage, wait.kind == .noQuorum,
+            record.latestAttempt?.node == membership.id,
+            record.spec.onPartition == .rerun, let now, let session = lock.session
+        else { return nil }
+        wait.reason += "; without one, the task is stopped when this node's lease expires"
+        wait.timeLeft = max(session.leaseUntil - now, .zero)
+        return wait
+    }
+
+    /// A limit that a queued task exceeds on its own.
+    private func lowLimit(for placement: PlacementReport) -> WaitReason? {
+        let record = placement.record
+        guard record.state == .queued, placement.arrayObstacle == nil else { return nil }
+        return limits.obstacle(
+            to: record.spec,
+            needing: record.spec.total(record.demand(on: membership.id, membership)))
+    }
+
+    /// A limit that a queued task exceeds together with its submitter's running ones.
+    private func limitWait(of placement: PlacementReport) -> WaitReason? {
+        let record = placement.record
+        guard record.state == .queued else { return nil }
+        return limits.wait(
+            of: record.spec,
+            needing: record.spec.total(record.demand(on: membership.id, membership)),
+            at: now.map(clock.wall.time))
+    }
+
+    /// An array that has begun shows that some node can run it.
+    private func doubt(about record: TaskRecord, _ placement: PlacementReport) -> WaitReason? {
+        dispatcher.arrays.state(of: record) == .queued ? placement.doubt : nil
+    }
+
+    /// The pause before a queued task's next attempt.
+    private func delay(of record: TaskRecord) -> WaitReason? {
+        guard let now, record.state == .queued, let attempt = record.latestAttempt else {
+            return nil
+        }
+        // Members of the lock's log know the time. Others derive it from the holder's clock.
+        let length =
+            attempt.started == nil
+            ? RestartBackoff.delay(afterFailedCreation: attempt.token, of: record)
+            : RestartBackoff.delay(before: record)
+        let derived = attempt.ended.map { min($0 + length - clock.wall.time(at: now), length) }
+        guard let left = lock.delayLeft(of: record.id, at: now) ?? derived, left > .zero
+        else { return nil }
+        if attempt.phase == .lost, attempt.started != nil {
+            return WaitReason(
+                .lease, "the task runs again when the lease of its last attempt has expired",
+                timeLeft: left)
+        }
+        if !record.kind.startsAlone, record.kind.standsForItself, attempt.started == nil {
+            return WaitReason(.backoff, "the task gathers its nodes again shortly", timeLeft: left)
+        }
+        let cause = attempt.started == nil ? "could not start" : "has ended"
+        return WaitReason(
+            .backoff, "the task's last attempt \(cause), and the next one waits for its backoff",
+            timeLeft: left)
+    }
+
+    private func dependencies(of record: TaskRecord) -> DependencyReport {
+        DependencyReport(
+            record: record, gate: dispatcher.gate, arrays: dispatcher.arrays, table: table,
+            scheduleObstacle: dispatcher.schedules.obstacle(to: record),
+            clockProblem: clock.agreement.problem(of: configuration.name),
+            wallTime: now.map(clock.wall.time))
+    }
+
+    private func placement(of record: TaskRecord) -> PlacementReport {
+        let array = dispatcher.arrays.report(record.id)
+        let members = StatusReport.members(
+            membership, lock, dispatcher.scheduler.holders, isActive: takesWork,
+            ownTroubles: ownTroubles)
+        let record = array?.requeuedChunk.flatMap(table.chunkRow) ?? record
+        let room = RoomReport(
+            record: record,
+            favored: dispatcher.scheduler.stealer.keptRoom.map {
+                (dispatcher.arrays.owner(of: $0.task), $0.level)
+            }, holders: dispatcher.scheduler.holders, table: table, membership: membership,
+            now: now.map(clock.wall.time))
+        return PlacementReport(
+            record: record,
+            arrayObstacle: array?.obstacle, membership: membership,
+            members: members, scheduler: dispatcher.scheduler, room: room,
+            images: images, isLeaseHeld: missingLease == nil,
+            takesWork: takesWork, ownTroubles: ownTroubles, stuckCount: stuckCount)
+    }
+
+}
+
+extension LockNode {
+    /// Why a recovered lock grants nothing yet; `nil` when it is not recovering.
+    func recoveryWait(at now: Instant?) -> WaitReason? {
+        guard isRecovering else { return nil }
+        return WaitReason(
+            .recovery,
+            "the lock was recovered, and grants no task until the leases of the lost quorum "
+                + "have expired", timeLeft: now.flatMap(recoveryLeft))
+    }
+}

@@ -1,0 +1,40 @@
+import CRDT
+package import Model
+package import Table
+
+/// A node's task table at one moment, to be scanned away from the node's thread.
+///
+/// Taking it copies no record. The table is copy-on-write, so the node copies only the parts that it
+/// changes while the snapshot lives.
+package struct TableSnapshot: Sendable {
+    let tasks: TaskTable.Tasks
+    let runningArrays: Set<TaskID>
+    /// The members' names.
+    let names: [NodeID: String]
+
+    /// Takes the records, and what is not in them.
+    package init(tasks: TaskTable.Tasks, runningArrays: Set<TaskID>, names: [NodeID: String]) {
+        (self.tasks, self.runningArrays, self.names) = (tasks, runningArrays, names)
+    }
+
+    subscript(id: TaskID) -> TaskRecord? { tasks[id] }
+
+    /// Visits every record in order of IDs, chunks, result pages and schedules too.
+    func forEach(_ body: (TaskRecord) -> Void) {
+        tasks.forEach(from: TableRange.whole.lower, to: nil) { _, record in
+            body(record)
+            return true
+        }
+    }
+
+    /// A task's visible state; the table takes an open array for queued.
+    func state(of record: TaskRecord) -> TaskState {
+        let state = record.state
+        return state == .queued && runningArrays.contains(record.id) ? .running : state
+    }
+
+    /// The members that have this name or ID.
+    func nodes(named name: String) -> Set<NodeID> {
+        Set(names.filter { $0.value == name || "\($0.key)" == name }.keys)
+    }
+}

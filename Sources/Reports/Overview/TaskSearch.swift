@@ -1,0 +1,146 @@
+package import Model
+package import Table
+
+/// Selects tasks for a list.
+///
+/// It reads only what every role may see of every task, so a match reveals nothing that the list hides.
+package struct TaskSearch: Hashable, Sendable {
+    /// Any of these states.
+    package var states = Set(TaskState.allCases)
+    /// Names and labels.
+    package var filter = TaskFilter()
+    /// Any of these submitters; with none, any task.
+    package var submitters: Set<String> = []
+    /// The name or ID of the node that has the task's newest attempt, or one of its chunks or ranks.
+    package var node: String?
+    /// Only arrays, or only other tasks.
+    package var isArray: Bool?
+    /// Each must occur in the name, command, labels, submitter or node, begin the state, or begin or
+    /// end the ID; ASCII case is ignored.
+    package var words: [String] = []
+
+    /// A task that was found.
+    package struct Match: Sendable {
+        /// The task.
+        package let id: TaskID
+        /// When it ended; `nil` until its state is terminal.
+        package let ended: WallTime?
+    }
+
+    /// The most words in one search.
+    package static let wordsMax = 16
+    /// The longest word, in bytes; a label fits.
+    package static let wordSizeBytesMax = 255
+    /// How much of each command is searched, in bytes.
+    static let commandSizeBytesMax = 4_096
+
+    /// Makes a search that finds every task.
+    package init() {}
+
+    /// Whether a task's name, labels and submitter are the wanted ones.
+    package func admits(_ spec: TaskSpec) -> Bool {
+        (submitters.isEmpty || spec.submitter.map(submitters.contains) == true)
+            && filter.contains(name: spec.name, labels: spec.labels)
+    }
+
+    /// The matching tasks and arrays, in order of submission.
+    package func matches(in table: TableSnapshot) -> [Match] {
+        let terms = words.map { SearchTerm($0, names: table.names) }
+        let nodes = node.map(table.nodes(named:))
+        let ownersOnNodes = nodes.map { TaskSearch.owners(on: $0, in: table) } ?? []
+        let hasStates = states.count < TaskState.allCases.count
+        let hasFilter = !submitters.isEmpty || filter != TaskFilter()
+        var found: [Match] = []
+        table.forEach { record in
+            guard record.isListed else { return }
+            let state = table.state(of: record)
+            if hasStates, !states.contains(state) { return }
+            if let isArray, isArray != (record.spec.array != nil) { return }
+            if hasFilter, !admits(record.spec) { return }
+            let attempt = state == .queued ? nil : record.latestAttempt
+            if let nodes, attempt.map({ nodes.contains($0.node) }) != true,
+                !ownersOnNodes.contains(record.id)
+            {
+                return
+            }
+            for term in terms
+            where !term.matches(record.id, record.spec, state, attempt?.node) { return }
+            let ended = state.isTerminal ? attempt?.ended ?? record.closed : nil
+            found.append(Match(id: record.id, ended: ended))
+        }
+        return found
+    }
+
+    /// The arrays that have a chunk running on some nodes, and the tasks that have a rank there.
+    private static func owners(on nodes: Set<NodeID>, in table: TableSnapshot) -> Set<TaskID> {
+        var owners: Set<TaskID> = []
+        table.forEach { record in
+            if let (task, node) = record.placeOfRank(in: table), nodes.contains(node) {
+                owners.insert(task)
+            }
+            guard record.kind.isFolded, record.state == .claimed || record.state == .running,
+                let holder = record.latestAttempt?.node, nodes.contains(holder),
+                let array = record.kind.owner
+            else { return }
+            owners.insert(array)
+        }
+        return owners
+    }
+}
+
+/// One word of a search, prepared so that no task needs to be turned into text.
+private struct SearchTerm {
+    /// The word in lower case.
+    private let bytes: [UInt8]
+    private let pattern: TaskIDPattern?
+    private var states: [TaskState] = []
+    private var nodes: Set<NodeID> = []
+
+    init(_ word: String, names: [NodeID: String]) {
+        bytes = word.utf8.map(SearchTerm.lowercased)
+        pattern = TaskIDPattern(word)
+        states = TaskState.allCases.filter { $0.rawValue.utf8.starts(with: bytes) }
+        nodes = Set(names.filter { occurs(in: $0.value) }.keys)
+    }
+
+    func matches(_ id: TaskID, _ spec: TaskSpec, _ state: TaskState, _ node: NodeID?) -> Bool {
+        if states.contains(state) { return true }
+        if let node, nodes.contains(node) { return true }
+        if let pattern, pattern.isEnd(of: id) || pattern.beginnings?.contains(id) == true {
+            return true
+        }
+        if let name = spec.name, occurs(in: name) { return true }
+        if let submitter = spec.submitter, occurs(in: submitter) { return true }
+        for label in spec.labels where occurs(in: label) { return true }
+        var budget = TaskSearch.commandSizeBytesMax
+        for argument in spec.command {
+            if occurs(in: argument, firstBytes: budget) { return true }
+            budget -= argument.utf8.count + 1
+            if budget <= 0 { break }
+        }
+        return false
+    }
+
+    private func occurs(in text: String, firstBytes limit: Int = .max) -> Bool {
+        var text = text
+        return text.withUTF8 { text in
+            let lastStart = min(text.count, limit) - bytes.count
+            var start = 0
+            while start <= lastStart {
+                var count = 0
+                while count < bytes.count,
+                    SearchTerm.lowercased(text[start + count]) == bytes[count]
+                {
+                    count += 1
+                }
+                if count == bytes.count { return true }
+                start += 1
+            }
+            return false
+        }
+    }
+
+    private static func lowercased(_ byte: UInt8) -> UInt8 {
+        byte >= UInt8(ascii: "A") && byte <= UInt8(ascii: "Z") ? byte | 0x20 : byte
+    }
+}

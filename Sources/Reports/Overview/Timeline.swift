@@ -1,0 +1,195 @@
+import Execution
+package import Model
+package import Table
+
+/// The attempts of tasks and array chunks that overlap a period, up to a limit.
+package struct Timeline: Sendable {
+    /// What is wanted.
+    package struct Query: Sendable {
+        /// The period, with both ends.
+        package var period: ClosedRange<WallTime>
+        /// The most attempts; those that ended last are kept.
+        var limit: Int
+        /// Only attempts on the node with this name or ID.
+        package var node: String?
+        /// Only this submitter's.
+        package var submitter: String?
+
+        /// Asks for all nodes and submitters.
+        package init(period: ClosedRange<WallTime>, limit: Int) {
+            self.period = period
+            self.limit = limit
+        }
+    }
+
+    /// One attempt on one node.
+    package struct Attempt: Sendable {
+        /// The task, or the chunk's array.
+        let record: TaskRecord
+        /// The chunk's number, if this is one.
+        package let chunk: Int?
+        /// The node that claimed it.
+        package let node: NodeID
+        /// Counts the task's or chunk's attempts from 1.
+        package let number: Int
+        /// How far it came.
+        package let state: TaskState
+        /// When its program started, or else when it was claimed.
+        package let start: WallTime
+        /// When it ended; `nil` while it goes on.
+        package let end: WallTime?
+        /// Whether its node never reported the end.
+        package let isEndEstimated: Bool
+        /// Whether it was stopped for another task.
+        package var isPreempted = false
+        /// Its rank, if the task runs on several nodes.
+        package var rank: Int?
+
+        /// The task, or the chunk's array.
+        package var task: TaskID { record.id }
+        /// What that task or array asked for.
+        package var spec: TaskSpec { record.spec }
+        /// The greater, the longer the attempt is kept.
+        fileprivate var recency: Int64 { end?.milliseconds ?? .max }
+    }
+
+    /// The attempts in order of their starts.
+    package private(set) var attempts: [Attempt] = []
+    /// How many more overlap the period.
+    package private(set) var omittedCount = 0
+    /// Whether result pages were left unread, so that chunks may be missing and not even counted.
+    package private(set) var isIncomplete = false
+    /// The members' names.
+    package let names: [NodeID: String]
+
+    private let query: Query
+    private let nodes: Set<NodeID>?
+    /// The greatest recency among the omitted attempts.
+    private var cutoff: Int64?
+
+    /// How many result pages are decoded, newest first; they hold a quarter of a million chunks.
+    static let pagesMax = 1_024
+
+    /// Finds the attempts.
+    package init(_ query: Query, in table: TableSnapshot) {
+        self.init(query, in: table, pagesMax: Timeline.pagesMax)
+    }
+
+    init(_ query: Query, in table: TableSnapshot, pagesMax: Int) {
+        self.query = query
+        names = table.names
+        nodes = query.node.map(table.nodes(named:))
+        var pages: [(array: TaskRecord, number: Int, page: ResultPage)] = []
+        var chunkRows: [ChunkID: FencingToken] = [:]
+        table.forEach { record in
+            switch record.spec.arrayRole {
+            case nil:
+                guard let owner = record.kind.owner.map({ table[$0] }) ?? record else { return }
+                addAttempts(of: record, owner: owner, chunk: nil)
+            case .array: break
+            case .chunk(let chunk):
+                guard let array = table[chunk.array] else { return }
+                addAttempts(of: record, owner: array, chunk: chunk.number)
+                chunkRows[ChunkID(array: array.id, number: chunk.number)] =
+                    record.latestAttempt?.token
+            case .results(let id, let number):
+                guard let array = table[id], admits(array),
+                    overlaps(from: array.submitted, to: array.closed)
+                else { return }
+                pages.append((array, number, record.results))
+            }
+        }
+        pages.sort {
+            ($0.array.closed?.milliseconds ?? .max, $0.array.id, $0.number)
+                > ($1.array.closed?.milliseconds ?? .max, $1.array.id, $1.number)
+        }
+        isIncomplete = pages.count > pagesMax
+        for (array, number, page) in pages.prefix(pagesMax) {
+            addResults(page, number: number, of: array, except: chunkRows)
+        }
+        trim()
+        attempts.sort { $0.start < $1.start }
+    }
+
+    /// The time after which no counted attempt is missing; `nil` when none is omitted.
+    package var completeSince: WallTime? {
+        cutoff.map { min(WallTime(milliseconds: $0), query.period.upperBound) }
+    }
+
+    private mutating func addAttempts(of record: TaskRecord, owner: TaskRecord, chunk: Int?) {
+        guard record.latestAttempt != nil, admits(owner) else { return }
+        let rows = record.attempts
+        let rank = record.rankNumber
+        for (index, row) in rows.enumerated() {
+            guard let start = row.started ?? row.claimed ?? row.ended else { continue }
+            let isLast = index == rows.count - 1
+            let hasEnded = row.phase.isTerminal || !isLast || record.outcome != nil
+            // An attempt without a reported end lasted at most until the next claim, or the close.
+            let end = row.ended ?? (isLast ? nil : rows[index + 1].claimed) ?? record.closed
+            var number = record.number(of: row)
+            var state = hasEnded && !row.phase.isTerminal ? .lost : row.phase.state
+            if !record.kind.standsForItself {
+                number = row.reason.rankZero.flatMap(owner.row(_:)).map(owner.number) ?? 0
+            }
+            // A node that was given back before the ranks started is no loss.
+            if rank != nil, state == .lost, row.started == nil, row.ended != nil {
+                state = .canceled
+            }
+            add(
+                Attempt(
+                    record: owner, chunk: chunk, node: row.node, number: number, state: state,
+                    start: start, end: hasEnded ? max(end ?? start, start) : nil,
+                    isEndEstimated: hasEnded && row.ended == nil,
+                    isPreempted: row.reason.preempted != nil, rank: rank))
+        }
+    }
+
+    /// Adds the last attempts of chunks whose rows are gone.
+    private mutating func addResults(
+        _ page: ResultPage, number: Int, of array: TaskRecord, except rows: [ChunkID: FencingToken]
+    ) {
+        let chunkCount = array.spec.array?.chunkCount ?? 0
+        guard number <= chunkCount / ResultPage.chunkCount else { return }
+        for (position, result) in page.entries {
+            let chunk = number * ResultPage.chunkCount + position
+            guard chunk < chunkCount, let node = result.node,
+                let start = result.started ?? result.ended
+            else { continue }
+            if let shown = rows[ChunkID(array: array.id, number: chunk)],
+                shown >= result.token ?? .zero
+            {
+                continue
+            }
+            add(
+                Attempt(
+                    record: array, chunk: chunk, node: node, number: Int(result.count.used),
+                    state: result.end.kind.phase.state, start: start,
+                    end: max(result.ended ?? start, start), isEndEstimated: result.ended == nil))
+        }
+    }
+
+    private mutating func add(_ attempt: Attempt) {
+        guard overlaps(from: attempt.start, to: attempt.end), nodes?.contains(attempt.node) != false
+        else { return }
+        if let cutoff, attempt.recency <= cutoff { return omittedCount += 1 }
+        attempts.append(attempt)
+        if attempts.count >= 2 * query.limit { trim() }
+    }
+
+    private mutating func trim() {
+        guard attempts.count > query.limit else { return }
+        attempts.sort { $0.recency < $1.recency }
+        let excess = attempts.count - query.limit
+        cutoff = attempts[excess - 1].recency
+        omittedCount += excess
+        attempts.removeFirst(excess)
+    }
+
+    private func admits(_ record: TaskRecord) -> Bool {
+        query.submitter.map { $0 == record.spec.submitter } ?? true
+    }
+
+    private func overlaps(from start: WallTime, to end: WallTime?) -> Bool {
+        start <= query.period.upperBound && end.map { $0 >= query.period.lowerBound } ?? true
+    }
+}

@@ -1,0 +1,159 @@
+import Execution
+package import Gossip
+import Messaging
+package import Model
+package import Scheduling
+package import Table
+
+/// Says where the ranks of a task are, and what keeps them from starting together.
+package struct RankReport {
+    let context: RankContext
+    let gatherings: Gatherings
+
+    /// Looks at a node's parts.
+    package init(_ dispatcher: Dispatcher, _ table: TaskTable, _ membership: Membership) {
+        (context, gatherings) = (dispatcher.rankContext(table, membership), dispatcher.gatherings)
+    }
+
+    /// The ranks of a task's newest attempt; after its end, those of the last one that ran.
+    func statuses(of task: TaskRecord) -> [RankStatus] {
+        let ran = task.state == .canceled ? task.attempts.last { $0.started != nil } : nil
+        let newest = task.state == .queued ? nil : (ran ?? task.latestAttempt)?.token
+        return statuses(of: task, attempt: task.outcome?.reason.rankZero ?? newest)
+    }
+
+    /// The ranks of one attempt; without one, all wait.
+    package func statuses(of task: TaskRecord, attempt: FencingToken?) -> [RankStatus] {
+        guard task.spec.leadsRanks else { return [] }
+        let isOver = attempt.map { context.isOver($0, of: task) } ?? task.state.isTerminal
+        return (0..<task.spec.rankCount).map { number in
+            var status = RankStatus(
+                number: number, id: RankNames(task: task.id).id(of: number),
+                state: isOver ? .stopped : .waiting)
+            if number == 0 { status.outputs = task.outputs(ofClosing: attempt) }
+            guard let record = number == 0 ? task : context.table.rank(number, of: task.id),
+                let row = attempt.flatMap({ number == 0 ? task.row($0) : record.row(serving: $0) })
+            else { return status }
+            var shown = StatusReport.attempt(row, of: record, context.membership)
+            shown.number = attempt.flatMap(task.row(_:)).map(task.number) ?? 0
+            (status.attempt, status.state, status.usage) = (shown, .init(shown.phase), row.usage)
+            if status.outputs.isEmpty { status.outputs = row.outputs }
+            status.outputs.checkpoint = nil
+            return status
+        }
+    }
+
+    /// Says that an ended task's checkpoint is rank 0's alone, which release 0.3.0 did not record.
+    func remark(on task: TaskStatus) -> CheckpointRemark? {
+        guard task.state.isTerminal, task.checkpoint != nil, task.checkpointWarning == nil
+        else { return nil }
+        let partless = task.ranks.dropFirst().first { rank in
+            guard let token = rank.attempt?.token, rank.outputs.files != nil else { return false }
+            return context.table.record(rank.id)?.row(token)?.outputs.checkpoint == nil
+        }
+        return partless.map {
+            CheckpointRemark(.rankZeroOnly, detail: "the node of rank \($0.number)")
+        }
+    }
+
+    /// Why a queued task does not begin to gather, although enough nodes could run it.
+    func rivalry(of task: TaskRecord) -> WaitReason? {
+        let membership = context.membership
+        guard task.spec.leadsRanks, !gatherings.hasNodes(for: task, membership) else { return nil }
+        guard
+            let rival = membership.members.compactMap({ gatherings.rival(of: task, on: $0) }).first
+        else {
+            let count = membership.members.count { gatherings.isOpen($0, to: task) }
+            return WaitReason(
+                .noRoom,
+                "the task needs \(task.spec.rankCount) nodes, and tasks with --restart always "
+                    + "leave room on only \(count)",
+                remedy: "cancel one of those, add nodes, or ask for less")
+        }
+        return WaitReason(.ranks, "task \(rival) comes first, and is gathering its nodes")
+    }
+
+    /// What the ranks of a claimed or running task wait for.
+    func wait(of task: TaskRecord) -> WaitReason? {
+        guard let roster = task.roster, roster.token == task.latestAttempt?.token else {
+            return nil
+        }
+        let claims = context.claims(for: roster.token, of: task)
+        func names(where isListed: (AttemptRow) -> Bool) -> NameList? {
+            let rows = claims.compactMap { $0 }.filter(isListed)
+            return rows.isEmpty
+                ? nil : NameList(rows.map { context.membership.displayName(of: $0.node) })
+        }
+        switch roster.stage {
+        case .gathering:
+            let missing = claims.count { $0 == nil }
+            guard missing > 0, let held = names(where: { _ in true }) else { return nil }
+            return WaitReason(
+                .ranks,
+                "the task has \(claims.count - missing) of \(claims.count) nodes (\(held)), and "
+                    + "waits for room on \(missing) more",
+                remedy: "wait for running tasks to end, or add a node")
+        case .placed:
+            return names { $0.phase == .claimed }.map {
+                WaitReason(
+                    .ranks, "all ranks have a node; inputs and containers are not ready on \($0)")
+            }
+        case .started, .stopping: return absentRank(in: roster, of: task)
+        }
+    }
+
+    private func absentRank(in roster: Roster, of task: TaskRecord) -> WaitReason? {
+        let absent = roster.entries.enumerated().first { number, entry in
+            !context.membership.isReachable(entry.node)
+                && context.table.rank(number, of: task.id).map {
+                    context.isOver(entry.token, of: $0)
+                }
+                    == false
+        }
+        return absent.map {
+            WaitReason(
+                .lease,
+                "node \($1.name), which has rank \($0), is unreachable; the attempt is lost when "
+                    + "that node's lease expires")
+        }
+    }
+
+    /// Adds the ranks to a task's status, if it has any.
+    func complete(_ status: inout TaskStatus, of record: TaskRecord) {
+        guard record.spec.leadsRanks else { return }
+        status.ranks = statuses(of: record)
+        status.checkpointRemark = status.checkpointRemark ?? remark(on: status)
+    }
+}
+
+extension TaskRecord {
+    /// Rank 0's outputs by the outcome, which may arrive before the row of the attempt that it ended.
+    fileprivate func outputs(ofClosing attempt: FencingToken?) -> AttemptOutputs {
+        guard let reason = outcome?.reason, reason.rankZero == attempt else { return .init() }
+        return reason.outputs
+    }
+
+    /// For a rank other than 0: its task, and the node on which it serves that task's newest attempt.
+    func placeOfRank(in table: TableSnapshot) -> (TaskID, NodeID)? {
+        guard isRank, let task = table[listedID], task.state != .queued,
+            let row = task.latestAttempt.flatMap({ row(serving: $0.token) }),
+            task.state.isTerminal || !row.phase.isTerminal
+        else { return nil }
+        return (task.id, row.node)
+    }
+}
+
+extension RankStatus.State {
+    fileprivate init(_ phase: AttemptRow.Phase) {
+        self =
+            switch phase {
+            case .claimed: .claimed
+            case .starting: .ready
+            case .running: .running
+            case .lost: .lost
+            case .canceled: .stopped
+            case .failed: .failed
+            case .complete: .complete
+            }
+    }
+}

@@ -1,0 +1,142 @@
+package import Model
+package import Scheduling
+package import Table
+
+/// Adds up the usage of each submitter over a node's task table, in short steps.
+///
+/// The table may change between steps. An attempt still counts only once, because a chunk's row and
+/// its entry on a result page are read in the same step.
+package struct UsageScan: Sendable {
+    /// The totals so far; the key `nil` has the tasks that an older version took in.
+    package private(set) var totals: [String?: UsageTotals] = [:]
+    /// When the oldest kept task was submitted, by any submitter.
+    package private(set) var oldestSubmission: WallTime?
+    /// Whether the whole table has been read.
+    package private(set) var isDone = false
+
+    private let period: UsagePeriod
+    private let submitters: Set<String>
+    private let now: WallTime
+    /// The record at which the next step begins; `nil` for the first.
+    private var next: TaskID?
+    /// How far that record has been read, if it is an array.
+    private var array: ArrayCursor?
+
+    private struct ArrayCursor: Sendable {
+        let id: TaskID
+        var page = 0
+        /// The members whose chunks ended before the period.
+        var earlier: [TaskState: Int] = [:]
+    }
+
+    /// About how many tasks and chunks one step reads; the node does nothing else meanwhile.
+    static let stepSize = 1_024
+
+    /// Starts a scan for some submitters, or for all; running attempts count up to `now`.
+    package init(_ period: UsagePeriod, submitters: Set<String> = [], now: WallTime) {
+        self.period = period
+        self.submitters = submitters
+        self.now = now
+    }
+
+    /// Reads the next part of the table.
+    package mutating func step(over table: TaskTable, _ report: (TaskID) -> ArrayReport?) {
+        var budget = UsageScan.stepSize
+        let (records, rest) = table.records(from: next, atMost: array == nil ? budget : 1)
+        for record in records {
+            let spec = record.spec
+            oldestSubmission = min(oldestSubmission ?? record.submitted, record.submitted)
+            guard submitters.isEmpty || spec.submitter.map(submitters.contains) == true else {
+                continue
+            }
+            if spec.array == nil {
+                add(task: record, ranks: table.ranks(of: record))
+            } else if let report = report(record.id) {
+                guard add(array: record, report, table, &budget) else { return next = record.id }
+            }
+        }
+        (next, array, isDone) = (rest, nil, rest == nil)
+    }
+
+    private mutating func add(task: TaskRecord, ranks: [TaskRecord]) {
+        let (attempts, state) = (task.attempts.map(UsedAttempt.init), task.state)
+        let ended = state.isTerminal ? attempts.last?.ended ?? task.closed : nil
+        guard period.overlaps(from: task.submitted, to: ended) else { return }
+        totals[task.spec.submitter, default: UsageTotals()].counts[state, default: 0] += 1
+        totals[task.spec.submitter]?
+            .add(attempts, of: task.spec, closed: task.closed, in: period, now: now)
+        for rank in ranks {
+            totals[task.spec.submitter]?.add(
+                rank.attempts.map(UsedAttempt.init), of: rank.spec, closed: task.closed, in: period,
+                now: now)
+        }
+    }
+
+    /// Adds an array's chunks page by page, then its members; `false` if the budget ends first.
+    private mutating func add(
+        array record: TaskRecord, _ report: ArrayReport, _ table: TaskTable, _ budget: inout Int
+    ) -> Bool {
+        guard period.overlaps(from: record.submitted, to: record.closed) else { return true }
+        var cursor = array.flatMap { $0.id == record.id ? $0 : nil } ?? ArrayCursor(id: record.id)
+        var sum = totals[record.spec.submitter] ?? UsageTotals()
+        defer { totals[record.spec.submitter] = sum }
+        while let chunk = report.firstBegunChunk(from: cursor.page * ResultPage.chunkCount) {
+            guard budget > 0 else {
+                array = cursor
+                return false
+            }
+            cursor.page = chunk / ResultPage.chunkCount
+            budget -= addPage(of: record, table, &cursor, to: &sum)
+            cursor.page += 1
+        }
+        for (state, count) in report.status.counts {
+            sum.counts[state, default: 0] += max(count - cursor.earlier[state, default: 0], 0)
+        }
+        return true
+    }
+
+    /// Adds the chunks that the cursor's page covers, and returns how many there are.
+    private func addPage(
+        of record: TaskRecord, _ table: TaskTable, _ cursor: inout ArrayCursor,
+        to sum: inout UsageTotals
+    ) -> Int {
+        let spec = record.spec
+        guard let array = spec.array else { return 0 }
+        let first = cursor.page * ResultPage.chunkCount
+        let numbers = (first..<first + ResultPage.chunkCount).clamped(to: 0..<array.chunkCount)
+        var entries = (table.resultPage(cursor.page, of: record.id)?.entries ?? [])[...]
+        let memberCount = array.indices.count
+        for number in numbers {
+            let result =
+                entries.first?.position == number - first ? entries.popFirst()?.result : nil
+            let row = table.chunkRow(ChunkID(array: record.id, number: number))
+            let attempts = UsageScan.attempts(row, result)
+            // A page has no time of the close: a lost end counts for no time there.
+            let closed = row?.closed ?? result?.started
+            sum.add(attempts, of: spec, closed: closed, in: period, now: now)
+            guard period.isAfter(attempts.last?.ended ?? closed),
+                let outcome = row?.outcome ?? result?.outcome
+            else { continue }
+            let size = min(array.chunkSize, memberCount - number * array.chunkSize)
+            cursor.earlier.merge(UsageScan.members(of: outcome, count: size), uniquingKeysWith: +)
+        }
+        return numbers.count
+    }
+
+    /// A row has a chunk's earlier attempts too, but its page may know more of the last one.
+    private static func attempts(_ row: TaskRecord?, _ result: ChunkResult?) -> [UsedAttempt] {
+        let kept = row?.attempts.map(UsedAttempt.init) ?? []
+        guard let result, let token = result.token, result.node != nil,
+            !kept.contains(where: { $0.token == token && $0.ended != nil })
+        else { return kept }
+        return kept.filter { $0.token ?? token < token } + [UsedAttempt(result)]
+    }
+
+    /// The states of the members of a chunk that has ended, as `ArrayProgress` counts them.
+    private static func members(of outcome: TaskOutcome, count: Int) -> [TaskState: Int] {
+        guard outcome.kind == .failed else { return [outcome.kind.phase.state: count] }
+        let bitmap = outcome.reason.outputs.failedMembers
+        let failed = bitmap.map { (0..<count).count(where: $0.contains) } ?? 0
+        return failed == 0 ? [.failed: count] : [.failed: failed, .complete: count - failed]
+    }
+}

@@ -1,0 +1,121 @@
+package import Model
+package import Table
+
+/// The time that a usage report covers: from `since` up to, but not including, `until`.
+package struct UsagePeriod: Hashable, Sendable {
+    /// Its start; `nil` for the start of the kept history.
+    package var since: WallTime?
+    /// Its end; `nil` for none.
+    package var until: WallTime?
+
+    /// Makes a period; by default it covers all time.
+    package init(since: WallTime? = nil, until: WallTime? = nil) {
+        self.since = since
+        self.until = until
+    }
+
+    /// Whether something that lasted from `start` to `end`, or has not ended, falls into the period.
+    func overlaps(from start: WallTime, to end: WallTime?) -> Bool {
+        (until.map { start < $0 } ?? true) && !isAfter(end)
+    }
+
+    /// Whether the period begins after this time; `false` if the time is not known.
+    func isAfter(_ time: WallTime?) -> Bool {
+        guard let since, let time else { return false }
+        return time < since
+    }
+
+    /// How much of the time from `start` to `end` lies in the period.
+    func seconds(from start: WallTime, to end: WallTime) -> Double {
+        let (first, last) = (max(start, since ?? start), min(end, until ?? end))
+        // Peers write these times, so their difference may not fit an integer.
+        return max(Double(last.milliseconds) - Double(first.milliseconds), 0) / 1_000
+    }
+}
+
+/// What the tasks of one submitter have taken of the cluster.
+package struct UsageTotals: Hashable, Sendable {
+    /// How many tasks and members of arrays are in each state.
+    package var counts: [TaskState: Int] = [:]
+    /// Reserved cores times run time; without a CPU limit, the CPU time if that is more.
+    package var coreSeconds = 0.0
+    /// Reserved cores times run time.
+    package var reservedCoreSeconds = 0.0
+    /// The measured CPU time of attempts that have ended.
+    package var cpuSeconds = 0.0
+    /// Reserved memory times run time; without a memory limit, the peak if that is more.
+    package var byteSeconds = 0.0
+    /// Reserved memory times run time.
+    package var reservedByteSeconds = 0.0
+    /// For each countable resource, such as `gpu`, its count times run time.
+    package var resourceSeconds: [String: Double] = [:]
+    /// How many attempts have no recorded end, and count up to their latest possible one.
+    package var estimatedAttempts = 0
+    /// How many attempts are no longer kept, and count for nothing.
+    package var missingAttempts = 0
+
+    /// Adds the kept attempts of one task or chunk, which are in order of their tokens.
+    mutating func add(
+        _ attempts: [UsedAttempt], of spec: TaskSpec, closed: WallTime?, in period: UsagePeriod,
+        now: WallTime
+    ) {
+        for (index, attempt) in attempts.enumerated() {
+            guard let start = attempt.started else { continue }
+            let takenOver = attempts[(index + 1)...].lazy.compactMap(\.claimed).first ?? closed
+            // Clocks differ between nodes, so another node's time may lie before the start.
+            let end = max(attempt.ended ?? takenOver ?? now, start)
+            guard period.overlaps(from: start, to: end) else { continue }
+            let whole = UsagePeriod().seconds(from: start, to: end)
+            let seconds = period.seconds(from: start, to: end)
+            add(spec, attempt.usage, seconds: seconds, share: whole > 0 ? seconds / whole : 1)
+            if attempt.ended == nil, attempt.hasEnded || takenOver != nil { estimatedAttempts += 1 }
+        }
+        guard let last = attempts.last, last.number > 1, !period.isAfter(last.claimed) else {
+            return
+        }
+        // A claim that never ran repeats the number of the attempt before it.
+        let numbers = Set(attempts.map(\.number)).subtracting([0])
+        missingAttempts += Int(numbers.max() ?? 0) - numbers.count
+    }
+
+    /// Adds `seconds` of an attempt, which are `share` of its run time.
+    private mutating func add(
+        _ spec: TaskSpec, _ usage: ResourceUsage?, seconds: Double, share: Double
+    ) {
+        let reserved = spec.resources
+        let cores = Double(reserved.cpuMillis) / 1_000 * seconds
+        let cpu = Double(usage?.cpuMicroseconds ?? 0) / 1e6 * share
+        reservedCoreSeconds += cores
+        cpuSeconds += cpu
+        coreSeconds += spec.unnamedLimits.contains(.cpu) ? max(cores, cpu) : cores
+        let peak = spec.unnamedLimits.contains(.memory) ? usage?.memoryPeakBytes ?? 0 : 0
+        reservedByteSeconds += Double(reserved.memoryBytes) * seconds
+        byteSeconds += Double(max(reserved.memoryBytes, peak)) * seconds
+        for entry in reserved.counts.entries {
+            resourceSeconds[entry.name, default: 0] += Double(entry.count) * seconds
+        }
+    }
+}
+
+/// What a usage report needs of an attempt, from its row or from a result page.
+struct UsedAttempt {
+    let token: FencingToken?
+    let number: UInt32
+    let claimed: WallTime?
+    let started: WallTime?
+    let ended: WallTime?
+    let hasEnded: Bool
+    let usage: ResourceUsage?
+
+    init(_ row: AttemptRow) {
+        (token, number, claimed) = (row.token, row.count.used, row.claimed)
+        (started, ended, usage) = (row.started, row.ended, row.usage)
+        hasEnded = row.phase.isTerminal
+    }
+
+    init(_ result: ChunkResult) {
+        (token, number, claimed) = (result.token, result.count.used, result.started)
+        (started, ended, usage) = (result.started, result.ended, result.usage)
+        hasEnded = true
+    }
+}

@@ -1,0 +1,89 @@
+package import Messaging
+package import Model
+package import Table
+
+/// Tells clients how far an array has come.
+package struct ArrayReport {
+    /// What this node knows of it.
+    package let array: TrackedArray
+
+    init(_ array: TrackedArray) {
+        self.array = array
+    }
+
+    /// The counts of members, and why the array was stopped.
+    package var status: ArrayStatus {
+        ArrayStatus(counts: array.progress.counts(rest: restState), stopReason: array.stopReason)
+    }
+
+    /// Whether the array's close and all its results are on this node.
+    package var hasEnded: Bool { array.hasEnded }
+
+    /// The chunks that have run, and whose results are on this node.
+    package var endedChunks: [ClosedRange<Int>] {
+        array.progress.readable.ranges.map(ClosedRange.init)
+    }
+
+    /// The first chunk from this one on that is closed or has a row.
+    package func firstBegunChunk(from number: Int) -> Int? {
+        array.progress.begun.first(from: number)
+    }
+
+    /// The members in some states.
+    package func members(in states: Set<TaskState>) -> MemberIndices {
+        array.progress.members(in: states, rest: restState)
+    }
+
+    /// The state of every member.
+    package var memberStates: MemberStates {
+        MemberStates(progress: array.progress, rest: restState)
+    }
+
+    /// Why no node starts another chunk, whatever room it has; `nil` when one may.
+    package var obstacle: String? {
+        guard array.outcome == nil else { return nil }
+        if let reason = array.stopReason { return "\(reason); no more members will start" }
+        guard array.progress.requeued.isEmpty else { return nil }
+        return array.hasUnbegunChunks ? parallelLimit : "all members have started"
+    }
+
+    /// The chunk that best shows why nodes do not run the array: one that they have given back.
+    package var requeuedChunk: ChunkID? {
+        guard array.outcome == nil, let number = array.progress.requeued.first else { return nil }
+        return ChunkID(array: array.names.array, number: number)
+    }
+
+    /// The first chunk that is not closed, while the array is open.
+    package var lowestOpenChunk: ChunkID? {
+        guard array.outcome == nil else { return nil }
+        return ChunkID(
+            array: array.names.array, number: array.progress.closed.firstMissing(from: 0))
+    }
+
+    /// The wait of the members that `--max-parallel` holds back.
+    package var limitWait: WaitReason? {
+        guard array.outcome == nil, !array.isStopped else { return nil }
+        return parallelLimit.map { WaitReason(.arrayLimit, $0) }
+    }
+
+    /// The state of the members whose chunks have not begun.
+    private var restState: TaskState { array.isOver ? .canceled : .queued }
+
+    private var parallelLimit: String? {
+        let progress = array.progress
+        guard array.hasUnbegunChunks, progress.begun.firstMissing(from: 0) >= progress.gateEnd
+        else { return nil }
+        return "--max-parallel \(progress.spec.parallelMax) is reached; more members start when "
+            + "running ones end"
+    }
+}
+
+/// All that one node knows about the progress of an array.
+package struct ArrayStatus: Hashable, Sendable {
+    /// How many members are in each state; they add up to the array's size.
+    ///
+    /// A chunk that a node holds counts as one running member, and its others as queued.
+    package var counts: [TaskState: Int]
+    /// Why no more chunks start, if the array was stopped before its last one.
+    package var stopReason: String?
+}

@@ -1,0 +1,87 @@
+import Lock
+import Model
+import Table
+
+/// What an array needs to know about its node for one step.
+struct ArrayContext {
+    let now: Instant
+    /// How many nodes come before this one in the array's ring.
+    let place: Int
+    /// This node's rank in that ring, from 0; it grows with the logarithm of the place.
+    let rank: Int
+    /// How many chunks the array may have on offer.
+    let windowCount: Int
+    /// Whether table and lock have room for chunks that have no row yet.
+    let mayBegin: Bool
+    /// Whether they have room for more closes.
+    let mayClose: Bool
+    let isLeaseHeld: Bool
+    /// Whether every member can read `FinalCancels`.
+    let namesCancels: Bool
+
+    /// When to go on with long work, so that other events come in between.
+    var soon: Instant { now + TaskArrays.stepInterval }
+}
+
+/// What one step of an array asks of its node; chunks are named by their numbers.
+struct ArrayStep {
+    /// Chunks without a row to take from the stealer, and to give to it.
+    var withdrawn: [Int] = []
+    var offered: [ChunkWindow.Offer] = []
+    /// See `ChunkWindow.backlogTime`.
+    var backlogTime = Duration.zero
+    /// Rows that were held back and may run.
+    var admitted: [Int] = []
+    /// Chunks to close in the lock as stopped.
+    var stopped: [Int] = []
+    /// Collected chunks whose results will never come.
+    var givenUp: [Int] = []
+    /// Whether they count as stopped, and not as lost.
+    var isStopped = false
+    /// Whether to fold closed rows into the summary.
+    var folds = false
+    /// The close of the array to ask the lock for.
+    var outcome: TaskOutcome?
+    /// Whether the array needs another step once `mayBegin` holds, or `mayClose`.
+    var waitsToBegin = false
+    var waitsToClose = false
+    /// Whether clients may see something new.
+    var isChanged = false
+    /// When the array needs another step at the latest.
+    private(set) var deadline: Instant?
+
+    mutating func wake(at instant: Instant?) { deadline.bringForward(to: instant) }
+
+    /// Turns the step into actions, and notes the chunks for which the lock may answer.
+    func actions(
+        for array: TaskRecord, _ names: PartNames, wall: WallTime, _ index: inout ArrayIndex
+    ) -> [Action] {
+        let id = array.id
+        var actions = index.withdraw(withdrawn, of: names)
+        let chunks = offered.map { names.id(ofChunk: $0.number) }
+        for (task, offer) in zip(chunks, offered) {
+            index.offers[task] = ChunkID(array: id, number: offer.number)
+            actions.append(
+                .scheduler(
+                    .chunkOffered(
+                        task, array.spec.resources, QueueKey(array.spec), waited: offer.waited)))
+        }
+        if !chunks.isEmpty { actions.append(.yieldToData(of: id, chunks, waited: backlogTime)) }
+        actions += admitted.map { .reconsider(names.id(ofChunk: $0)) }
+        let stop = TaskOutcome(kind: .canceled)
+        for number in stopped {
+            let task = names.id(ofChunk: number)
+            index.closing[task] = ChunkID(array: id, number: number)
+            actions.append(.lock(.close(task, nil, stop, birth: names.birth(ofChunk: number))))
+        }
+        for number in givenUp {
+            let loss = TaskOutcome(kind: .lost, reason: "the nodes that had its result were lost")
+            let chunk = ChunkID(array: id, number: number)
+            actions.append(
+                .table(.closeChunk(chunk, isStopped ? stop : loss, token: nil, wall: wall)))
+        }
+        if folds { actions.append(.table(.fold(id))) }
+        if let outcome { actions.append(.lock(.close(id, nil, outcome, birth: array.birth))) }
+        return isChanged ? actions + [.taskChanged(id)] : actions
+    }
+}

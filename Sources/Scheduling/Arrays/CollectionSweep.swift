@@ -1,0 +1,27 @@
+import CRDT
+package import Lock
+package import Model
+package import Table
+
+/// Says when the lock's leader looks for entries of chunks that were collected without its notice.
+///
+/// A leader frees an entry when its table drops the row. But a chunk is collected within seconds of
+/// its end, so a leader that was behind may hear of the collection without ever having had the row.
+package struct CollectionSweep: Sendable {
+    /// How often it looks at most; each look reads the whole lock.
+    private static let interval: Duration = .seconds(10)
+
+    private var last: (collected: UInt64, appliedIndex: UInt64, time: Instant)?
+
+    /// Whether to look now: this node leads, and table or lock have changed since the last look.
+    package mutating func isDue(_ table: TaskTable, _ lock: LockNode, at now: Instant) -> Bool {
+        guard lock.isLeader, !table.collected.isEmpty else { return false }
+        let (collected, appliedIndex) = (table.collected.fingerprint, lock.appliedIndex)
+        if let last {
+            let isSame = (last.collected, last.appliedIndex) == (collected, appliedIndex)
+            if isSame || now - last.time < Self.interval { return false }
+        }
+        last = (collected, appliedIndex, now)
+        return true
+    }
+}

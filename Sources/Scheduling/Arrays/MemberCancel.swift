@@ -1,0 +1,41 @@
+import Lock
+import Messaging
+import Model
+import Table
+
+/// Ends one waiting member of an array, by closing its chunk in the lock.
+///
+/// The lock ignores the close of a chunk that a node holds, so the member either runs or is canceled.
+struct MemberCancel {
+    /// The chunk, which need not have a row.
+    let chunk: TaskRecord
+
+    /// Checks the request; `failureCount` includes the array's other cancels that are under way.
+    init(_ id: ChunkID, _ table: TaskTable, _ lock: LockNode, failureCount: Int) throws(Refusal) {
+        guard let chunk = table.chunk(id), let array = table.record(id.array)?.spec.array else {
+            throw .noSuchTask(id.array)
+        }
+        let advice = "cancel its array with: client cancel \(id.array)"
+        guard chunk.spec.chunk?.hasSeveralMembers == false else {
+            throw Refusal(
+                .conflict, "a member that shares its chunk cannot be canceled alone; \(advice)")
+        }
+        guard chunk.state != .queued || failureCount + 1 < array.failuresMax else {
+            throw Refusal(
+                .conflict,
+                "a canceled member counts as failed, and this one would stop the others at "
+                    + "--max-failures \(array.failuresMax); let it run, or \(advice)")
+        }
+        guard table.hasRoomForChunks, lock.pendingOperationCount < ArrayCloser.batchMax else {
+            throw Refusal(
+                .overloaded, "the cluster is too busy to cancel a member; try again later")
+        }
+        self.chunk = chunk
+    }
+
+    /// What the lock is asked; `nil` if the member does not wait.
+    var close: LockEvent? {
+        guard chunk.state == .queued else { return nil }
+        return .close(chunk.id, nil, .canceledMember, birth: chunk.birth)
+    }
+}

@@ -1,0 +1,30 @@
+package import Model
+package import Table
+
+/// The states of an array's members at one moment, to be counted away from the node's thread.
+package struct MemberStates: Sendable {
+    let progress: ArrayProgress
+    /// The state of the members whose chunks have not begun.
+    let rest: TaskState
+
+    /// The members' indices, by position.
+    package var indices: MemberIndices { progress.spec.indices }
+
+    /// Cuts some positions into cells, and counts each cell's members by state.
+    ///
+    /// The work grows with the number of cells and of failed chunks, not with that of the members.
+    package func counts(in positions: Range<Int>, cellSize: Int) -> [TaskState: [Int]] {
+        let empty = [Int](repeating: 0, count: (positions.count + cellSize - 1) / cellSize)
+        var counts: [TaskState: [Int]] = [:]
+        progress.forEachRun(rest: rest) { run, state in
+            var left = run.clamped(to: positions)
+            while !left.isEmpty {
+                let cell = (left.lowerBound - positions.lowerBound) / cellSize
+                let end = min(positions.lowerBound + (cell + 1) * cellSize, left.upperBound)
+                counts[state, default: empty][cell] += end - left.lowerBound
+                left = end..<left.upperBound
+            }
+        }
+        return counts
+    }
+}

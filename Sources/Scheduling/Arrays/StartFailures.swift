@@ -1,0 +1,48 @@
+import Content
+import Model
+import Table
+
+/// Notices that no chunk of an array can start, because its image or its inputs are gone.
+///
+/// All chunks need the same ones. Once one chunk has waited as long as a task does, this node fails
+/// the others as it claims them, and the array reaches `failuresMax` without a wait for each.
+struct StartFailures: Sendable {
+    /// How long the finding holds; longer than any chunk's backoff.
+    private static let validity = RestartBackoff.delayMax * 3
+
+    /// How long a chunk waits for what no node can get.
+    private let wait: Duration
+    /// When a chunk was last seen to have started, on any node.
+    private var lastStart: Instant?
+    private var finding: (reason: OutcomeReason, until: Instant)?
+
+    init(wait: Duration) {
+        self.wait = wait
+    }
+
+    /// Takes in a change of a chunk's row; only this node's own attempts are recent for certain.
+    mutating func observe(_ row: TaskRecord, node: NodeID, at now: Instant) {
+        guard let attempt = row.latestAttempt else { return }
+        if attempt.started != nil { return (lastStart, finding) = (now, nil) }
+        guard attempt.node == node, row.outcome == nil,
+            lastStart.map({ now - $0 >= wait }) ?? true, let reason = finalObstacle(to: row)
+        else { return }
+        finding = (OutcomeReason(reason), now + Self.validity)
+    }
+
+    /// How a chunk fails that is claimed now; `nil` when it may be able to start.
+    func outcome(at now: Instant) -> TaskOutcome? {
+        guard let finding, now < finding.until else { return nil }
+        return TaskOutcome(kind: .failed, exit: ExitStatus(code: 125), reason: finding.reason)
+    }
+
+    /// What the newest attempt lacked, if the chunk has waited long enough for it.
+    private func finalObstacle(to row: TaskRecord) -> String? {
+        switch row.latestAttempt?.phase {
+        case .failed: MissingInputs.obstacle(to: row)?.text
+        case .lost where MissingImage.timeWaited(by: row) >= wait:
+            MissingImage.obstacle(to: row, failures: [:])
+        default: nil
+        }
+    }
+}

@@ -1,0 +1,347 @@
+package import Content
+import Execution
+package import Gossip
+package import Lock
+package import Messaging
+package import Model
+package import Table
+
+/// Runs this node's share of all arrays: offers their chunks to the scheduler, and ends them.
+///
+/// Events only update an array's state and queue it. `step` then serves one array at a time, so
+/// many changes cost one step, and no event touches every array.
+package struct TaskArrays: Sendable {
+    /// How many arrays may be open before submissions are refused.
+    static let openCountMax = 4_096
+    /// How many steps follow one event; the rest follows after `stepInterval`.
+    package static let stepsMax = 64
+    static let stepInterval: Duration = .milliseconds(1)
+    /// How many chunks an array offers for each reachable node, up to the stealer's own window.
+    ///
+    /// Enough for nodes to find different ones. A task that is submitted later waits behind these only.
+    private static let offersPerNode = 8
+    /// How many chunks all arrays offer together, beside the first of each.
+    static let offersMax = 2_048
+    /// With this many closed rows awaiting collection no new chunk is offered; with twice as many,
+    /// none is stopped.
+    static let spentRowsMax = 16_384
+
+    private let node: NodeID
+    private let mutation: NodeMutation?
+    private let inputsWait: Duration
+    private var tracked: [TaskID: TrackedArray] = [:]
+    private var index = ArrayIndex()
+    /// The arrays that need a step: now, once there is room, or at a deadline.
+    private var ready = WorkQueue()
+    private var waitingToBegin = WorkQueue()
+    private var waitingToClose = WorkQueue()
+    private var timers = TimerHeap<TaskID>()
+    private var deadlines: [TaskID: Instant] = [:]
+    private var lastStep: Instant
+
+    /// Reads the arrays of a restored table.
+    init(
+        node: NodeID, _ configuration: some SchedulingSettings, _ table: TaskTable, at now: Instant
+    ) {
+        self.node = node
+        mutation = configuration.mutation
+        inputsWait = BlobTiming(profile: configuration.profile).inputsWait
+        lastStep = now
+        for record in table.records where record.spec.array != nil {
+            _ = changed(record.id, table, at: now)
+        }
+    }
+
+    // MARK: The table
+
+    /// Takes in a record that has grown.
+    package mutating func changed(_ task: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
+        guard let record = table.record(task) else { return [] }
+        switch record.spec.arrayRole {
+        case nil: return []
+        case .array(let spec): return arrayChanged(record, spec, table, at: now)
+        case .results(let array, let page):
+            modify(array) { $0.update(record.results, number: page, at: now) }
+            return []
+        case .chunk(let chunk):
+            tracked[chunk.array]?.startFailures.observe(record, node: node, at: now)
+            return rowChanged(record, at: now)
+        }
+    }
+
+    /// Forgets a record that the table has dropped.
+    package mutating func collected(_ task: TaskID, at now: Instant) -> [Action] {
+        if let chunk = index.removeRow(task) {
+            modify(chunk.array) { $0.rowRemoved(chunk.number, at: now) }
+        }
+        guard var array = tracked.removeValue(forKey: task) else { return [] }
+        index.count(task, as: nil)
+        deadlines[task] = nil
+        return index.withdraw(array.withdrawAll(), of: array.names)
+    }
+
+    /// Takes in what an array's dependencies have come to, and whether this node can run it.
+    mutating func review(
+        _ array: TaskID, _ verdict: DependencyVerdict, isHeldBack: Bool, isEligible: Bool,
+        at now: Instant
+    ) {
+        modify(array) {
+            $0.isEligible = isEligible
+            $0.review(verdict, isHeldBack: isHeldBack, at: now)
+        }
+    }
+
+    // MARK: The lock
+
+    /// Whether a task may be claimed and run; a chunk's row is reconsidered once it may.
+    ///
+    /// An end that was reported needs its close, whatever has become of the array.
+    mutating func admits(_ record: TaskRecord) -> Bool {
+        guard let chunk = record.spec.chunk, !record.state.isTerminal else { return true }
+        return tracked[chunk.array]?.admits(chunk.number) ?? false
+    }
+
+    /// The lock has granted a task; returns its record, or `nil` if it is to be released.
+    mutating func granted(_ task: TaskID, _ table: TaskTable, at now: Instant) -> TaskRecord? {
+        guard let record = candidate(task, table) else { return nil }
+        // A lock that was recovered may have forgotten what the table has collected.
+        if setAside(task, at: now) != nil, table.isCollected(record.birth) { return nil }
+        return admits(record) ? record : nil
+    }
+
+    /// How a granted chunk fails without being tried; `nil` for every task that may be able to start.
+    mutating func failure(of record: TaskRecord, _ table: TaskTable, at now: Instant)
+        -> TaskOutcome?
+    {
+        guard let chunk = record.spec.chunk,
+            let outcome = record.spec.unmetMemberCondition(table)
+                ?? tracked[chunk.array]?.startFailures.outcome(at: now)
+        else { return nil }
+        index.closing[record.id] = ChunkID(array: chunk.array, number: chunk.number)
+        return outcome
+    }
+
+    /// Asks the lock to close a member, if it waits and its array may still start it.
+    package mutating func cancel(member id: ChunkID, _ table: TaskTable, _ lock: LockNode)
+        throws(Refusal)
+        -> [Action]
+    {
+        guard let array = tracked[id.array] else { throw .noSuchTask(id.array) }
+        guard !array.isStopped else { return [] }
+        let pendingCount = index.closing.values.count {
+            $0.array == id.array && $0 != id && !array.progress.closed.contains($0.number)
+        }
+        let cancel = try MemberCancel(
+            id, table, lock, failureCount: array.progress.certainFailureCount + pendingCount)
+        guard let close = cancel.close else { return [] }
+        index.closing[cancel.chunk.id] = id
+        return [.lock(close)]
+    }
+
+    /// The lock has committed a task's close; returns what the table is to write.
+    package mutating func closedInLock(
+        _ task: TaskID, _ outcome: TaskOutcome, _ token: FencingToken?, wall: WallTime,
+        at now: Instant
+    ) -> TableEvent {
+        guard let chunk = setAside(task, at: now) ?? index.closing.removeValue(forKey: task) else {
+            return .close(task, outcome, token: token, wall: wall)
+        }
+        return .closeChunk(chunk, outcome, token: token, wall: wall)
+    }
+
+    /// The lock has collected a task; returns what the table is to write.
+    ///
+    /// That says nothing about a chunk's result, which only the array's summary can bring.
+    package mutating func collectedInLock(_ task: TaskID, wall: WallTime, at now: Instant)
+        -> TableEvent
+    {
+        guard let chunk = setAside(task, at: now), mutation.isOn(.takesCollectedAsComplete) else {
+            return .collectedElsewhere(task)
+        }
+        return .closeChunk(chunk, TaskOutcome(kind: .complete), token: nil, wall: wall)
+    }
+
+    /// The stealer has dropped a task; if it is a chunk without a row, it leaves the window for a while.
+    @discardableResult
+    mutating func setAside(_ task: TaskID, at now: Instant) -> ChunkID? {
+        guard let chunk = index.offers.removeValue(forKey: task) else { return nil }
+        modify(chunk.array) { $0.answered(chunk.number, at: now) }
+        return chunk
+    }
+
+    // MARK: Steps
+
+    /// Whether `step` may have something to do.
+    package var hasWork: Bool {
+        !ready.isEmpty || !waitingToBegin.isEmpty || !waitingToClose.isEmpty
+    }
+
+    /// When `deadlineReached` and `step` are next needed.
+    var nextDeadline: Instant? { ready.isEmpty ? timers.next : lastStep + Self.stepInterval }
+
+    /// Queues the arrays whose deadline has come.
+    mutating func deadlineReached(at now: Instant) {
+        while let id = timers.popDue(at: now) {
+            guard let due = deadlines[id], due <= now else { continue }
+            deadlines[id] = nil
+            ready.append(id)
+        }
+    }
+
+    /// Serves the next array that needs it; `nil` when there is none.
+    package mutating func step(
+        _ table: TaskTable, _ scheduler: Scheduler, _ membership: Membership, _ lock: LockNode,
+        _ features: FeatureGate, _ clock: WallClock, at now: Instant
+    ) -> [Action]? {
+        lastStep = now
+        if lock.pendingOperationCount == 0 { index.closing = [:] }
+        let mayBegin = index.spentRowCount < Self.spentRowsMax && table.hasRoomForChunks
+        let mayClose =
+            index.spentRowCount < 2 * Self.spentRowsMax
+            && lock.pendingOperationCount < ArrayCloser.batchMax
+        if mayClose, let id = waitingToClose.popFirst() { ready.append(id) }
+        if mayBegin, let id = waitingToBegin.popFirst() { ready.append(id) }
+        guard let id = ready.popFirst() else { return nil }
+        let ring = scheduler.stealer.ring
+        let context = ArrayContext(
+            now: now, place: ring.place(for: id), rank: Int(scheduler.stealer.lag(for: id)),
+            windowCount: windowCount(of: id, nodeCount: ring.count), mayBegin: mayBegin,
+            mayClose: mayClose, isLeaseHeld: lock.holdsLease(at: now),
+            namesCancels: features.isOpen(.release4))
+        let step = tracked[id]?.step(context, table) {
+            $0.state.isTerminal || !scheduler.isUnattended($0, membership)
+        }
+        guard let step, let record = table.record(id), let names = tracked[id]?.names else {
+            return []
+        }
+        schedule(id, after: step)
+        return step.actions(for: record, names, wall: clock.time(at: now), &index)
+    }
+
+    // MARK: Queries
+
+    /// A task's row, or the made-up record of a chunk that is on offer.
+    package func candidate(_ task: TaskID, _ table: TaskTable) -> TaskRecord? {
+        table.record(task)
+            ?? index.offers[task].flatMap { table.record($0.array)?.queuedChunk($0.number) }
+    }
+
+    /// The task that clients know: the array for a chunk, and any other task itself.
+    package func owner(of task: TaskID) -> TaskID {
+        (index.offers[task] ?? index.rows[task])?.array ?? task
+    }
+
+    /// Whether a record is a chunk of a canceled array.
+    package func isCanceled(_ record: TaskRecord) -> Bool {
+        record.spec.chunk.flatMap { tracked[$0.array]?.isCanceled } ?? false
+    }
+
+    /// The close of a task that can never start; that of an array makes its counts final.
+    func close(of task: TaskID, as outcome: TaskOutcome, _ features: FeatureGate) -> TaskOutcome {
+        guard features.isOpen(.release4), let array = tracked[task] else { return outcome }
+        return array.namingCancels(outcome)
+    }
+
+    /// What clients see of an array; `nil` for any other task.
+    package func report(_ id: TaskID) -> ArrayReport? { tracked[id].map(ArrayReport.init) }
+
+    /// A task's visible state; the table takes an open array for queued.
+    package func state(of record: TaskRecord) -> TaskState {
+        index.running.contains(record.id) ? .running : record.state
+    }
+
+    /// How many tasks and arrays are in each visible state.
+    package func stateCounts(_ table: TaskTable) -> [TaskState: Int] {
+        var counts = table.stateCounts
+        guard !index.running.isEmpty else { return counts }
+        counts[.queued, default: 0] -= index.running.count
+        counts[.running, default: 0] += index.running.count
+        return counts
+    }
+
+    /// The arrays without a close, and those of them that have started.
+    package var openIDs: Set<TaskID> { index.open }
+    /// The arrays of which a member runs.
+    package var runningIDs: Set<TaskID> { index.running }
+
+    /// How many members the open arrays have in each state.
+    package var openMemberCounts: [TaskState: Int] {
+        index.open.reduce(into: [:]) {
+            $0.merge(report($1)?.status.counts ?? [:], uniquingKeysWith: +)
+        }
+    }
+
+    /// How many chunks without a row the stealer has.
+    var offeredCount: Int { index.offers.count }
+
+    /// Why a spec is refused as one open array too many; `nil` when it is not.
+    func refusal(of spec: TaskSpec) -> Refusal? {
+        guard spec.array != nil, index.open.count >= Self.openCountMax else { return nil }
+        return Refusal(
+            .overloaded,
+            "the cluster has \(Self.openCountMax) arrays that have not ended; try again when some have"
+        )
+    }
+
+    // MARK: Helpers
+
+    /// Changes an array, if it is known, and queues it for a step.
+    @discardableResult
+    private mutating func modify<Value>(_ id: TaskID, _ change: (inout TrackedArray) -> Value)
+        -> Value?
+    {
+        guard let position = tracked.index(forKey: id) else { return nil }
+        let value = change(&tracked.values[position])
+        index.count(id, as: tracked.values[position])
+        ready.append(id)
+        return value
+    }
+
+    private mutating func arrayChanged(
+        _ record: TaskRecord, _ spec: ArraySpec, _ table: TaskTable, at now: Instant
+    ) -> [Action] {
+        let id = record.id
+        let wasCanceled = tracked[id]?.isCanceled
+        if wasCanceled == nil {
+            tracked[id] = TrackedArray(
+                id, spec, inputsWait: inputsWait, mutation: mutation, at: now)
+        }
+        modify(id) { $0.update(array: record, at: now) }
+        var actions: [Action] = []
+        if record.isCancelRequested, wasCanceled != true { actions.append(.endChunks(of: id)) }
+        guard wasCanceled == nil else { return actions }
+        // Its parts may have arrived first.
+        for (number, page) in table.resultPages(of: id) {
+            modify(id) { $0.update(page, number: number, at: now) }
+        }
+        for row in table.chunkRows(of: id) {
+            actions += rowChanged(row, at: now)
+            if row.outcome == nil { actions.append(.reconsider(row.id)) }
+        }
+        return actions
+    }
+
+    private mutating func rowChanged(_ row: TaskRecord, at now: Instant) -> [Action] {
+        guard let chunk = row.spec.chunk, tracked[chunk.array] != nil else { return [] }
+        index.setRow(row, ChunkID(array: chunk.array, number: chunk.number))
+        let wasOffered = modify(chunk.array) { [node] in
+            $0.update(row: row, number: chunk.number, node: node, at: now)
+        }
+        return wasOffered == true ? [.scheduler(.withdrawn(row.id))] : []
+    }
+
+    /// An array's share of the offers; at least one, so that arrays that find no room block no other.
+    private func windowCount(of id: TaskID, nodeCount: Int) -> Int {
+        let share = Self.offersMax / max(index.offering.count, 1)
+        let left = Self.offersMax - index.offers.count + (tracked[id]?.offeredCount ?? 0)
+        return max(min(Self.offersPerNode * nodeCount, Stealer.windowCount, share, left), 1)
+    }
+
+    private mutating func schedule(_ id: TaskID, after step: ArrayStep) {
+        if step.waitsToBegin { waitingToBegin.append(id) }
+        if step.waitsToClose { waitingToClose.append(id) }
+        guard let due = step.deadline, deadlines[id].map({ due < $0 }) ?? true else { return }
+        deadlines[id] = due
+        timers.insert(id, due: due)
+    }
+}

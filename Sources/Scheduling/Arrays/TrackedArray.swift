@@ -1,0 +1,275 @@
+package import Model
+import Table
+
+/// One array as a node sees it: its progress, whether it is stopped, and what the node does next.
+package struct TrackedArray: Sendable {
+    /// A chunk that ran for less is followed without a steal delay, which would cost much of its time.
+    private static let shortRun: Duration = .seconds(1)
+
+    let names: PartNames
+    private let mutation: NodeMutation?
+    /// Whether this node can run the chunks at all.
+    var isEligible = false
+    /// How far its chunks have come.
+    package private(set) var progress: ArrayProgress
+    private var window = ChunkWindow()
+    private var closer: ArrayCloser
+    var startFailures: StartFailures
+    /// Rows that the scheduler was denied because the gate was shut.
+    private var parked = NumberSet()
+    /// Whether a user has canceled it.
+    package private(set) var isCanceled = false
+    /// The array's committed close.
+    package private(set) var outcome: TaskOutcome?
+    /// How the array fails because a parent was collected.
+    private var orphanedOutcome: TaskOutcome?
+    /// Whether its dependencies, or a bulk cancel, keep the array from starting chunks.
+    private(set) var isHeldBack = true
+    /// When the first chunk started, of those that this node has seen.
+    package private(set) var started: WallTime?
+    /// Whether the wait for results is over, after the last chunk's close.
+    private var hasAllResults = false
+    private var isChanged = false
+
+    init(
+        _ id: TaskID, _ spec: ArraySpec, inputsWait: Duration, mutation: NodeMutation?,
+        at now: Instant
+    ) {
+        names = PartNames(array: id)
+        self.mutation = mutation
+        progress = ArrayProgress(spec)
+        closer = ArrayCloser(at: now)
+        startFailures = StartFailures(wait: inputsWait)
+    }
+
+    // MARK: Events
+
+    /// Takes in the array's own record.
+    mutating func update(array record: TaskRecord, at now: Instant) {
+        var isNews = isCanceled != record.isCancelRequested || outcome != record.outcome
+        isCanceled = record.isCancelRequested
+        if outcome == nil, let cancels = record.outcome?.reason.cancels { progress.settle(cancels) }
+        outcome = record.outcome
+        for run in record.summary.runs where progress.close(Range(run.chunks), as: run.end) {
+            isNews = true
+        }
+        closer.folded()
+        if isNews { madeProgress(at: now) }
+    }
+
+    /// Takes in a result page.
+    mutating func update(_ page: ResultPage, number: Int, at now: Instant) {
+        guard progress.read(page, number: number) else { return }
+        if started == nil { started = page.entries.compactMap(\.result.started).min() }
+        madeProgress(at: now)
+    }
+
+    /// Takes in a chunk's row; returns whether the stealer had the chunk as one without a row.
+    mutating func update(row: TaskRecord, number: Int, node: NodeID, at now: Instant) -> Bool {
+        let attempt = row.latestAttempt
+        if let time = attempt?.started { started = min(started ?? time, time) }
+        isChanged = true
+        guard let outcome = row.outcome else {
+            progress.setOpenRow(number, to: row.state)
+            if row.state == .queued { closer.released(number) }
+            return window.remove(number)
+        }
+        let isNews =
+            outcome.kind == .canceled && attempt == nil
+            ? progress.close(number..<number + 1, as: .stopped) : progress.read(outcome, of: number)
+        if isNews { madeProgress(at: now) }
+        if isNews, attempt?.node == node, let start = attempt?.started, let end = attempt?.ended,
+            end - start < Self.shortRun
+        {
+            window.slotFreed()
+        }
+        parked.remove(number)
+        return window.remove(number)
+    }
+
+    /// A chunk's row was collected, which says nothing about its result.
+    mutating func rowRemoved(_ number: Int, at now: Instant) {
+        guard !progress.closed.contains(number) else { return }
+        progress.setOpenRow(number, to: nil)
+        window.setAside(number, at: now)
+        isChanged = true
+    }
+
+    /// The lock has answered a claim of a chunk without a row.
+    mutating func answered(_ number: Int, at now: Instant) { window.setAside(number, at: now) }
+
+    /// Takes in what the array's dependencies have come to.
+    mutating func review(_ verdict: DependencyVerdict, isHeldBack: Bool, at now: Instant) {
+        self.isHeldBack = isHeldBack
+        guard case .parentCollected(let outcome) = verdict, orphanedOutcome == nil else { return }
+        orphanedOutcome = outcome
+        madeProgress(at: now)
+    }
+
+    /// Whether a chunk may start; if not, a later step names its row in `admitted` when it may.
+    mutating func admits(_ number: Int) -> Bool {
+        if mayStartChunks, number < gateEnd { return true }
+        if !isStopped { parked.insert(number) }
+        return false
+    }
+
+    /// Works out what the node does next for the array.
+    mutating func step(
+        _ context: ArrayContext, _ table: TaskTable, isAttended: (TaskRecord) -> Bool
+    ) -> ArrayStep {
+        var step = ArrayStep()
+        step.isStopped = isStopped
+        let id = names.array
+        offerChunks(context, into: &step)
+        closer.fold(isNeeded: table.hasUnfoldedChunks(of: id), context, into: &step)
+        if isOver {
+            let hasAll = closer.hasAllResults(progress, context, into: &step)
+            if hasAll, !hasAllResults { (hasAllResults, isChanged) = (true, true) }
+            if hasAll, outcome == nil, findCause(context, table, into: &step) {
+                let end = context.namesCancels ? namingCancels(finalOutcome) : finalOutcome
+                closer.close(as: end, context, into: &step)
+            }
+        } else {
+            closer.giveUpCollected(
+                progress, isCollected: { table.isCollected(ChunkID(array: id, number: $0)) },
+                context, into: &step)
+            if isStopped {
+                closer.stopChunks(
+                    progress,
+                    isAttended: {
+                        table.chunkRow(ChunkID(array: id, number: $0)).map(isAttended) ?? false
+                    }, context, into: &step)
+            }
+        }
+        step.isChanged = isChanged
+        isChanged = false
+        return step
+    }
+
+    /// Takes back all offers, and returns them.
+    mutating func withdrawAll() -> [Int] { window.withdrawAll() }
+
+    // MARK: Queries
+
+    /// How many chunks the stealer has that have no row.
+    var offeredCount: Int { window.offered.count }
+
+    /// Whether this node would claim chunks, if there are any.
+    var wantsChunks: Bool { isEligible && mayStartChunks && hasUnbegunChunks }
+
+    /// Whether a chunk is neither closed nor has a row.
+    var hasUnbegunChunks: Bool { progress.begun.count < progress.spec.chunkCount }
+
+    /// Whether the array is open, and a chunk has started; members can be canceled before that.
+    package var isRunning: Bool {
+        outcome == nil && (started != nil || progress.finished.count > progress.canceled.count)
+    }
+
+    /// Whether no chunk runs or will start.
+    package var isOver: Bool {
+        progress.hasEnded || wasNeverRunnable || mutation.isOn(.endsArrayOnFlag) && isCanceled
+    }
+
+    /// Whether the array's close and all its results are on this node.
+    package var hasEnded: Bool {
+        outcome != nil && isOver && (hasAllResults || progress.unreadable.isEmpty)
+    }
+
+    /// Whether this node starts no more chunks, and closes them instead.
+    ///
+    /// A stopped chunk is proof enough: the cancel flag may have been lost with the node that raised it.
+    var isStopped: Bool {
+        isCanceled || hasTooManyFailures || orphanedOutcome != nil || outcome != nil
+            || progress.hasStoppedChunks && !mutation.isOn(.countsStoppedChunks)
+    }
+
+    /// Why no more chunks start, if the array was stopped before its last one.
+    package var stopReason: String? {
+        if wasNeverRunnable { return outcome?.reason.message }
+        guard isStopped, progress.finished.count < progress.spec.chunkCount else { return nil }
+        if isCanceled || outcome?.kind == .canceled { return "the array was canceled" }
+        if hasTooManyFailures { return "--max-failures \(progress.spec.failuresMax) was reached" }
+        return (orphanedOutcome ?? outcome)?.reason.message ?? "the array was stopped"
+    }
+
+    /// A close that makes the counts final, by naming the cancels of members that were never reached.
+    func namingCancels(_ close: TaskOutcome) -> TaskOutcome {
+        let cancels = progress.cancels(from: close.isOfUnrunnableArray ? 0 : progress.gateEnd)
+        guard cancels.start < progress.spec.chunkCount else { return close }
+        var close = close
+        close.reason = OutcomeReason(close.reason.text, cancels: cancels)
+        return close
+    }
+
+    // MARK: Rules
+
+    private var mayStartChunks: Bool { !isHeldBack && !isStopped }
+
+    private var gateEnd: Int {
+        guard mutation.isOn(.countsStoppedChunks) else { return progress.gateEnd }
+        return min(progress.spec.parallelMax + progress.closed.count, progress.spec.chunkCount)
+    }
+
+    private var hasTooManyFailures: Bool {
+        progress.certainFailureCount >= progress.spec.failuresMax
+    }
+
+    /// Whether the array was closed for a dependency that can never be met.
+    ///
+    /// It needs no closes of chunks, since no node can have started one.
+    private var wasNeverRunnable: Bool { outcome?.isOfUnrunnableArray ?? false }
+
+    /// How an array that is over has ended.
+    private var finalOutcome: TaskOutcome {
+        let spec = progress.spec
+        let isWhole = progress.finished.count == spec.chunkCount
+        if !isWhole, isCanceled || !hasTooManyFailures {
+            return (isCanceled ? nil : orphanedOutcome) ?? TaskOutcome(kind: .canceled)
+        }
+        let (failed, lost) = (progress.failedMemberCount, progress.lostMemberCount)
+        guard failed + lost > 0 else {
+            return TaskOutcome(kind: .complete, exit: ExitStatus(code: 0))
+        }
+        var reason = "\(failed + lost) of \(spec.indices.count) members failed"
+        if lost > 0 { reason += " (\(lost) lost)" }
+        if !isWhole { reason += "; stopped at --max-failures \(spec.failuresMax)" }
+        return TaskOutcome(kind: .failed, exit: ExitStatus(code: 1), reason: OutcomeReason(reason))
+    }
+
+    /// Looks for the cause of a stop that only stopped chunks have shown; returns whether to close.
+    ///
+    /// Another node may have found a parent collected whose end this one had seen. The array then
+    /// fails, and must not pass for canceled because that news is still on its way.
+    private mutating func findCause(
+        _ context: ArrayContext, _ table: TaskTable, into step: inout ArrayStep
+    ) -> Bool {
+        guard progress.hasStoppedChunks, !isCanceled, !hasTooManyFailures, orphanedOutcome == nil,
+            let dependencies = table.record(names.array)?.spec.dependencies, !dependencies.isEmpty
+        else { return true }
+        let collected = dependencies.first { $0.birth.map { table.isCollected($0) } ?? false }
+        orphanedOutcome = collected.map { TaskOutcome(collectedParent: $0.parent) }
+        return collected != nil || closer.hasWaitedForCause(context, into: &step)
+    }
+
+    private mutating func madeProgress(at now: Instant) {
+        closer.madeProgress(at: now)
+        isChanged = true
+    }
+
+    private mutating func offerChunks(_ context: ArrayContext, into step: inout ArrayStep) {
+        guard mayStartChunks else { return step.withdrawn = window.withdrawAll() }
+        step.admitted = Array(parked.parts(of: 0..<gateEnd).joined().prefix(ArrayCloser.batchMax))
+        if let last = step.admitted.last {
+            parked.remove(0..<last + 1)
+            step.wake(at: context.soon)
+        }
+        guard isEligible else { return step.withdrawn = window.withdrawAll() }
+        step.withdrawn = window.withdraw(progress.begun)
+        step.waitsToBegin = !context.mayBegin
+        step.offered = window.refill(
+            count: context.mayBegin ? context.windowCount - window.offered.count : 0,
+            below: gateEnd, progress.begun, retryFactor: 1 + context.rank, at: context.now)
+        step.backlogTime = window.backlogTime
+        step.wake(at: window.nextDeadline)
+    }
+}

@@ -1,0 +1,36 @@
+package import Model
+
+/// The members whose clocks a node compares with its own.
+package struct ClockPanel: Equatable, Sendable {
+    /// How many peers a node asks, however large the cluster is.
+    static let peersMax = 6
+
+    /// The reachable peers that follow the node in the ring of IDs, so that all are asked equally often.
+    let peers: [NodeID]
+    /// How many voters of the lock are unreachable; they count as not agreeing.
+    ///
+    /// Other dead members do not count, so they never stop a cluster whose lock works. The voters keep
+    /// the small side of a partition from being a majority of its own.
+    let absentVoterCount: Int
+    /// Whether most voters are reachable.
+    let hasQuorum: Bool
+    /// Whether the cluster has other members, dead ones included.
+    let hasOtherMembers: Bool
+    /// Whether the node has just started, and has enough other members to outvote its clock.
+    ///
+    /// That is when a clock is most likely wrong, and when peers are most likely just not reached yet.
+    package var awaitsPeers = false
+}
+
+extension ClockPanel {
+    /// Chooses among the reachable peers that can answer, which are in order of IDs.
+    package init(of node: NodeID, reachable: [NodeID], voters: [NodeID], hasOtherMembers: Bool) {
+        let first = reachable.firstIndex { $0 > node } ?? 0
+        peers = (0..<min(reachable.count, ClockPanel.peersMax)).map {
+            reachable[(first + $0) % reachable.count]
+        }
+        absentVoterCount = voters.count { $0 != node && !reachable.contains($0) }
+        hasQuorum = 2 * absentVoterCount < voters.count
+        self.hasOtherMembers = hasOtherMembers
+    }
+}

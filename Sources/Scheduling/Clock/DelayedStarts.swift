@@ -1,0 +1,54 @@
+import Model
+import Table
+
+/// Holds back the tasks that have a start time, until `ClockAgreement` says that it has come.
+///
+/// A released task stays released, whatever the clocks do next. Only the earliest start time is
+/// watched, so waiting tasks cost nothing.
+struct DelayedStarts: Sendable {
+    /// How many tasks one event releases.
+    static let releasesMax = 1_024
+
+    private var waiting: Set<TaskID> = []
+    /// The waiting tasks, among some that have ended.
+    private var order = DueHeap<WallTime, TaskID>()
+    /// The open tasks whose time has come.
+    private var released: Set<TaskID> = []
+
+    /// How many entries are kept: at most two for each open task.
+    var count: Int { order.count + released.count }
+
+    /// A record has changed, or was collected.
+    mutating func update(_ task: TaskID, _ record: TaskRecord?) -> [Action] {
+        if let record, record.outcome == nil {
+            guard let time = record.spec.notBefore, !record.kind.isFolded,
+                !released.contains(task), waiting.insert(task).inserted
+            else { return [] }
+            order.insert(task, due: time)
+        } else {
+            released.remove(task)
+            guard waiting.remove(task) != nil else { return [] }
+            if order.count > 2 * waiting.count { order.keep { [waiting] in waiting.contains($0) } }
+        }
+        return [.alarm(.delays, order.next)]
+    }
+
+    /// Lets the tasks start whose time has come.
+    mutating func release(upTo reached: WallTime, _ table: TaskTable) -> [Action] {
+        var actions: [Action] = []
+        for _ in 0..<DelayedStarts.releasesMax {
+            guard let task = order.popDue(at: reached) else { break }
+            guard waiting.remove(task) != nil else { continue }
+            released.insert(task)
+            actions += table.reconsiderWithChunks(task)
+        }
+        if waiting.isEmpty { order = DueHeap() }
+        return actions + [.alarm(.delays, order.next)]
+    }
+
+    /// The time for which a task still waits; a chunk waits with its array.
+    func awaitedTime(of record: TaskRecord) -> WallTime? {
+        guard let time = record.spec.notBefore else { return nil }
+        return released.contains(record.queueID) ? nil : time
+    }
+}

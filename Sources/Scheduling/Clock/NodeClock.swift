@@ -1,0 +1,47 @@
+import Execution
+import Messaging
+package import Model
+
+/// The time of day, by this node's clock and by most of its peers'.
+package struct NodeClock: Sendable {
+    /// This node's own clock.
+    package private(set) var wall: WallClock
+    /// What most clocks have passed.
+    package var agreement: ClockAgreement
+    /// Whether this node has `FeatureLevel.schedules`.
+    private let isCompared: Bool
+
+    /// Takes the first reading.
+    package init(_ wallTime: WallTime, _ configuration: some SchedulingSettings, at now: Instant) {
+        wall = WallClock(wallTime, at: now)
+        agreement = ClockAgreement(mutation: configuration.mutation)
+        isCompared = configuration.features >= .schedules
+    }
+
+    /// The latest time that this node's clock and most of its peers' have passed.
+    ///
+    /// It is `nil` unless they are known to agree, which needs an alarm to be set. It may step back.
+    func agreedTime(at now: Instant) -> WallTime? {
+        agreement.reached(own: wall.time(at: now), at: now)
+    }
+
+    /// Why there is no `agreedTime`, as a clause about this node: "its clock is 60 s behind …".
+    func disagreement(at now: Instant) -> String? {
+        agreement.disagreement(own: wall.time(at: now), at: now)
+    }
+
+    /// Takes a new reading of the wall clock.
+    package mutating func set(_ wallTime: WallTime, at now: Instant) {
+        agreement.clockRead(jump: wallTime - wall.time(at: now), at: now)
+        wall = WallClock(wallTime, at: now)
+    }
+
+    /// Takes in a peer's `ClockMessage`.
+    package mutating func received(_ bytes: [UInt8], from peer: NodeID, at now: Instant) -> [Action]
+    {
+        guard isCompared, let message = try? ClockMessage(decoding: bytes) else {
+            return [.drop("malformed payload")]
+        }
+        return agreement.received(message, from: peer, own: wall.time(at: now), at: now)
+    }
+}

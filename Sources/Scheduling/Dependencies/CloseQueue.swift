@@ -1,0 +1,68 @@
+import Lock
+import Model
+import Table
+
+/// The tasks that must end without having run, fed to the lock as fast as it takes them.
+///
+/// The lock does not report a close that it refuses, so each task is looked at again later. Only
+/// open tasks of the table stay in the queue.
+struct CloseQueue: Sendable {
+    private struct Entry: Sendable {
+        let task: TaskID
+        var lookCount = 0
+    }
+
+    /// What to do about a task whose turn has come.
+    enum Step {
+        case close(LockEvent)
+        /// Another node holds the task at the moment.
+        case wait
+        case forget
+    }
+
+    /// How many operations the lock may have pending: a batch in flight and the next, so claims wait little.
+    static let queuedMax = 2 * LockConfiguration.operationsMax
+    /// How many tasks one event looks at.
+    private static let looksMax = 4_096
+
+    private var entries = TimerHeap<Entry>()
+    /// When the timer that was set last expires.
+    private var alarm: Instant?
+
+    /// Whether a close is due, or lacks a timer.
+    func hasWork(at now: Instant) -> Bool {
+        entries.next.map { $0 <= now || !isTimed(max($0, now + .milliseconds(1)), at: now) } == true
+    }
+
+    /// Tasks with the same due time are closed in the order in which they were added.
+    mutating func add(_ task: TaskID, due: Instant) { entries.insert(Entry(task: task), due: due) }
+
+    /// Gives the lock up to `room` closes that are due; call it after every event.
+    mutating func take(room: Int, at now: Instant, step: (TaskID) -> Step) -> [Action] {
+        var actions: [Action] = []
+        for _ in 0..<CloseQueue.looksMax {
+            // An answer of the lock makes room, and is an event.
+            guard actions.count < room else { return actions }
+            guard var entry = entries.popDue(at: now) else { break }
+            switch step(entry.task) {
+            case .close(let event): actions.append(.lock(event))
+            case .wait: break
+            case .forget: continue
+            }
+            entry.lookCount += 1
+            entries.insert(entry, due: now + RestartBackoff.delay(doublings: entry.lookCount))
+        }
+        guard let next = entries.next else {
+            entries = TimerHeap()
+            return actions
+        }
+        let due = max(next, now + .milliseconds(1))
+        if isTimed(due, at: now) { return actions }
+        alarm = due
+        return actions + [.timer(.gate(.closesDue), due: due)]
+    }
+
+    private func isTimed(_ due: Instant, at now: Instant) -> Bool {
+        alarm.map { $0 > now && $0 <= due } == true
+    }
+}

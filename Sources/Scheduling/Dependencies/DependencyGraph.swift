@@ -1,0 +1,291 @@
+import Execution
+import Model
+import Table
+
+/// The verdict of every open task and array that has dependencies, kept up with the table.
+///
+/// Only starts and committed outcomes count, so a node that knows less starts a task later, never
+/// wrongly. Each edge is decided once, whatever the number of parents or dependents.
+struct DependencyGraph: Sendable {
+    /// What a change of the table has caused.
+    struct Changes {
+        /// Tasks with a new verdict, parents before their dependents.
+        var decided: [TaskID] = []
+        /// Parents whose outputs have begun or ceased to be needed.
+        var uploadSources: [TaskID] = []
+    }
+
+    private enum State: Equatable, Sendable {
+        case waiting, met
+        /// `origin` is the task whose committed outcome began the chain of cancellations.
+        case never(parent: TaskID, TaskOutcome.Kind, origin: TaskID)
+        case parentCollected(TaskID)
+    }
+
+    private struct Dependent: Sendable {
+        let dependencies: [Dependency]
+        /// How many parents still have an edge to it.
+        var awaitedCount = 0
+        var state = State.waiting
+    }
+
+    /// All that one dependent asks of one parent.
+    private struct Edge: Sendable {
+        var needsSuccess = false
+        var needsFailure = false
+        var needsOutputs = false
+        var needsEnd = false
+        var needsMembers = false
+
+        mutating func add(_ dependency: Dependency) {
+            if dependency.condition == .success { needsSuccess = true }
+            if dependency.condition == .failure { needsFailure = true }
+            if dependency.upload != nil { needsOutputs = true }
+            if dependency.condition != .start { needsEnd = true }
+            if dependency.condition == .member { needsMembers = true }
+        }
+
+        func isMet(by kind: TaskOutcome.Kind) -> Bool {
+            (!needsSuccess || Dependency.Condition.success.isMet(by: kind))
+                && (!needsFailure || Dependency.Condition.failure.isMet(by: kind))
+        }
+    }
+
+    private let mutation: NodeMutation?
+    private var dependents: [TaskID: Dependent] = [:]
+    /// The undecided edges, by parent and dependent.
+    private var edges: [TaskID: [TaskID: Edge]] = [:]
+    /// The dependents that take files from each parent.
+    private var uploaders: [TaskID: Set<TaskID>] = [:]
+    /// The births of awaited parents that the table lacks.
+    private var unknown: [TaskID: BirthDot] = [:]
+    /// Arrays that have ended, and whose remaining edges wait for the results of their chunks.
+    private var lackingResults: Set<TaskID> = []
+    /// Those with an edge that waits only for their summary.
+    private var lackingEnds: Set<TaskID> = []
+    /// The parents with an edge that waits for their start.
+    private var awaitedStarts: Set<TaskID> = []
+
+    init(mutation: NodeMutation?) {
+        self.mutation = mutation
+    }
+
+    // MARK: Events
+
+    /// A record has changed, or was collected.
+    mutating func update(_ task: TaskID, _ record: TaskRecord?, _ table: TaskTable) -> Changes {
+        var changes = Changes()
+        decideStart(of: record?.queueID ?? task, table, &changes)
+        if let owner = record?.kind.owner {
+            if lackingResults.contains(owner) { decideEdges(of: owner, table, &changes) }
+            return changes
+        }
+        let wanted = record?.outcome == nil ? record?.spec.dependencies ?? [] : []
+        // Two nodes may have accepted different specs under one ID, of which one wins.
+        if dependents[task]?.dependencies ?? [] != wanted {
+            untrack(task, &changes)
+            if !wanted.isEmpty { track(task, wanted, table, &changes) }
+        }
+        if record == nil {
+            parentCollected(task, &changes)
+        } else if edges[task] != nil {
+            unknown[task] = nil
+            decideEdges(of: task, table, &changes)
+        }
+        cancelDescendants(&changes)
+        return changes
+    }
+
+    /// Looks for parents that were collected before this node ever had them; no event reports those.
+    mutating func checkUnknownParents(_ table: TaskTable) -> Changes {
+        var changes = Changes()
+        for parent in unknown.filter({ table.isCollected($0.value) }).keys.sorted() {
+            parentCollected(parent, &changes)
+        }
+        return changes
+    }
+
+    // MARK: Queries
+
+    /// Whether a task waits for a parent that the table lacks.
+    var hasUnknownParents: Bool { !unknown.isEmpty }
+
+    /// The verdict of an open task or array with dependencies.
+    func verdict(of task: TaskID) -> DependencyVerdict {
+        switch dependents[task]?.state {
+        case .waiting, nil: .waiting
+        case .met: .met
+        case .never(let parent, let kind, _): .never(TaskOutcome(parent: parent, endedAs: kind))
+        case .parentCollected(let parent): .parentCollected(TaskOutcome(collectedParent: parent))
+        }
+    }
+
+    /// The task whose end or collection keeps this one from ever starting, perhaps through others.
+    func cause(of task: TaskID) -> TaskID? {
+        switch dependents[task]?.state {
+        case .never(_, _, let origin), .parentCollected(let origin): origin
+        case .waiting, .met, nil: nil
+        }
+    }
+
+    /// Whether a task still waits for this parent.
+    func awaits(_ task: TaskID, parent: TaskID) -> Bool { edges[parent]?[task] != nil }
+
+    /// Whether an open task takes files from this one.
+    func areOutputsNeeded(of parent: TaskID) -> Bool { uploaders[parent] != nil }
+
+    // MARK: Dependents
+
+    private mutating func track(
+        _ task: TaskID, _ dependencies: [Dependency], _ table: TaskTable, _ changes: inout Changes
+    ) {
+        var dependent = Dependent(dependencies: dependencies)
+        for dependency in dependencies {
+            let parent = dependency.parent
+            if !awaits(task, parent: parent) { dependent.awaitedCount += 1 }
+            edges[parent, default: [:]][task, default: Edge()].add(dependency)
+            guard dependency.upload != nil else { continue }
+            if uploaders[parent] == nil { changes.uploadSources.append(parent) }
+            uploaders[parent, default: []].insert(task)
+        }
+        dependents[task] = dependent
+        for dependency in dependencies {
+            let parent = dependency.parent
+            guard let edge = edges[parent]?[task] else { continue }
+            if !edge.needsEnd { awaitedStarts.insert(parent) }
+            guard let record = table.record(parent) else {
+                let isCollected = dependency.birth.map { table.isCollected($0) } ?? false
+                if isCollected || mutation.isOn(.takesUnknownParentAsCollected) {
+                    decide(task, .parentCollected(parent), &changes)
+                } else if let birth = dependency.birth {
+                    unknown[parent] = birth
+                }
+                continue
+            }
+            if let kind = endKind(of: record) {
+                let hasResults = !edge.needsOutputs || hasResults(record, table)
+                parentEnded(record, as: kind, hasResults: hasResults, for: task, table, &changes)
+            } else if !edge.needsEnd {
+                decideStart(of: parent, table, &changes)
+            } else if edge.needsSuccess, case .never(_, _, let origin) = dependents[parent]?.state {
+                decide(task, .never(parent: parent, .canceled, origin: origin), &changes)
+            }
+        }
+    }
+
+    private mutating func untrack(_ task: TaskID, _ changes: inout Changes) {
+        for dependency in dependents.removeValue(forKey: task)?.dependencies ?? [] {
+            let parent = dependency.parent
+            removeEdge(from: parent, to: task)
+            guard uploaders[parent]?.remove(task) != nil, uploaders[parent]?.isEmpty == true
+            else { continue }
+            uploaders[parent] = nil
+            changes.uploadSources.append(parent)
+        }
+    }
+
+    private mutating func decide(_ task: TaskID, _ state: State, _ changes: inout Changes) {
+        switch (dependents[task]?.state, state) {
+        case (.waiting, _), (.met, .parentCollected), (.parentCollected, .never):
+            dependents[task]?.state = state
+            changes.decided.append(task)
+        default: break
+        }
+    }
+
+    // MARK: Parents
+
+    private func endKind(of parent: TaskRecord) -> TaskOutcome.Kind? {
+        guard mutation.isOn(.trustsReportedEnds) else { return parent.outcome?.kind }
+        return (parent.outcome ?? parent.reportedOutcome)?.kind
+    }
+
+    private func hasResults(_ parent: TaskRecord, _ table: TaskTable) -> Bool {
+        mutation.isOn(.importsPartOfOutputs) || ParentOutputs.areKnown(of: parent, table)
+    }
+
+    private mutating func decideStart(
+        of parent: TaskID, _ table: TaskTable, _ changes: inout Changes
+    ) {
+        guard awaitedStarts.contains(parent), let record = table.record(parent),
+            ParentProgress(parent: record, table: table).hasStarted
+        else { return }
+        awaitedStarts.remove(parent)
+        for task in edges[parent]?.filter({ !$0.value.needsEnd }).keys.sorted() ?? [] {
+            meetEdge(from: parent, to: task, &changes)
+        }
+    }
+
+    private mutating func decideEdges(
+        of parent: TaskID, _ table: TaskTable, _ changes: inout Changes
+    ) {
+        guard let record = table.record(parent), let kind = endKind(of: record) else { return }
+        let hasResults = hasResults(record, table)
+        guard hasResults || !lackingResults.contains(parent) || lackingEnds.contains(parent) else {
+            return
+        }
+        for task in edges[parent]?.keys.sorted() ?? [] {
+            parentEnded(record, as: kind, hasResults: hasResults, for: task, table, &changes)
+        }
+    }
+
+    private mutating func parentEnded(
+        _ record: TaskRecord, as kind: TaskOutcome.Kind, hasResults: Bool, for task: TaskID,
+        _ table: TaskTable, _ changes: inout Changes
+    ) {
+        let parent = record.id
+        guard let edge = edges[parent]?[task] else { return }
+        guard edge.isMet(by: kind) else {
+            removeEdge(from: parent, to: task)
+            return decide(task, .never(parent: parent, kind, origin: parent), &changes)
+        }
+        guard hasResults || !edge.needsOutputs else {
+            lackingResults.insert(parent)
+            return
+        }
+        guard !edge.needsMembers || ParentProgress(parent: record, table: table).areEndsKnown else {
+            lackingEnds.insert(parent)
+            return
+        }
+        meetEdge(from: parent, to: task, &changes)
+    }
+
+    private mutating func meetEdge(from parent: TaskID, to task: TaskID, _ changes: inout Changes) {
+        removeEdge(from: parent, to: task)
+        dependents[task]?.awaitedCount -= 1
+        if dependents[task]?.awaitedCount == 0 { decide(task, .met, &changes) }
+    }
+
+    /// An edge that was met stays so, unless the dependent still needs the parent's outputs.
+    private mutating func parentCollected(_ parent: TaskID, _ changes: inout Changes) {
+        guard edges[parent] != nil || uploaders[parent] != nil else { return }
+        let tasks = (uploaders[parent] ?? []).union((edges[parent] ?? [:]).keys)
+        for task in tasks.sorted() {
+            removeEdge(from: parent, to: task)
+            decide(task, .parentCollected(parent), &changes)
+        }
+    }
+
+    /// A task that can never start can never succeed, so a chain need not wait for each close.
+    private mutating func cancelDescendants(_ changes: inout Changes) {
+        var next = 0
+        while next < changes.decided.count {
+            let parent = changes.decided[next]
+            next += 1
+            guard case .never(_, _, let origin) = dependents[parent]?.state else { continue }
+            for task in edges[parent]?.filter(\.value.needsSuccess).keys.sorted() ?? [] {
+                decide(task, .never(parent: parent, .canceled, origin: origin), &changes)
+            }
+        }
+    }
+
+    private mutating func removeEdge(from parent: TaskID, to task: TaskID) {
+        guard edges[parent]?.removeValue(forKey: task) != nil, edges[parent]?.isEmpty == true
+        else { return }
+        edges[parent] = nil
+        unknown[parent] = nil
+        lackingResults.remove(parent)
+        lackingEnds.remove(parent)
+        awaitedStarts.remove(parent)
+    }
+}

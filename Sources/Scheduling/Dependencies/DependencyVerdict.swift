@@ -1,0 +1,47 @@
+import Model
+
+/// What the committed outcomes of a task's parents mean for the task.
+enum DependencyVerdict: Hashable, Sendable {
+    /// The task may start.
+    case met
+    /// A parent has not ended, or this node does not know it yet.
+    case waiting
+    /// No node can ever start the task, which is closed with this outcome.
+    case never(TaskOutcome)
+    /// A parent's outcome is no longer known; another node may have started the task earlier.
+    case parentCollected(TaskOutcome)
+
+    /// The outcome with which a task that can't start is closed.
+    var outcome: TaskOutcome? {
+        switch self {
+        case .never(let outcome), .parentCollected(let outcome): outcome
+        case .met, .waiting: nil
+        }
+    }
+}
+
+extension TaskOutcome {
+    /// Whether an array was closed for an unmet dependency: no other cancel of one has a text.
+    var isOfUnrunnableArray: Bool { kind == .canceled && reason.hasText }
+
+    /// The end of a task whose parent ended in the wrong way.
+    init(parent: TaskID, endedAs kind: Kind) {
+        let end =
+            switch kind {
+            case .complete: "succeeded"
+            case .failed: "failed"
+            case .canceled: "was canceled"
+            case .lost: "was lost"
+            }
+        self.init(kind: .canceled, reason: "dependency not met: task \(parent) \(end)")
+    }
+
+    /// The end of a task whose parent was collected too early.
+    init(collectedParent parent: TaskID) {
+        self.init(
+            kind: .failed, exit: ExitStatus(code: 125),
+            reason: OutcomeReason(
+                "dependency not met: task \(parent) was removed from the history, so its result is "
+                    + "unknown; submit both tasks again"))
+    }
+}

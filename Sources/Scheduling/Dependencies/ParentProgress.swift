@@ -1,0 +1,68 @@
+import Model
+import Table
+
+/// What the table tells of a parent beyond its outcome, for the conditions `start` and `member`.
+struct ParentProgress {
+    let parent: TaskRecord
+    let table: TaskTable
+
+    /// Whether the parent has started or ended; for an array, whether every chunk has.
+    var hasStarted: Bool {
+        guard let array = parent.spec.array, parent.outcome == nil else {
+            return Self.hasStarted(parent)
+        }
+        // Chunks start in rising order, so the last one nearly always decides.
+        var end = array.chunkCount
+        for run in parent.summary.runs.reversed() {
+            guard haveStarted(run.chunks.upperBound + 1..<end) else { return false }
+            end = run.chunks.lowerBound
+        }
+        return haveStarted(0..<end)
+    }
+
+    /// Whether it is known which members have succeeded; an array's close may arrive before its summary.
+    var areEndsKnown: Bool {
+        guard let outcome = parent.outcome else { return false }
+        guard let array = parent.spec.array, outcome.kind != .complete, !outcome.isOfUnrunnableArray
+        else { return true }
+        var progress = ArrayProgress(array)
+        for run in parent.summary.runs { progress.close(Range(run.chunks), as: run.end) }
+        return progress.hasEnded
+    }
+
+    /// Whether a member has succeeded; for an index that the parent lacks, whether the parent has.
+    func hasSucceeded(member index: UInt32) -> Bool {
+        guard parent.outcome?.kind != .complete else { return true }
+        guard let array = parent.spec.array, let position = array.indices.position(of: index) else {
+            return false
+        }
+        return parent.summary[position / array.chunkSize] == .complete
+    }
+
+    private func haveStarted(_ chunks: Range<Int>) -> Bool {
+        chunks.reversed().allSatisfy {
+            table.chunkRow(ChunkID(array: parent.id, number: $0)).map(Self.hasStarted) ?? false
+        }
+    }
+
+    private static func hasStarted(_ record: TaskRecord) -> Bool {
+        record.outcome != nil || record.attempts.contains { $0.started != nil }
+    }
+}
+
+extension TaskSpec {
+    /// How a chunk ends whose counterpart in a parent has not succeeded; `nil` if it may run.
+    func unmetMemberCondition(_ table: TaskTable) -> TaskOutcome? {
+        for dependency in dependencies where dependency.condition == .member {
+            guard let index = chunk?.indices.first else { return nil }
+            guard let parent = table.record(dependency.parent) else {
+                return TaskOutcome(collectedParent: dependency.parent)
+            }
+            guard ParentProgress(parent: parent, table: table).hasSucceeded(member: index) else {
+                return TaskOutcome(
+                    canceledMember: "task \(parent.id) did not succeed for index \(index)")
+            }
+        }
+        return nil
+    }
+}

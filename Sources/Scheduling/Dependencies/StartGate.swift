@@ -1,0 +1,244 @@
+package import Content
+import Execution
+package import Gossip
+package import Lock
+import Messaging
+package import Model
+package import Table
+
+/// Holds back the tasks that must not start, and closes those that never will.
+///
+/// A task is held back by its dependencies (`DependencyGraph`), by its start time (`DelayedStarts`),
+/// or for a few seconds by a bulk cancel (`CancelHolds`).
+package struct StartGate: Sendable {
+    /// What a bulk cancel asks for.
+    package enum Command {
+        /// Start none of these tasks for a while.
+        indirect case hold(CancelSelection)
+        /// Close these queued tasks, whose cancel flags are raised.
+        case close([TaskID])
+    }
+
+    /// The deadlines of its parts.
+    package enum Timer: Sendable {
+        case closesDue
+        case unknownParents
+        case hold(CancelHolds.Key)
+    }
+
+    /// How long each candidate leaves the closes of dependents to those before it.
+    private static let closeWait: Duration = .seconds(2)
+    private static let closeWaitMax: Duration = .seconds(120)
+    /// How long a dependent of a collected parent is left alone.
+    ///
+    /// Repair sends `collected` before records, so the dependent's own close is probably on its way.
+    /// If it comes later still, the lock answers with it.
+    static let collectedWait: Duration = .seconds(5)
+    /// How often the table is checked for the collection of parents that it never had.
+    private static let unknownInterval: Duration = .seconds(1)
+
+    private let node: NodeID
+    private let mutation: NodeMutation?
+    /// Whether this node has `FeatureLevel.arrays`.
+    private let isEnabled: Bool
+    private var graph: DependencyGraph
+    private var retries = RetryPins()
+    private var closes = CloseQueue()
+    /// The bulk cancels for which this node holds its claims back.
+    package private(set) var holds = CancelHolds()
+    private(set) var delays = DelayedStarts()
+    private var isCheckScheduled = false
+
+    init(node: NodeID, _ configuration: some SchedulingSettings) {
+        self.node = node
+        mutation = configuration.mutation
+        isEnabled = configuration.features >= .arrays
+        graph = DependencyGraph(mutation: mutation)
+    }
+
+    // MARK: Events
+
+    /// Reads the restored table.
+    package mutating func start(_ table: TaskTable, _ ring: CandidateRing, at now: Instant)
+        -> [Action]
+    {
+        table.openTasks.flatMap { task in
+            // The node offers every open task after this.
+            taskChanged(task, table, ring, at: now).filter {
+                if case .reconsider = $0 { false } else { true }
+            }
+        }
+    }
+
+    /// A record has changed, or was collected.
+    mutating func taskChanged(
+        _ task: TaskID, _ table: TaskTable, _ ring: CandidateRing, at now: Instant
+    ) -> [Action] {
+        guard isEnabled else { return [] }
+        let record = table.record(task)
+        var changes = graph.update(task, record, table)
+        for retry in [task] + changes.uploadSources {
+            changes.uploadSources += retries.update(
+                retry, retry == task ? record : table.record(retry),
+                areOutputsNeeded: graph.areOutputsNeeded(of: retry))
+        }
+        return delays.update(task, record) + apply(changes, table, ring, at: now)
+    }
+
+    /// Most clocks have passed this time.
+    package mutating func timeReached(_ time: WallTime, _ table: TaskTable) -> [Action] {
+        delays.release(upTo: time, table)
+    }
+
+    /// Carries out a command.
+    package mutating func handle(_ command: Command, _ table: TaskTable, at now: Instant)
+        -> [Action]
+    {
+        switch command {
+        case .hold(let selection):
+            guard !mutation.isOn(.skipsCancelHold) else { return [] }
+            return holds.add(selection, from: node, table, at: now) ?? []
+        case .close(let tasks):
+            for task in tasks { closes.add(task, due: now) }
+            return []
+        }
+    }
+
+    /// Closes a rank whose task has ended; the node that ended the task goes first.
+    package mutating func close(rank: TaskID, isFirst: Bool, _ ring: CandidateRing, at now: Instant)
+    {
+        let wait = min(StartGate.closeWait * (2 + ring.place(for: rank)), StartGate.closeWaitMax)
+        closes.add(rank, due: isFirst ? now : now + wait)
+    }
+
+    /// A peer asks for a hold; it gets no answer when there is no room for one.
+    mutating func hold(
+        _ selection: CancelSelection, for peer: NodeID, _ table: TaskTable, at now: Instant
+    ) -> [Action] {
+        let answer = Action.send(cancel: .held(selection.number), to: peer)
+        guard !mutation.isOn(.skipsCancelHold) else { return [answer] }
+        return holds.add(selection, from: peer, table, at: now).map { $0 + [answer] } ?? []
+    }
+
+    /// Acts on a deadline, if it still matters.
+    mutating func expired(
+        _ timer: Timer, _ table: TaskTable, _ ring: CandidateRing, at now: Instant
+    ) -> [Action] {
+        switch timer {
+        case .closesDue: return []
+        case .hold(let key): return holds.advance(key, table, at: now)
+        case .unknownParents:
+            isCheckScheduled = false
+            return apply(graph.checkUnknownParents(table), table, ring, at: now)
+        }
+    }
+
+    /// The closes for which the lock has room; call it after every event.
+    package mutating func dueCloses(
+        _ lock: LockNode, _ table: TaskTable, _ membership: Membership, _ arrays: TaskArrays,
+        _ features: FeatureGate, at now: Instant
+    ) -> [Action] {
+        closes.take(room: CloseQueue.queuedMax - lock.pendingOperationCount, at: now) {
+            [graph] task in
+            StartGate.step(for: table.record(task), graph, membership) {
+                arrays.close(of: task, as: $0, features)
+            }
+        }
+    }
+
+    // MARK: Queries
+
+    /// Whether `dueCloses` may have anything to do.
+    package func hasCloses(at now: Instant) -> Bool { closes.hasWork(at: now) }
+
+    /// What its parents mean for a task; a chunk has the verdict of its array.
+    func verdict(of record: TaskRecord) -> DependencyVerdict {
+        guard !record.spec.dependencies.isEmpty, !mutation.isOn(.ignoresDependencies) else {
+            return .met
+        }
+        return graph.verdict(of: record.listedID)
+    }
+
+    /// Whether a task must not start at the moment.
+    package func holdsBack(_ record: TaskRecord) -> Bool {
+        verdict(of: record) != .met || holds.contains(record)
+            || delays.awaitedTime(of: record) != nil && !mutation.isOn(.ignoresStartTime)
+    }
+
+    /// Whether the scheduler may claim a task, to run it or to close it.
+    ///
+    /// The node that took a bulk cancel closes its tasks, so others need not while the hold lasts.
+    func mayOffer(_ record: TaskRecord) -> Bool {
+        guard holdsBack(record) else { return true }
+        return record.state.isTerminal || record.isCancelRequested && !holds.contains(record)
+    }
+
+    /// Whether a granted claim may be used: a task that is held back can only be closed.
+    func mayUseGrant(for record: TaskRecord?) -> Bool {
+        guard let record, holdsBack(record) else { return true }
+        return record.isCancelRequested || record.state.isTerminal
+    }
+
+    /// Whether a task still waits for this parent.
+    func awaits(_ task: TaskID, parent: TaskID) -> Bool {
+        graph.awaits(task, parent: parent)
+    }
+
+    // MARK: Rules
+
+    private mutating func apply(
+        _ changes: DependencyGraph.Changes, _ table: TaskTable, _ ring: CandidateRing,
+        at now: Instant
+    ) -> [Action] {
+        var actions: [Action] = changes.uploadSources.map {
+            .trees(.pinOutputs(of: $0, graph.areOutputsNeeded(of: $0) || retries.contains($0)))
+        }
+        for task in changes.decided {
+            if let cause = graph.cause(of: task) {
+                // One node closes a whole chain, in order and in full batches.
+                var wait = min(StartGate.closeWait * ring.place(for: cause), StartGate.closeWaitMax)
+                if table.record(cause) == nil { wait += StartGate.collectedWait }
+                closes.add(task, due: now + wait)
+            }
+            actions += table.reconsiderWithChunks(task)
+        }
+        if graph.hasUnknownParents, !isCheckScheduled {
+            isCheckScheduled = true
+            actions.append(.timer(.gate(.unknownParents), due: now + StartGate.unknownInterval))
+        }
+        return actions
+    }
+
+    private static func step(
+        for record: TaskRecord?, _ graph: DependencyGraph, _ membership: Membership,
+        close: (TaskOutcome) -> TaskOutcome
+    ) -> CloseQueue.Step {
+        guard let record, record.outcome == nil else { return .forget }
+        let verdict = graph.verdict(of: record.id)
+        var outcome = verdict.outcome
+        if record.spec.array != nil {
+            // An array whose chunks may have started elsewhere is stopped chunk by chunk.
+            guard case .never = verdict else { return .forget }
+        } else if !record.kind.standsForItself {
+            outcome = RankCloser.outcome
+        } else if record.isCancelRequested {
+            outcome = TaskOutcome(kind: .canceled)
+        }
+        guard let outcome else { return .forget }
+        // A reported end stands, and a reachable holder reports its own.
+        if record.state != .queued, let holder = record.latestAttempt?.node,
+            record.state.isTerminal || holder == membership.id || membership.isReachable(holder)
+        {
+            return .wait
+        }
+        return .close(.close(record.id, nil, close(outcome), birth: record.birth))
+    }
+}
+
+extension TaskTable {
+    /// Shows a task to the scheduler again, and for an array its chunks that have open rows.
+    func reconsiderWithChunks(_ task: TaskID) -> [Action] {
+        [.reconsider(task)]
+            + chunkRows(of: task).filter { $0.outcome == nil }.map { .reconsider($0.id) }
+    }
+}

@@ -1,0 +1,174 @@
+package import Content
+package import Execution
+package import Gossip
+package import Model
+package import Table
+
+/// What this target reads of `NodeConfiguration`.
+package protocol SchedulingSettings: ExecutionSettings {
+    var policy: StealPolicy { get }
+    var preemption: PreemptionTiming { get }
+    var ackWait: Duration { get }
+}
+
+/// Routes a task between the components that take it in, hold it back, and claim it.
+package struct Dispatcher: Sendable {
+    /// Which task to claim, and when.
+    package var scheduler: Scheduler
+    /// Which tasks wait for parents or for their start time.
+    package var gate: StartGate
+    /// The submitters' limits.
+    package var limits: LimitReplica
+    /// What counts against them.
+    package var ledger: LimitLedger
+    /// Submissions and cancels that wait for disks.
+    package var writes: PendingWrites
+    /// Cancels by label.
+    var bulkCancels = BulkCancels()
+    /// Which chunks may start, and when an array has ended.
+    package var arrays: TaskArrays
+    /// When the lock is told what the table has collected.
+    package var sweep = CollectionSweep()
+    /// Which runs are due.
+    package var schedules: Schedules
+    /// Which ranks gather, start and stop.
+    package var ranks: TaskRanks
+    let mutation: NodeMutation?
+    private let dataDelayMax: Duration
+
+    /// Starts from the table and the limits on disk.
+    package init(
+        _ configuration: some SchedulingSettings, _ table: TaskTable, restored: DurableImage,
+        seed: UInt64, at now: Instant
+    ) {
+        let node = table.node
+        scheduler = Scheduler(node: node, configuration: configuration, restored: table.records)
+        gate = StartGate(node: node, configuration)
+        limits = LimitReplica(node: node, restored: restored, seed: seed)
+        ledger = LimitLedger(node: node, configuration)
+        writes = PendingWrites(ackWait: configuration.ackWait)
+        arrays = TaskArrays(node: node, configuration, table, at: now)
+        schedules = Schedules(configuration, table, at: now)
+        ranks = TaskRanks(configuration)
+        (mutation, dataDelayMax) = (configuration.mutation, configuration.policy.dataDelayMax)
+    }
+
+    /// When a component wants its next step although nothing happens.
+    package var nextDeadline: Instant? {
+        var next = limits.nextDeadline
+        next.bringForward(to: scheduler.nextDeadline)
+        next.bringForward(to: arrays.nextDeadline)
+        next.bringForward(to: schedules.nextDeadline)
+        next.bringForward(to: ranks.nextDeadline)
+        return next
+    }
+
+    /// Where this node stands among those that compete for tasks.
+    package var ring: CandidateRing { scheduler.stealer.ring }
+
+    /// Acts on a deadline, if it still matters.
+    package mutating func expired(_ timer: SchedulingTimer, _ table: TaskTable, at now: Instant)
+        -> [Action]
+    {
+        switch timer {
+        case .ackWaitEnded(let task): writes.ackWaitEnded(task, at: now)
+        case .bulkCancel(let number): bulkCancels.advance(number, table, at: now)
+        case .gate(let timer): gate.expired(timer, table, ring, at: now)
+        case .schedules(let timer): schedules.expired(timer, table, at: now)
+        case .limits(let task): ledger.expired(task, at: now)
+        }
+    }
+
+    /// Asks for the steps that `nextDeadline` stood for, but for that of the limits.
+    package mutating func deadlineReached(at now: Instant) {
+        if scheduler.nextDeadline ?? .distantFuture <= now { scheduler.wake() }
+        if ranks.nextDeadline ?? .distantFuture <= now { ranks.wake(at: now) }
+        arrays.deadlineReached(at: now)
+    }
+
+    /// Gives the replica's limits to those who enforce them.
+    package mutating func adoptLimits(_ table: TaskTable) {
+        ledger.adopt(limits.table, table)
+        scheduler.limit(to: ledger.allowances)
+    }
+
+    // MARK: From the table to the queue
+
+    /// Keeps verdicts and limits in step with a record, which has changed or left the table.
+    package mutating func index(_ task: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
+        let record = table.record(task)
+        return scheduler.systemFiles.taskChanged(task, record)
+            + ledger.taskChanged(task, record, ring, at: now)
+            + gate.taskChanged(task, table, ring, at: now)
+    }
+
+    /// Shows a record to the scheduler and to its kind; it is `nil` when the table does not have it.
+    package mutating func track(
+        _ task: TaskID, _ record: TaskRecord?, _ table: TaskTable, at now: Instant
+    ) -> [Action] {
+        scheduler.trackHolder(of: task, record, at: now)
+        guard let record else {
+            arrays.setAside(task, at: now)
+            return []
+        }
+        guard record.kind.hasState else { return [] }
+        if !record.kind.runs {
+            arrays.review(
+                task, gate.verdict(of: record), isHeldBack: gate.holdsBack(record),
+                isEligible: scheduler.mayRun(record.spec), at: now)
+        }
+        return ranks.changed(record, table, at: now)
+    }
+
+    /// Makes a task a candidate, or withdraws it; returns whether it has just become one to run.
+    package mutating func offer(
+        _ record: TaskRecord, _ table: TaskTable, _ membership: Membership,
+        _ context: ScheduleContext, using random: inout SeededGenerator
+    ) -> Bool {
+        let verdict = schedules.verdict(of: record, table, context)
+        guard arrays.admits(record), gate.mayOffer(record), verdict.obstacle == nil else {
+            scheduler.withdraw(record.id)
+            return false
+        }
+        return scheduler.review(
+            record, isSkipped: verdict.isSkip, membership, at: context.now, using: &random)
+    }
+
+    /// Puts off new candidates with this spec, which have waited since `start`, if their data is elsewhere.
+    package mutating func yieldToData(
+        of spec: TaskSpec, _ tasks: [TaskID], since start: Instant, _ table: TaskTable,
+        _ membership: Membership, _ content: ContentService, at now: Instant
+    ) {
+        // Before the inventory, every tree looks missing.
+        guard spec.files != nil || spec.entries != nil || spec.rootfs.imageName != nil,
+            content.trees.hasInventory, !mutation.isOn(.ignoresMissingData)
+        else { return }
+        let data = DataDelay(
+            for: spec, parentOutputs: ParentOutputs.ofSingleTasks(for: spec, table),
+            trees: content.trees.stored, imageBytes: content.images.missingBytes(of: spec.rootfs))
+        let end = start + data.length(atMost: dataDelayMax)
+        guard end > now, Eligibility.anyPeerMayRun(spec, membership) else { return }
+        for task in tasks { scheduler.handle(.yielded(task, until: end), at: now) }
+    }
+
+    // MARK: From the lock to a container
+
+    /// The lock granted a claim; `isCurrent` says that the node takes work under this session.
+    package mutating func granted(
+        _ claim: ContainerID, _ session: SessionID, _ count: AttemptCount, isCurrent: Bool,
+        _ table: TaskTable, _ membership: Membership, _ supervisor: ContainerSupervisor,
+        _ context: ScheduleContext
+    ) -> [Action] {
+        let now = context.now
+        let record = arrays.granted(claim.task, table, at: now)
+        schedules.changed(claim.task, table)
+        let run = schedules.use(ofClaimOn: record, count, table, context)
+        let failure = run.outcome ?? record.flatMap { arrays.failure(of: $0, table, at: now) }
+        let isUsable = isCurrent && gate.mayUseGrant(for: record) && run.isUsable
+        let actions = scheduler.granted(
+            claim, session, count, record, membership, isUsable: isUsable, failure: failure,
+            supervisor, table, at: context.wall
+        ).map { schedules.addingDueTime(to: $0, table) }
+        return scheduler.timeGrant(of: claim, at: now) + actions
+    }
+}

@@ -1,0 +1,162 @@
+import Execution
+import Messaging
+package import Model
+package import Table
+
+/// Counts what each submitter has against its limits, while anybody has a limit.
+///
+/// Preemptible tasks are not counted. Beside the tasks that the table shows as held, it counts for a
+/// moment those that it has reason to presume so (`Docs/Internals/Decisions/0078`).
+package struct LimitLedger: Sendable {
+    private enum Basis: Equatable {
+        case held(by: NodeID)
+        case presumed(until: Instant)
+    }
+
+    private struct Entry {
+        let submitter: String
+        let resources: Resources
+        var basis: Basis
+    }
+
+    /// How long a claim that the lock has named counts without its row.
+    static let rowWait: Duration = .seconds(2)
+
+    private let node: NodeID
+    private let policy: StealPolicy
+    private let mutation: NodeMutation?
+    /// What the limits leave to each submitter.
+    package private(set) var allowances = LimitAllowances()
+    private(set) var unfinished = UnfinishedTasks()
+    private var entries: [TaskID: Entry] = [:]
+    private var tasksBySubmitter: [String: Set<TaskID>] = [:]
+
+    init(node: NodeID, _ configuration: some SchedulingSettings) {
+        self.node = node
+        policy = configuration.policy
+        mutation = configuration.mutation
+    }
+
+    /// The limits that are enforced.
+    package var limits: LimitTable { allowances.limits }
+
+    // MARK: Events
+
+    /// Takes in new limits; the first one costs a scan of the table.
+    mutating func adopt(_ limits: LimitTable, _ table: TaskTable) {
+        let isNew = limits.isInForce != self.limits.isInForce
+        if isNew {
+            (allowances, unfinished) = (LimitAllowances(), UnfinishedTasks())
+            (entries, tasksBySubmitter) = ([:], [:])
+        }
+        allowances.mutation = mutation
+        allowances.limits = limits
+        guard isNew, limits.isInForce else { return }
+        for record in table.records where record.outcome == nil {
+            unfinished.update(record.id, record)
+            if let holder = record.countedHolder { count(record, as: .held(by: holder)) }
+        }
+    }
+
+    /// Takes in a record that has grown, or is gone.
+    ///
+    /// What a task frees goes first to its own node, and then to the others rank by rank. Otherwise
+    /// every idle node would ask for the submitter's next task at once.
+    mutating func taskChanged(
+        _ task: TaskID, _ record: TaskRecord?, _ ring: CandidateRing, at now: Instant
+    ) -> [Action] {
+        guard limits.isInForce else { return [] }
+        unfinished.update(task, record)
+        if let record, let holder = record.countedHolder {
+            count(record, as: .held(by: holder))
+            return []
+        }
+        guard let entry = entries[task], !mutation.isOn(.limitsCountEndedTasks) else { return [] }
+        let lag = policy.lag(at: ring.place(for: task))
+        let end = now + policy.rule.shortestWait(lag: 1 + lag)
+        if case .presumed(let until) = entry.basis, record?.state == .queued || until <= end {
+            return []
+        }
+        guard entry.basis != .held(by: node), end > now, allowances[entry.submitter] != nil else {
+            return uncount(task)
+        }
+        entries[task]?.basis = .presumed(until: end)
+        return [.timer(.limits(task), due: end)]
+    }
+
+    /// The lock has denied a task because of a claim with this token, whose row may be on its way.
+    package mutating func denied(_ record: TaskRecord, heldAs token: FencingToken, at now: Instant)
+        -> [Action]
+    {
+        guard allowances[record.spec.submitter ?? ""] != nil, record.spec.isLimited,
+            record.state == .queued, token > record.latestAttempt?.token ?? .zero
+        else { return [] }
+        count(record, as: .presumed(until: now + Self.rowWait))
+        return [.timer(.limits(record.id), due: now + Self.rowWait)]
+    }
+
+    /// Ends a presumption whose time is over.
+    mutating func expired(_ task: TaskID, at now: Instant) -> [Action] {
+        guard case .presumed(let end)? = entries[task]?.basis, end <= now else { return [] }
+        return uncount(task)
+    }
+
+    // MARK: Queries
+
+    /// Why a new task, array or schedule is too much for its submitter; `nil` when it is not.
+    func refusal(of spec: TaskSpec, _ arrays: TaskArrays) -> Refusal? {
+        mutation.isOn(.ignoresTaskLimit) ? nil : unfinished.refusal(of: spec, limits, arrays)
+    }
+
+    /// A submitter's counted tasks that the table shows as held, in any order.
+    func held(by submitter: String) -> [(task: TaskID, resources: Resources)] {
+        (tasksBySubmitter[submitter] ?? []).compactMap { task in
+            guard let entry = entries[task], case .held = entry.basis else { return nil }
+            return (task, entry.resources)
+        }
+    }
+
+    /// What those tasks reserve, for each submitter that has any.
+    var reserved: [String: Resources] {
+        let all = tasksBySubmitter.keys.flatMap { name in
+            held(by: name).map { (name, $0.resources) }
+        }
+        return Dictionary(all, uniquingKeysWith: +)
+    }
+
+    // MARK: Helpers
+
+    private mutating func count(_ record: TaskRecord, as basis: Basis) {
+        invariant(limits.isInForce && record.spec.isLimited, "no limit applies to \(record.id)")
+        guard entries[record.id] == nil else {
+            entries[record.id]?.basis = basis
+            return
+        }
+        let entry = Entry(
+            submitter: record.spec.submitter ?? "",
+            resources: record.spec.total(record.spec.resources), basis: basis)
+        entries[record.id] = entry
+        tasksBySubmitter[entry.submitter, default: []].insert(record.id)
+        allowances.add(entry.resources, to: entry.submitter)
+    }
+
+    private mutating func uncount(_ task: TaskID) -> [Action] {
+        guard let entry = entries.removeValue(forKey: task) else { return [] }
+        let listed = tasksBySubmitter[entry.submitter]?.remove(task)
+        invariant(listed != nil, "\(task) was counted, but not for its submitter")
+        if tasksBySubmitter[entry.submitter]?.isEmpty == true {
+            tasksBySubmitter[entry.submitter] = nil
+        }
+        allowances.subtract(entry.resources, from: entry.submitter)
+        return allowances[entry.submitter] == nil ? [] : [.wakeScheduler]
+    }
+}
+
+extension TaskRecord {
+    /// The node on which the task uses resources that count against limits.
+    fileprivate var countedHolder: NodeID? {
+        let state = state
+        guard state == .claimed || state == .running, spec.isLimited else { return nil }
+        return latestAttempt?.node
+    }
+}

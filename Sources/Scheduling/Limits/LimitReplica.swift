@@ -1,0 +1,124 @@
+package import Messaging
+package import Model
+
+/// What nodes with `FeatureLevel.release3` say to each other about limits.
+enum LimitMessage: Hashable, Sendable {
+    /// The sender's table has this fingerprint.
+    case offer(fingerprint: UInt64)
+    /// Rows of the sender's table; a receiver that is asked for its rows replies with all of them.
+    case rows([LimitTable.Row], wantsYours: Bool)
+}
+
+extension LimitMessage: WireCodable {
+    func encode(into writer: inout ByteWriter) {
+        switch self {
+        case .offer(let fingerprint):
+            writer.byte(1)
+            writer.fixed64(fingerprint)
+        case .rows(let rows, let wantsYours):
+            writer.byte(2)
+            writer.bool(wantsYours)
+            writer.list(rows) { $1.encode(into: &$0) }
+        }
+    }
+
+    init(from reader: inout ByteReader) throws(CodecError) {
+        switch try reader.byte() {
+        case 1: self = .offer(fingerprint: try reader.fixed64())
+        case 2:
+            let wantsYours = try reader.bool()
+            let rows = try reader.list(max: RegisterGossip.rowsMax) { (reader) throws(CodecError) in
+                try LimitTable.Row(from: &reader)
+            }
+            self = .rows(rows, wantsYours: wantsYours)
+        default: throw .malformed
+        }
+    }
+}
+
+/// One node's copy of the limits; they travel and are stored as the names of images are.
+package struct LimitReplica: Sendable {
+    private var registers: RegisterReplica<LimitTable>
+    private var random: SeededGenerator
+
+    /// Rows that can't be read are left out: other nodes have them.
+    init(node: NodeID, restored: DurableImage, seed: UInt64) {
+        let rows = restored[.limits].compactMap { try? LimitTable.Row(decoding: $0.value) }
+        registers = RegisterReplica(node: node, LimitTable(), restored: rows)
+        random = SeededGenerator(seed: seed ^ 0x6C69_6D69_7473_2121)
+    }
+
+    var table: LimitTable { registers.map }
+
+    /// When `offer` is next needed.
+    package var nextDeadline: Instant? { registers.nextOffer }
+
+    /// Makes an admin's change; the client is answered once this node's disk holds it.
+    mutating func change(
+        _ change: LimitChange, for request: RequestID, wall: WallTime, at now: Instant
+    ) throws(Refusal) -> [Action] {
+        let rows = try table.rows(for: change, at: wall)
+        let outputs = registers.write(rows, for: request, using: &random)
+        return [.limitsChanged] + actions(for: outputs, at: now)
+    }
+
+    /// Takes in a peer's `LimitMessage`.
+    package mutating func received(_ bytes: ArraySlice<UInt8>, from peer: NodeID, at now: Instant)
+        -> [Action]
+    {
+        switch try? LimitMessage(decoding: bytes) {
+        case .offer(let fingerprint):
+            guard fingerprint != table.fingerprint else { return [] }
+            return actions(for: registers.tellAll(to: peer, wantsYours: true, at: now), at: now)
+        case .rows(let rows, let wantsYours):
+            let news = registers.learn(rows, from: peer, using: &random)
+            let answer = wantsYours ? registers.tellAll(to: peer, wantsYours: false, at: now) : []
+            return (news.isEmpty ? [] : [.limitsChanged]) + actions(for: news + answer, at: now)
+        case nil: return [.drop("malformed payload")]
+        }
+    }
+
+    /// These reachable members know about limits.
+    package mutating func peersChanged(_ peers: [NodeID], at now: Instant) -> [Action] {
+        actions(for: registers.peersChanged(peers), at: now)
+    }
+
+    /// Compares the table with some peer's.
+    package mutating func offer(at now: Instant) -> [Action] {
+        actions(for: registers.offerIfDue(at: now, using: &random), at: now)
+    }
+
+    /// Writes again what the disk has refused.
+    package mutating func retryWrites(at now: Instant) -> [Action] {
+        actions(for: registers.retryWrites(), at: now)
+    }
+
+    /// The disk has answered a write.
+    package mutating func persisted(_ ticket: RegisterTicket, failure: String?) -> [Action] {
+        guard let request = registers.persisted(ticket, isDone: failure == nil) else { return [] }
+        guard let failure else { return [.reply(request, .accepted)] }
+        let refusal = Refusal(
+            .storage,
+            "could not write the limits to disk (\(failure)); the change is in effect, but may be "
+                + "lost if this daemon stops before the disk has space")
+        return [.refuse(request, refusal)]
+    }
+
+    private mutating func actions(
+        for outputs: [RegisterReplica<LimitTable>.Output], at now: Instant
+    ) -> [Action] {
+        registers.planOffer(at: now, using: &random)
+        func send(_ message: LimitMessage, to peer: NodeID) -> Action {
+            .send(.limits(message.encoded[...]), to: peer)
+        }
+        let fingerprint = table.fingerprint
+        return outputs.map { output in
+            switch output {
+            case .offer(let peer): send(.offer(fingerprint: fingerprint), to: peer)
+            case .rows(let rows, let wantsYours, let peer):
+                send(.rows(rows, wantsYours: wantsYours), to: peer)
+            case .persist(let writes, let ticket): .persistLimits(writes, ticket)
+            }
+        }
+    }
+}

@@ -1,0 +1,110 @@
+package import Messaging
+package import Model
+package import Table
+
+/// One submitter's limits, and what counts against them.
+package struct LimitStatus: Hashable, Sendable {
+    /// The submitter; `nil` for tasks that record none.
+    package var submitter: String?
+    /// The limits in force, its own or the default.
+    package var limits: [LimitKind: UInt64] = [:]
+    /// The kinds for which it does not follow the default.
+    package var own: Set<LimitKind> = []
+    /// What it has now; all zero while nobody has a limit.
+    package var used: [LimitKind: UInt64] = [:]
+}
+
+/// Tells users about limits, and about the tasks that these hold back.
+package struct LimitReport {
+    let ledger: LimitLedger
+    let table: TaskTable
+    let arrays: TaskArrays
+
+    /// Looks at a node's parts.
+    package init(_ dispatcher: Dispatcher, _ table: TaskTable) {
+        (ledger, arrays, self.table) = (dispatcher.ledger, dispatcher.arrays, table)
+    }
+
+    /// The limits of submitters that have none of their own.
+    package var defaults: [LimitKind: UInt64] { status(of: "", reserved: .zero).limits }
+
+    /// Those who have limits of their own or unfinished tasks, in order of their names.
+    package var submitters: [LimitStatus] {
+        let reserved = ledger.reserved
+        let named = ledger.limits.rows.filter { $0.setting != .unset }.map(\.key.submitter)
+        return Set(named).subtracting([""]).union(reserved.keys).union(ledger.unfinished.submitters)
+            .sorted().map { status(of: $0, reserved: reserved[$0] ?? .zero) }
+    }
+
+    /// Whether the table has a task of a submitter; scans it.
+    package func hasTasks(of submitter: String) -> Bool {
+        table.records.contains { $0.spec.submitter == submitter }
+    }
+
+    /// Why a task that needs `demand` can't start even when its submitter runs nothing else.
+    package func obstacle(to spec: TaskSpec, needing demand: Resources) -> WaitReason? {
+        guard let (kind, limit) = exceeded(by: demand, of: spec) else { return nil }
+        return WaitReason(
+            .userLimitTooLow,
+            "the task alone is over the limit of \(kind.text(limit)) for \(spec.submitterText): it "
+                + "needs \(kind.number(kind.amount(in: demand)))",
+            remedy: "cancel it and ask for less, or ask an admin to raise the limit "
+                + "('client limits'); it stays queued until then")
+    }
+
+    /// Why a task waits for others of its submitter; `nil` when it does not.
+    package func wait(of spec: TaskSpec, needing demand: Resources, at time: WallTime?)
+        -> WaitReason?
+    {
+        guard ledger.allowances[spec.submitter ?? ""]?.admits(demand) == false else { return nil }
+        let held = ledger.held(by: spec.submitter ?? "")
+        var total = held.reduce(demand) { $0 + $1.resources }
+        guard let (kind, limit) = exceeded(by: total, of: spec) else { return nil }
+        var wait = WaitReason(
+            .userLimit,
+            "the task would put \(spec.submitterText) over the limit of \(kind.text(limit))",
+            remedy: "wait for running tasks to end, or ask an admin to raise the limit "
+                + "('client limits')")
+        let ends = held.compactMap { task in latestEnd(of: task.task).map { ($0, task.resources) } }
+        for (end, resources) in ends.sorted(by: { $0.0 < $1.0 }) where wait.timeLeft == nil {
+            total = total.left(after: resources)
+            guard exceeded(by: total, of: spec) == nil else { continue }
+            wait.timeLeft = time.map { max(end - $0, .zero) }
+        }
+        return wait
+    }
+
+    /// The first limit that a task would exceed with these resources, if it is not exempt.
+    private func exceeded(by total: Resources, of spec: TaskSpec) -> (LimitKind, UInt64)? {
+        guard !spec.isPreemptible else { return nil }
+        // A task that needs no GPU is not held back by those in use.
+        for kind in LimitKind.allCases where kind.amount(in: spec.resources) > 0 {
+            guard let limit = ledger.limits.limit(kind, of: spec.submitter ?? "") else { continue }
+            if kind.amount(in: total) > limit { return (kind, limit) }
+        }
+        return nil
+    }
+
+    /// When its timeout has ended a running task at the latest.
+    private func latestEnd(of task: TaskID) -> WallTime? {
+        guard let record = table.record(task), let timeout = record.spec.timeout else { return nil }
+        return record.latestAttempt?.started.map { $0 + timeout + record.spec.grace }
+    }
+
+    private func status(of submitter: String, reserved: Resources) -> LimitStatus {
+        var status = LimitStatus(submitter: submitter.isEmpty ? nil : submitter)
+        for kind in LimitKind.allCases {
+            status.limits[kind] = ledger.limits.limit(kind, of: submitter)
+            status.used[kind] =
+                kind == .tasks
+                ? ledger.unfinished.count(of: submitter, arrays) : kind.amount(in: reserved)
+            let key = LimitTable.Key(submitter: submitter, kind: kind)
+            if !submitter.isEmpty, ledger.limits[key] != .unset { status.own.insert(kind) }
+        }
+        return status
+    }
+}
+
+extension TaskSpec {
+    fileprivate var submitterText: String { submitter ?? "its submitter" }
+}

@@ -1,0 +1,113 @@
+import Execution
+import Model
+import Table
+
+/// Decides at one instant whether a waiting task may stop preemptible tasks of this node, and which.
+///
+/// Priorities count as they were submitted: with ageing, a victim would rise above its preemptor.
+struct PreemptionRules {
+    /// What a submitter holds in the cluster, without programs that have exited.
+    private struct Holding {
+        var resources = Resources.zero
+        /// Whether one of its claims has not started yet, and so may still wait for its victims.
+        var isWaiting = false
+    }
+
+    /// This node's preemptible containers.
+    let running: [Victim]
+    /// Those that were started in kept room, and the task that it was kept for.
+    let borrowers: [TaskID: Preemptor.Loan]
+    let stealer: Stealer
+    let holders: HolderIndex
+    let table: TaskTable
+    /// See `PreemptionTiming.runTimeMin`.
+    let runTimeMin: Duration
+    let recent: RecentPreemptions
+    /// Preemptions since then are not reversed.
+    let truceStart: WallTime
+    let mutation: NodeMutation?
+
+    /// The victims that make room for a task; `nil` if there are not enough.
+    ///
+    /// Only `byShare` does it stop other submitters' tasks of its priority, and only if nothing else helps.
+    func victims(for waiter: StealQueue.Candidate, _ key: QueueKey, byShare: Bool) -> [Victim]? {
+        let choice = VictimChoice(demand: waiter.resources, room: stealer.room(freeing:))
+        let hasEquals = running.contains { $0.key.priority == key.priority }
+        let spared =
+            hasEquals && !mutation.isOn(.preemptsWithoutShares)
+            ? recent.winners(over: key, since: truceStart, table) : []
+        let lower = running.compactMap { victim(of: waiter, key, $0) }
+            .filter { $0.ground == .priority || !spared.contains($0.key.submitter) }
+        if let victims = choice.choose(from: lower) { return victims }
+        guard byShare else { return nil }
+        let own = holding(of: key.submitter)
+        guard !own.isWaiting || mutation.isOn(.preemptsOnStaleShares) else { return nil }
+        let capacity = holders.shares.capacity
+        let ownShare = (own.resources + waiter.resources).dominantShare(of: capacity)
+        var equals = rivals(of: key).filter { rival in
+            rival.runTime >= runTimeMin && !rival.isStopping
+                && !spared.contains(rival.key.submitter)
+                && !lower.contains { $0.id == rival.id }
+        }
+        for index in equals.indices { equals[index].ground = .share }
+        var held: [String: Resources] = [:]
+        for name in equals.map(\.key.submitter) where held[name] == nil {
+            held[name] = holding(of: name).resources
+        }
+        return choice.choose(from: lower + equals) { victim, chosen in
+            guard victim.ground == .share, let all = held[victim.key.submitter] else { return true }
+            let before = chosen.filter { $0.key.submitter == victim.key.submitter }
+                .reduce(all) { $0.left(after: $1.reserved) }
+            // The second condition keeps the victim's submitter from taking the room back.
+            return ownShare < before.dominantShare(of: capacity)
+                && ownShare <= before.left(after: victim.reserved).dominantShare(of: capacity)
+                || mutation.isOn(.preemptsWithoutShares)
+        }
+    }
+
+    /// The containers of a line's priority whose submitters have a larger share than its own.
+    func rivals(of key: QueueKey) -> [Victim] {
+        let share = holders.shares.share(of: key.submitter)
+        return running.filter {
+            $0.key.priority == key.priority && $0.key.submitter != key.submitter
+                && holders.shares.share(of: $0.key.submitter) > share
+        }
+    }
+
+    /// The most that a task of a line could get without stopping any by share; `nil` if nothing.
+    func freeable(for key: QueueKey) -> Resources? {
+        let lower = running.filter {
+            $0.key.priority < key.priority || borrowers[$0.id.task]?.key == key
+        }
+        return lower.isEmpty ? nil : lower.reduce(.zero) { $0 + $1.freed }
+    }
+
+    /// A container as the victim of a task with a higher priority, or of one whose room it uses.
+    private func victim(of waiter: StealQueue.Candidate, _ key: QueueKey, _ victim: Victim)
+        -> Victim?
+    {
+        if victim.key.priority < key.priority { return victim }
+        guard let loan = borrowers[victim.id.task], loan.key == key,
+            loan.resources == waiter.resources, waiter.since <= loan.time,
+            victim.key.submitter == key.submitter
+                || holders.shares.share(of: key.submitter)
+                    < holders.shares.share(of: victim.key.submitter)
+        else { return nil }
+        var victim = victim
+        victim.ground = .keptRoom
+        return victim
+    }
+
+    private func holding(of submitter: String) -> Holding {
+        var holding = Holding()
+        for task in holders.tasks(ofSubmitter: submitter) {
+            guard let record = table.record(task), record.latestAttempt?.isStoringOutputs == false,
+                !holders.exited.contains(task),
+                !running.contains(where: { $0.id.task == task && $0.isStopping })
+            else { continue }
+            holding.resources = holding.resources + record.spec.resources
+            if record.state == .claimed { holding.isWaiting = true }
+        }
+        return holding
+    }
+}

@@ -1,0 +1,220 @@
+import Execution
+import Gossip
+import Model
+import Table
+
+/// Finds the waiting task that this node claims into room that its preemptible tasks hold.
+///
+/// Nothing is stopped here. After the lock's grant the victims are chosen afresh, and go to the
+/// `ContainerSupervisor` with the claim.
+struct Preemptor: Sendable {
+    /// Kept room that a preemptible task was started in.
+    struct Loan: Sendable {
+        /// The line and the size of the task that it was kept for.
+        let key: QueueKey
+        let resources: Resources
+        /// Tasks that began to wait later have no right to it.
+        let time: Instant
+    }
+
+    /// A task that the lock is asked for, although the node has no room.
+    struct Request: Sendable {
+        let waiter: StealQueue.Candidate
+        let key: QueueKey
+        let byShare: Bool
+    }
+
+    let timing: PreemptionTiming
+    private let mutation: NodeMutation?
+    private var borrowers: [TaskID: Loan] = [:]
+    var recent = RecentPreemptions()
+    private var request: Request?
+    /// No look comes before this, unless room is freed.
+    private var nextLook = Instant.zero
+    /// Until then no task preempts by share: another node has just got one, and the table may not show it.
+    private var sharePauseEnd = Instant.zero
+    /// When a task may be able to preempt although nothing happens on this node.
+    private(set) var nextDeadline: Instant?
+
+    /// How many of a line's oldest tasks may preempt by priority.
+    static let windowCount = 64
+    /// How many of a line's first tasks are searched for the one that was submitted first.
+    static let searchCount = 1_024
+    /// How many lines one look tries.
+    static let linesMax = 64
+
+    init(timing: PreemptionTiming, mutation: NodeMutation?) {
+        self.timing = timing
+        self.mutation = mutation
+    }
+
+    /// The rules for this instant, at which the node has these preemptible containers.
+    func rules(
+        _ containers: [Allocation], _ stealer: Stealer, _ holders: HolderIndex, _ table: TaskTable,
+        at now: WallTime
+    ) -> PreemptionRules {
+        PreemptionRules(
+            running: containers.map { Victim($0, overuse: stealer.overuse(of: $0.id), at: now) },
+            borrowers: borrowers, stealer: stealer, holders: holders, table: table,
+            runTimeMin: timing.runTimeMin, recent: recent, truceStart: now + (.zero - timing.truce),
+            mutation: mutation)
+    }
+
+    // MARK: Events
+
+    /// A preemptible task is claimed into kept room.
+    mutating func lend(_ kept: KeptRoom, to task: TaskID, at now: Instant) {
+        borrowers[task] = Loan(key: kept.key, resources: kept.resources, time: now)
+    }
+
+    /// A task holds no room here any more.
+    mutating func released(_ task: TaskID) {
+        borrowers[task] = nil
+        nextLook = .zero
+    }
+
+    /// The lock has granted a task; returns the request if it was to preempt, and the loan if it has one.
+    mutating func granted(_ task: TaskID) -> (Request?, Loan?) {
+        let own = request?.waiter.task == task ? request : nil
+        if own != nil { request = nil }
+        return (own, borrowers.removeValue(forKey: task))
+    }
+
+    /// A granted task runs here, so its loan holds.
+    mutating func confirm(_ loan: Loan?, to task: TaskID) { borrowers[task] = loan }
+
+    /// The lock has not granted a task.
+    mutating func denied(_ task: TaskID, at now: Instant) {
+        if granted(task).0?.byShare == true { sharePauseEnd = now + timing.shareInterval }
+    }
+
+    /// A round begins; only its look sets a new deadline.
+    mutating func rest() { nextDeadline = nil }
+
+    /// Whether a look is due; if not, one follows later.
+    mutating func mayLook(at now: Instant) -> Bool {
+        nextDeadline = now < nextLook ? nextLook : nil
+        return nextDeadline == nil
+    }
+
+    /// The task to ask for; none below `priorityMin`, since a task of that priority has room.
+    mutating func look(
+        _ rules: PreemptionRules, priorityMin: Int32, overdueAfter: Duration, _ arrays: TaskArrays,
+        _ membership: Membership, at now: Instant
+    ) -> StealQueue.Candidate? {
+        let (queue, shares) = (rules.stealer.queue, rules.holders.shares)
+        let lowest = max(rules.running.map(\.key.priority).min() ?? .max, priorityMin)
+        let lines = queue.keys.enumerated().filter { $1.priority >= lowest && $1 != .closing }
+            .map { (line: $0, key: $1, share: shares.share(of: $1.submitter)) }
+            .sorted { ($1.key.priority, $0.share, $0.line) < ($0.key.priority, $1.share, $1.line) }
+        for (line, key, share) in lines.prefix(Preemptor.linesMax) {
+            // Behind the task that room is kept for, nothing may take what is freed.
+            let kept = rules.stealer.keptRoom.flatMap {
+                $0.isOutranked(byPriority: key.priority, share: share, shares) ? nil : $0
+            }
+            guard kept == nil || kept?.key == key else { continue }
+            var waiters = byPriority(line, only: kept?.task, overdueAfter, rules, at: now)
+            if let oldest = byShare(key, rules, arrays, at: now),
+                kept == nil || kept?.task == oldest.task
+            {
+                waiters.append(Request(waiter: oldest, key: key, byShare: true))
+            }
+            if let found = first(of: waiters, rules, arrays, membership, at: now) {
+                request = found
+                return found.waiter
+            }
+        }
+        nextLook = now + Stealer.lookInterval
+        return nil
+    }
+
+    // MARK: Waiters
+
+    /// The tasks of a line that are overdue and may fit in place of lower priorities, best rank first.
+    private mutating func byPriority(
+        _ line: Int, only: TaskID?, _ overdueAfter: Duration, _ rules: PreemptionRules,
+        at now: Instant
+    ) -> [Request] {
+        let (stealer, key) = (rules.stealer, rules.stealer.queue.keys[line])
+        guard let freed = rules.freeable(for: key) else { return [] }
+        // Shares and truces decide whether a loan can be ended, and change without an event here.
+        if borrowers.values.contains(where: { $0.key == key }) {
+            nextDeadline.bringForward(to: now + timing.shareInterval)
+        }
+        var due: [(place: Int, waiter: StealQueue.Candidate)] = []
+        var (count, wake) = (0, nextDeadline)
+        stealer.queue.queues[line].scanWindow(fitting: stealer.room(freeing: freed)) { waiter in
+            guard only == nil || only == waiter.task else { return true }
+            let time =
+                waiter.notBefore + overdueAfter + timing.priorityWait
+                + stealer.rankDelay(for: waiter.task)
+            if time > now { wake.bringForward(to: time) }
+            if time <= now { due.append((stealer.ring.place(for: waiter.task), waiter)) }
+            count += 1
+            return count < Preemptor.windowCount
+        }
+        nextDeadline = wake
+        return due.sorted { $0.place < $1.place }
+            .map { Request(waiter: $0.waiter, key: key, byShare: false) }
+    }
+
+    /// The submitter's oldest task of its highest priority, if that is in this line and may preempt by share.
+    ///
+    /// All nodes then ask for the same task, and the lock lets only one of them act on the shares.
+    private mutating func byShare(
+        _ key: QueueKey, _ rules: PreemptionRules, _ arrays: TaskArrays, at now: Instant
+    ) -> StealQueue.Candidate? {
+        let queue = rules.stealer.queue
+        let equals = rules.running.filter {
+            $0.key.priority == key.priority && $0.key.submitter != key.submitter
+        }
+        guard let longest = equals.map(\.runTime).max() else { return nil }
+        let ripe = now + max(timing.runTimeMin - longest, .zero)
+        nextDeadline.bringForward(to: max(ripe, now + timing.shareInterval))
+        let own = queue.keys.indices.filter {
+            queue.keys[$0].submitter == key.submitter && queue.keys[$0] != .closing
+        }
+        guard ripe <= now, sharePauseEnd <= now, !rules.rivals(of: key).isEmpty,
+            own.allSatisfy({ queue.keys[$0].priority <= key.priority })
+        else { return nil }
+        let oldest = own.filter { queue.keys[$0].priority == key.priority }
+            .flatMap { queue.queues[$0].first(Preemptor.searchCount) }
+            .filter { queue.isWithinLimit($0.task) }
+            .compactMap { waiter in
+                arrays.candidate(waiter.task, rules.table).map {
+                    (waiter, age: ($0.submitted, $0.spec.chunk?.number ?? 0, $0.id))
+                }
+            }
+            .min { $0.age < $1.age }?.0
+        guard let oldest, queue.key(of: oldest.task) == key, !oldest.isResting,
+            oldest.since + timing.shareWait <= now
+        else { return nil }
+        return oldest
+    }
+
+    /// The first of these tasks that needs victims here, has enough, and has no room on a peer.
+    private mutating func first(
+        of requests: [Request], _ rules: PreemptionRules, _ arrays: TaskArrays,
+        _ membership: Membership, at now: Instant
+    ) -> Request? {
+        for request in requests where !request.waiter.isHeld {
+            let waiter = request.waiter
+            guard
+                rules.victims(for: waiter, request.key, byShare: request.byShare)?.isEmpty == false,
+                let spec = arrays.candidate(waiter.task, rules.table)?.spec
+            else { continue }
+            let patienceEnd = waiter.notBefore + timing.peerWait
+            func hasRoom(_ peer: MemberInfo) -> Bool {
+                (rules.holders[peer.id].resources + spec.resources)
+                    .fits(within: peer.metadata.capacity)
+                    && peer.id != membership.id && peer.metadata.report?.keptRoom == nil
+                    && peer.mayStart(spec)
+            }
+            guard now < patienceEnd, membership.members.contains(where: hasRoom) else {
+                return request
+            }
+            nextDeadline.bringForward(to: min(patienceEnd, now + timing.priorityWait))
+        }
+        return nil
+    }
+}

@@ -1,0 +1,43 @@
+import Model
+import Table
+
+/// Who was stopped for whom anywhere in the cluster, according to the table.
+///
+/// Shares swing as tasks end, so comparing them does not keep two submitters from stopping each other in turn.
+struct RecentPreemptions: Sendable {
+    private struct Stop: Sendable {
+        let victim: QueueKey
+        let preemptor: TaskID
+        let time: WallTime
+    }
+
+    /// How many are remembered; with more, the older half is dropped.
+    static let countMax = 4_096
+
+    private var stops: [ContainerID: Stop] = [:]
+
+    /// Takes in a record that has changed.
+    mutating func observe(_ record: TaskRecord) {
+        guard record.spec.isPreemptible else { return }
+        for row in record.attempts {
+            guard let task = row.reason.preempted?.task, let time = row.ended else { continue }
+            stops[ContainerID(task: record.id, token: row.token)] = Stop(
+                victim: QueueKey(record.spec), preemptor: task, time: time)
+        }
+        guard stops.count > Self.countMax else { return }
+        let middle = stops.values.map(\.time).sorted()[Self.countMax / 2]
+        stops = stops.filter { $0.value.time > middle }
+    }
+
+    /// The submitters for whose tasks of the same priority a line's submitter was stopped since then.
+    func winners(over key: QueueKey, since: WallTime, _ table: TaskTable) -> Set<String> {
+        var winners: Set<String> = []
+        for stop in stops.values where stop.time > since && stop.victim.submitter == key.submitter {
+            guard let winner = table.record(stop.preemptor).map({ QueueKey($0.spec) }),
+                winner.priority == stop.victim.priority, winner.submitter != key.submitter
+            else { continue }
+            winners.insert(winner.submitter)
+        }
+        return winners
+    }
+}

@@ -1,0 +1,79 @@
+import Execution
+import Model
+
+/// A container of this node that the waiting task has the right to stop.
+struct Victim {
+    let id: ContainerID
+    let chunk: ChunkSpec?
+    let key: QueueKey
+    /// What it reserves.
+    let reserved: Resources
+    /// What is free once it has ended: that, and what it uses beyond.
+    let freed: Resources
+    /// How long its program has run.
+    let runTime: Duration
+    /// Whether it is being stopped for another task already.
+    let isStopping: Bool
+    var ground = Preemption.Ground.priority
+
+    init(_ allocation: Allocation, overuse: Resources, at now: WallTime) {
+        invariant(allocation.phase != .ended, "\(allocation.id) has no room to give up")
+        id = allocation.id
+        chunk = allocation.spec.chunk
+        key = QueueKey(allocation.spec)
+        reserved = allocation.spec.resources
+        freed = reserved + overuse
+        runTime = allocation.started.map { now - $0 } ?? .zero
+        isStopping = allocation.endCause != nil
+    }
+}
+
+/// Picks the fewest victims that make room for a task: of equal ones, the lowest priority, then the youngest.
+///
+/// It is greedy, which is exact when one resource is short, and never stops a task in vain.
+struct VictimChoice {
+    /// What the waiting task needs.
+    let demand: Resources
+    /// What the node has left for it once so much is freed.
+    let room: (_ freed: Resources) -> Resources
+
+    /// `nil` if they are not enough; `isAllowed` says whether one may be stopped after those chosen so far.
+    func choose(
+        from victims: [Victim], isAllowed: (Victim, _ chosen: [Victim]) -> Bool = { _, _ in true }
+    ) -> [Victim]? {
+        var rest = victims.filter { !$0.isStopping }.sorted {
+            ($0.key.priority, $0.runTime, $1.id) < ($1.key.priority, $1.runTime, $0.id)
+        }
+        var chosen = victims.filter(\.isStopping)
+        var freed = chosen.reduce(.zero) { $0 + $1.freed }
+        guard demand.fits(within: room(rest.reduce(freed) { $0 + $1.freed })) else { return nil }
+        while !demand.fits(within: room(freed)) {
+            let lack = demand.left(after: room(freed))
+            rest.removeAll { !isAllowed($0, chosen) }
+            let lacks = rest.map { Self.weight(of: lack.left(after: $0.freed), in: lack) }
+            guard let least = lacks.min(), let best = lacks.firstIndex(of: least) else {
+                return nil
+            }
+            chosen.append(rest.remove(at: best))
+            freed = chosen.reduce(.zero) { $0 + $1.freed }
+        }
+        for index in chosen.indices.reversed() {
+            let without = freed.left(after: chosen[index].freed)
+            guard demand.fits(within: room(without)) else { continue }
+            chosen.remove(at: index)
+            freed = without
+        }
+        invariant(demand.fits(within: room(freed)), "the victims leave too little room")
+        invariant(Set(chosen.map(\.id)).count == chosen.count, "a victim is counted twice")
+        return chosen
+    }
+
+    /// The sum of the fractions that a part has of each resource of a whole.
+    private static func weight(of part: Resources, in whole: Resources) -> Double {
+        let cpu = Double(part.cpuMillis) / Double(max(whole.cpuMillis, 1))
+        let memory = Double(part.memoryBytes) / Double(max(whole.memoryBytes, 1))
+        return part.counts.entries.reduce(cpu + memory) {
+            $0 + Double($1.count) / Double(max(whole.counts[$1.name], 1))
+        }
+    }
+}

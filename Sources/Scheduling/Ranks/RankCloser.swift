@@ -1,0 +1,40 @@
+import Model
+import Table
+
+/// Closes the ranks of tasks that have ended, and not before: a later attempt needs them open.
+struct RankCloser: Sendable {
+    /// How every rank is closed; its rows have its results.
+    static let outcome = TaskOutcome(kind: .canceled, reason: "its task has ended")
+    /// How long a rank waits for the record of its task, which may be lost with the only disks that had it.
+    static let orphanWait = TableConfiguration.stallWait
+
+    /// The open ranks whose task is not here, and since when.
+    private var orphans: [TaskID: Instant] = [:]
+    /// The open ranks whose close is under way.
+    private var closing: Set<TaskID> = []
+
+    /// Looks at a rank after it, or its task, has changed.
+    mutating func review(_ id: TaskID, _ table: TaskTable, at now: Instant)
+        -> [Action]
+    {
+        let since = orphans.removeValue(forKey: id) ?? now
+        guard let rank = table.record(id), rank.outcome == nil, let part = rank.spec.ranks?.part
+        else {
+            closing.remove(id)
+            return []
+        }
+        let task = table.record(part.task)
+        if task == nil, !table.isCollected(part.birth), now - since < Self.orphanWait {
+            orphans[id] = since
+            return []
+        }
+        guard task == nil || task?.outcome != nil, closing.insert(id).inserted else { return [] }
+        return [.closeRank(id, isFirst: task?.latestAttempt?.node == table.node)]
+    }
+
+    /// A record has left the table.
+    mutating func forget(_ id: TaskID) {
+        orphans[id] = nil
+        closing.remove(id)
+    }
+}

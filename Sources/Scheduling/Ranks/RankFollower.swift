@@ -1,0 +1,49 @@
+import Execution
+import Model
+import Table
+
+/// Makes a rank other than 0 do what its task's record says.
+///
+/// It acts only on what it knows, so a stale table starts or stops a rank late, never wrongly.
+enum RankFollower {
+    /// The next step of a live claim, if one is due.
+    static func step(_ allocation: Allocation, _ context: RankContext, _ mutation: NodeMutation?)
+        -> ContainerSupervisor.Command?
+    {
+        guard let part = allocation.spec.ranks?.part, let duty = allocation.claim.rank,
+            allocation.endCause == nil
+        else { return nil }
+        let id = allocation.id
+        let orphaned: ContainerSupervisor.Command? =
+            mutation.isOn(.outlivesRankZero) ? nil : .end(id, because: .orphaned)
+        guard let task = context.table.record(part.task) else {
+            return context.table.isCollected(part.birth) ? orphaned : nil
+        }
+        let roster = task.roster.flatMap { $0.token == duty.attempt ? $0 : nil }
+        if roster?.stage == .stopping { return .end(id, because: .ranksEnded) }
+        if context.isOver(duty.attempt, of: task) { return orphaned }
+        guard let roster, roster.stage != .gathering, allocation.phase == .creating else {
+            return nil
+        }
+        let isListed =
+            roster.entries.count == allocation.spec.rankCount
+            && roster.entries[part.number].token == id.token
+        guard isListed || mutation.isOn(.startsOutsideRoster) else {
+            return .end(id, because: .ranksEnded)
+        }
+        guard duty.step == .prepared else { return nil }
+        if allocation.awaitsRoster { return .rank(id, .create(roster)) }
+        let mayStart = roster.stage == .started || mutation.isOn(.startsOutsideRoster)
+        return allocation.isCreated && mayStart ? .rank(id, .start) : nil
+    }
+
+    /// Has all ranks stop with one that its node stops, since a save on the stop signal may need them all.
+    static func announcement(of allocation: Allocation, _ context: RankContext) -> Action? {
+        guard allocation.endCause == .drained || allocation.endCause == .handedBack,
+            let task = allocation.spec.owningTask, var roster = context.table.record(task)?.roster,
+            roster.token == allocation.claim.rank?.attempt, roster.stage == .started
+        else { return nil }
+        roster.stage = .stopping
+        return .table(.writeRoster(task, roster))
+    }
+}

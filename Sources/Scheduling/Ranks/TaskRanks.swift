@@ -1,0 +1,122 @@
+import Execution
+import Gossip
+package import Model
+package import Table
+
+/// This node's part in tasks that run on several nodes; routes between the rules in this folder.
+///
+/// Every rank is claimed in the lock like any task, and ranks speak only through the table
+/// (`Docs/Internals/Decisions/0085`).
+package struct TaskRanks: Sendable {
+    /// How many steps follow one event; what is left waits for the next.
+    package static let stepsMax = 8
+
+    private let profile: TimingProfile
+    private let mutation: NodeMutation?
+    /// The open tasks whose roster says that they gather.
+    private var gathering: Set<TaskID> = []
+    /// The open ranks of each task.
+    private var open: [TaskID: Set<TaskID>] = [:]
+    private var leaders: [ContainerID: RankLeader] = [:]
+    private var closer = RankCloser()
+    /// Whether this node had a live rank at the last step.
+    private var hasRanks = false
+    /// The rank that this node may claim, as of the last step.
+    var offer: RankOffer?
+    /// As of the last step.
+    private(set) var gatherings = Gatherings()
+    /// Whether `step` may have anything to do.
+    package private(set) var hasWork = false
+    private(set) var nextDeadline: Instant?
+
+    init(_ configuration: some SchedulingSettings) {
+        profile = configuration.profile
+        mutation = configuration.mutation
+    }
+
+    // MARK: Events
+
+    /// Asks for a step: a rank's container, or a deadline, has moved on.
+    package mutating func wake(at now: Instant) {
+        hasWork = true
+        nextDeadline.bringForward(to: now + .milliseconds(1))
+    }
+
+    /// Something about any task has changed.
+    mutating func changed(_ record: TaskRecord, _ table: TaskTable, at now: Instant) -> [Action] {
+        guard record.rankNumber != nil else { return [] }
+        wake(at: now)
+        if let task = record.spec.owningTask {
+            open[task, default: []].insert(record.id)
+            return review([record.id], of: task, table, at: now)
+        }
+        gathering.remove(record.id)
+        guard record.outcome == nil else { return ended(record.id, table, at: now) }
+        if record.roster?.stage == .gathering { gathering.insert(record.id) }
+        return []
+    }
+
+    /// Any record has left the table.
+    package mutating func collected(_ id: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
+        closer.forget(id)
+        if gathering.remove(id) != nil || open[id] != nil { wake(at: now) }
+        return ended(id, table, at: now)
+    }
+
+    /// The driver has found a free port for rank 0.
+    package mutating func found(port: UInt16, for id: ContainerID, at now: Instant) {
+        leaders[id]?.found(port: port)
+        wake(at: now)
+    }
+
+    /// Catches up with what no record reports: members, forecasts, and collections of unknown tasks.
+    package mutating func keepHouse(_ table: TaskTable, at now: Instant) -> [Action] {
+        if hasRanks || !gathering.isEmpty { wake(at: now) }
+        return open.keys.filter { table.record($0) == nil }.sorted()
+            .flatMap { ended($0, table, at: now) }
+    }
+
+    /// Moves this node's live ranks on.
+    mutating func step(
+        _ live: [Allocation], _ context: RankContext, services: [NodeID: HolderIndex.Usage],
+        isLeaseHeld: Bool, at now: Instant
+    ) -> [Action] {
+        (hasWork, nextDeadline, hasRanks) = (false, nil, !live.isEmpty)
+        let own = Set(live.map { $0.spec.owningTask ?? $0.id.task })
+        gatherings = Gatherings(among: gathering, own: own, context, mutation)
+        gatherings.services = services
+        var actions = live.compactMap { RankFollower.step($0, context, mutation) }
+            .map(Action.supervisor)
+        actions += live.compactMap { RankFollower.announcement(of: $0, context) }
+        let former = leaders
+        leaders = [:]
+        for zero in live where zero.spec.leadsRanks {
+            var leader = former[zero.id] ?? RankLeader(profile, mutation: mutation)
+            actions += leader.step(zero, gatherings, context, isLeaseHeld: isLeaseHeld, at: now)
+            nextDeadline.bringForward(to: leader.nextDeadline)
+            leaders[zero.id] = leader
+        }
+        return actions
+    }
+
+    /// The gathering of which this node should take a rank.
+    func gathering(wanting membership: Membership) -> Gatherings.Gathering? {
+        let first = membership.member(membership.id).flatMap(gatherings.first)
+        return first.flatMap { gatherings.holdsRank(of: $0.task.id) ? nil : $0 }
+    }
+
+    // MARK: Closing
+
+    private mutating func ended(_ task: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
+        guard let ranks = open[task] else { return [] }
+        return review(ranks.sorted(), of: task, table, at: now)
+    }
+
+    private mutating func review(
+        _ ranks: [TaskID], of task: TaskID, _ table: TaskTable, at now: Instant
+    ) -> [Action] {
+        open[task]?.subtract(ranks.filter { table.record($0).map { $0.outcome != nil } ?? true })
+        if open[task]?.isEmpty == true { open[task] = nil }
+        return ranks.flatMap { closer.review($0, table, at: now) }
+    }
+}

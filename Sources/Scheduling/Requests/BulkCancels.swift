@@ -1,0 +1,206 @@
+import CRDT
+import Messaging
+import Model
+import Table
+
+/// The requests to cancel every task that matches a filter.
+struct BulkCancels: Sendable {
+    /// How many may be under way.
+    static let countMax = 64
+    /// The pause between two steps of a long job, in which the node handles other events.
+    static let stepInterval: Duration = .milliseconds(1)
+
+    private var cancels: [UInt64: BulkCancel] = [:]
+
+    var count: Int { cancels.count }
+
+    /// Starts a cancel; `peers` are the reachable ones that understand holds.
+    mutating func start(
+        _ filter: TaskFilter, of submitter: String?, for request: RequestID, number: UInt64,
+        peers: [NodeID],
+        hasOlderPeers: Bool, _ holds: CancelHolds, _ table: TaskTable, at now: Instant
+    ) throws(Refusal) -> [Action] {
+        guard CancelSelection.isWithinBounds(filter) else {
+            throw Refusal(
+                .invalid,
+                "the filter has more than \(CancelSelection.termsMax) names or labels, or one that "
+                    + "is longer than \(TaskFilter.labelSizeBytesMax) bytes; cancel in several steps"
+            )
+        }
+        guard cancels.count < BulkCancels.countMax, holds.count < CancelHolds.countMax else {
+            throw Refusal(.overloaded, "too many bulk cancels are under way; try again in 5 s")
+        }
+        guard let last = table.tasks.lastKey else { return [.reply(request, .canceled([]))] }
+        cancels[number] = BulkCancel(
+            CancelSelection(number: number, filter: filter, lastTask: last, submitter: submitter),
+            for: request,
+            peers: peers, hasOlderPeers: hasOlderPeers, at: now)
+        return advance(number, table, at: now)
+    }
+
+    /// A peer holds the tasks back.
+    mutating func held(
+        _ number: UInt64, by peer: NodeID, _ table: TaskTable, at now: Instant
+    ) -> [Action] {
+        cancels[number]?.held(by: peer, at: now)
+        return advance(number, table, at: now)
+    }
+
+    /// Takes a cancel's next step, if that is due.
+    mutating func advance(_ number: UInt64, _ table: TaskTable, at now: Instant) -> [Action] {
+        let actions = cancels[number]?.advance(table, at: now) ?? []
+        if cancels[number]?.isDone == true { cancels[number] = nil }
+        return actions
+    }
+}
+
+/// One such request: holds the tasks back on all nodes, flags them page by page, and answers.
+private struct BulkCancel: Sendable {
+    private enum Phase: Equatable, Sendable {
+        /// Peers are confirming the hold.
+        case holding
+        case flagging(from: TaskID?)
+        /// The flags of queued tasks are spreading to peers that have no hold.
+        case spreading
+        case flaggingDeferred
+        case storing
+        /// The client has its answer, and the holds stay until the lock has closed the tasks.
+        case closing
+        case done
+    }
+
+    /// How many records one step looks at.
+    private static let pageSize = 1_024
+    /// How long peers have to confirm the hold, and how long flags get to reach those that did not.
+    private static let peerWait: Duration = .seconds(1)
+    /// How long a page waits for the one before it to reach the disk.
+    private static let diskWait: Duration = .milliseconds(100)
+    private static let renewalInterval: Duration = .seconds(1)
+    /// How long holds are renewed; after that, the scheduler closes what is left.
+    private static let holdTimeMax: Duration = .seconds(60)
+
+    private let selection: CancelSelection
+    private let request: RequestID
+    private let peers: [NodeID]
+    private let hasOlderPeers: Bool
+    private let began: Instant
+    private var unconfirmed: Set<NodeID>
+    private var phase = Phase.holding
+    private var lastProgress: Instant
+    private var due: Instant
+    private var nextRenewal: Instant
+    private var canceled: [TaskID] = []
+    /// Tasks whose cancel frees a slot, which a peer without a hold would fill with a queued one.
+    private var deferred: [TaskID] = []
+    private var unstored: [TaskID] = []
+    private var isRefused = false
+    private var lastClose: TaskID?
+
+    init(
+        _ selection: CancelSelection, for request: RequestID, peers: [NodeID], hasOlderPeers: Bool,
+        at now: Instant
+    ) {
+        self.selection = selection
+        self.request = request
+        self.peers = peers
+        self.hasOlderPeers = hasOlderPeers
+        unconfirmed = Set(peers)
+        (began, lastProgress, due, nextRenewal) = (now, now, now, now)
+    }
+
+    var isDone: Bool { phase == .done }
+
+    mutating func held(by peer: NodeID, at now: Instant) {
+        if unconfirmed.remove(peer) != nil, unconfirmed.isEmpty, phase == .holding { due = now }
+    }
+
+    mutating func advance(_ table: TaskTable, at now: Instant) -> [Action] {
+        guard due <= now else { return [] }
+        while let task = unstored.last, !table.isStoring(task) || table.isRefused(task) {
+            if table.isRefused(task) { isRefused = true }
+            unstored.removeLast()
+        }
+        let actions = renewHolds(at: now) + step(table, at: now)
+        guard !isDone else { return actions }
+        // The longer nothing happens, the less often it looks.
+        let pause = min((now - lastProgress) / 4, BulkCancel.renewalInterval / 4)
+        due = now + max(pause, BulkCancels.stepInterval)
+        return actions + [.timer(.bulkCancel(selection.number), due: due)]
+    }
+
+    private mutating func renewHolds(at now: Instant) -> [Action] {
+        guard nextRenewal <= now, now - began < BulkCancel.holdTimeMax else { return [] }
+        nextRenewal = now + BulkCancel.renewalInterval
+        return [.gate(.hold(selection))] + peers.map { .send(cancel: .hold(selection), to: $0) }
+    }
+
+    private mutating func step(_ table: TaskTable, at now: Instant) -> [Action] {
+        let waited = now - lastProgress
+        let isDiskReady = unstored.isEmpty || waited >= BulkCancel.diskWait
+        switch phase {
+        case .holding where unconfirmed.isEmpty || waited >= BulkCancel.peerWait:
+            return flagPage(from: nil, table, at: now)
+        case .flagging(let first) where isDiskReady: return flagPage(from: first, table, at: now)
+        case .spreading where waited >= BulkCancel.peerWait, .flaggingDeferred where isDiskReady:
+            let page = Array(deferred.suffix(BulkCancel.pageSize))
+            deferred.removeLast(page.count)
+            enter(deferred.isEmpty ? .storing : .flaggingDeferred, at: now)
+            return flag(page.compactMap { table.record($0) })
+        case .storing where unstored.isEmpty:
+            enter(.closing, at: now)
+            defer { canceled = [] }
+            return [.reply(request, isRefused ? .refused(.unsavedCancels) : .canceled(canceled))]
+        case .closing:
+            let isOpen = lastClose.flatMap { table.record($0) }.map { $0.outcome == nil } ?? false
+            if !isOpen || now - began >= BulkCancel.holdTimeMax { phase = .done }
+            return []
+        default: return []
+        }
+    }
+
+    private mutating func flagPage(
+        from first: TaskID?, _ table: TaskTable, at now: Instant
+    ) -> [Action] {
+        let (found, next) = selection.page(from: first, size: BulkCancel.pageSize, of: table)
+        // A reported end stands. It is flagged all the same, like that of a single task.
+        canceled += found.filter { !$0.state.isTerminal || $0.state == .canceled }.map(\.id)
+        let defers = hasOlderPeers || !unconfirmed.isEmpty
+        if defers { deferred += found.filter { !$0.isClosedByCancel }.map(\.id) }
+        let actions = flag(defers ? found.filter(\.isClosedByCancel) : found)
+        if let next {
+            enter(.flagging(from: next), at: now)
+        } else if deferred.isEmpty {
+            enter(.storing, at: now)
+        } else {
+            enter(lastClose == nil ? .flaggingDeferred : .spreading, at: now)
+        }
+        return actions
+    }
+
+    private mutating func flag(_ records: [TaskRecord]) -> [Action] {
+        guard !records.isEmpty else { return [] }
+        let (tasks, queued) = (records.map(\.id), records.filter(\.isClosedByCancel).map(\.id))
+        unstored += tasks
+        lastClose = queued.last ?? lastClose
+        return [.table(.cancelAll(tasks)), .gate(.close(queued))]
+    }
+
+    private mutating func enter(_ phase: Phase, at now: Instant) {
+        self.phase = phase
+        lastProgress = now
+    }
+}
+
+extension TaskRecord {
+    /// Whether the node that takes a cancel closes the task itself; an array ends chunk by chunk,
+    /// and a schedule with its next run.
+    var isClosedByCancel: Bool { state == .queued && kind.runs }
+}
+
+extension Refusal {
+    fileprivate static let unsavedCancels = Refusal(
+        .storage,
+        "could not save the cancellations: the disk of the data directory refused the write; the "
+            + "tasks are being stopped, but may run again if this daemon stops before the disk has "
+            + "space")
+}

@@ -1,0 +1,97 @@
+import Model
+import Table
+
+/// Keeps this node from starting tasks that a bulk cancel is about to reach.
+///
+/// Cancel flags for many tasks take seconds to spread, while the first canceled tasks already free
+/// their slots. A hold is only in memory, and ends by itself unless it is renewed.
+package struct CancelHolds: Sendable {
+    /// Names a hold.
+    package struct Key: Hashable, Sendable {
+        let node: NodeID
+        let number: UInt64
+    }
+
+    private enum Phase: Sendable {
+        /// The tasks from here on may still be in the scheduler's queue.
+        case withdrawing(from: TaskID?)
+        case holding
+        /// The tasks from here on have not been offered again.
+        case releasing(from: TaskID?)
+    }
+
+    private struct Hold: Sendable {
+        let selection: CancelSelection
+        var end: Instant
+        var phase = Phase.withdrawing(from: nil)
+
+        var isInForce: Bool { if case .releasing = phase { false } else { true } }
+    }
+
+    /// How long a hold lasts after it was last renewed.
+    static let lifetime: Duration = .seconds(5)
+    /// How many holds a node keeps.
+    static let countMax = 256
+    /// How many records one step looks at.
+    private static let pageSize = 2_048
+
+    private var holds: [Key: Hold] = [:]
+
+    var count: Int { holds.count }
+
+    /// Whether the scheduler's queue may still have held tasks, so that nothing must be claimed.
+    package var pausesClaims: Bool {
+        holds.values.contains { if case .withdrawing = $0.phase { true } else { false } }
+    }
+
+    /// Whether a task is held back.
+    func contains(_ record: TaskRecord) -> Bool {
+        !holds.isEmpty && holds.values.contains { $0.isInForce && $0.selection.contains(record) }
+    }
+
+    /// Starts or renews a hold; `nil` when there is no room for it.
+    mutating func add(
+        _ selection: CancelSelection, from node: NodeID, _ table: TaskTable, at now: Instant
+    ) -> [Action]? {
+        let key = Key(node: node, number: selection.number)
+        let end = now + CancelHolds.lifetime
+        if let hold = holds[key] {
+            // Its timer is set, and goes on with the new phase.
+            holds[key]?.end = end
+            if !hold.isInForce { holds[key]?.phase = .withdrawing(from: nil) }
+            return []
+        }
+        guard holds.count < CancelHolds.countMax else { return nil }
+        holds[key] = Hold(selection: selection, end: end)
+        return advance(key, table, at: now)
+    }
+
+    /// Takes a hold's next step; each hold has exactly one timer.
+    mutating func advance(_ key: Key, _ table: TaskTable, at now: Instant) -> [Action] {
+        guard var hold = holds[key] else { return [] }
+        if case .holding = hold.phase, hold.end <= now { hold.phase = .releasing(from: nil) }
+        var actions: [Action] = []
+        var due = hold.end
+        switch hold.phase {
+        case .holding: break
+        case .withdrawing(let first), .releasing(let first):
+            let (found, next) = hold.selection.page(
+                from: first, size: CancelHolds.pageSize, of: table)
+            actions = found.flatMap {
+                $0.spec.array == nil ? [.reconsider($0.id)] : table.reconsiderWithChunks($0.id)
+            }
+            if let next {
+                hold.phase = hold.isInForce ? .withdrawing(from: next) : .releasing(from: next)
+                due = now + BulkCancels.stepInterval
+            } else if hold.isInForce {
+                hold.phase = .holding
+                actions.append(.wakeScheduler)
+            } else {
+                holds[key] = nil
+                return actions
+            }
+        }
+        holds[key] = hold
+        return actions + [.timer(.gate(.hold(key)), due: due)]
+    }
+}

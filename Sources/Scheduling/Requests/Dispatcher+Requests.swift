@@ -1,0 +1,165 @@
+package import Content
+package import Gossip
+package import Messaging
+package import Model
+package import Table
+
+/// What a client's request is checked against.
+package struct AdmissionContext {
+    let table: TaskTable
+    let membership: Membership
+    let content: ContentService
+    /// The time, and whether the node is active.
+    let moment: ScheduleContext
+    let isStarting: Bool
+    /// Whether the node is leaving, and its peers get no more of its changes.
+    let hasHandedOver: Bool
+    /// How many peers are reachable.
+    let peerCount: Int
+    /// Whether the table has any.
+    let hasPeers: Bool
+
+    /// Describes the node at one instant.
+    package init(
+        table: TaskTable, membership: Membership, content: ContentService, moment: ScheduleContext,
+        isStarting: Bool, hasHandedOver: Bool, peerCount: Int, hasPeers: Bool
+    ) {
+        (self.table, self.membership, self.content) = (table, membership, content)
+        (self.moment, self.isStarting, self.hasHandedOver) = (moment, isStarting, hasHandedOver)
+        (self.peerCount, self.hasPeers) = (peerCount, hasPeers)
+    }
+
+    var isActive: Bool { moment.isActive }
+    var now: Instant { moment.now }
+    fileprivate var features: FeatureGate { content.features }
+}
+
+/// Takes in clients' changes to tasks, schedules and limits.
+extension Dispatcher {
+    /// Validates a task; it goes to the table once its inputs are copied.
+    package mutating func submit(
+        _ spec: TaskSpec, as task: TaskID?, ack: AckLevel, for id: RequestID,
+        _ context: AdmissionContext, using random: inout SeededGenerator
+    ) throws(Refusal) -> [Action] {
+        try checkAdmission(context)
+        let (wall, content) = (context.moment.wall, context.content)
+        let submission = try validate(
+            spec, as: task ?? TaskID(at: wall, using: &random), ack: ack, context)
+        guard !spec.submittedTrees.isEmpty else {
+            return writes.submit(submission, for: id, wall: wall, at: context.now)
+        }
+        let commands = try spec.submittedTrees.map { (tree) throws(Refusal) in
+            submission.isRepeat && content.trees.stored[tree] == nil
+                ? try content.locate(tree, for: .submission(id))
+                : try content.copy(tree, for: .submission(id), copies: submission.copiesWanted)
+        }
+        writes.hold(submission, for: id)
+        return commands.map(Action.trees)
+    }
+
+    /// Gives a task to the table once the wait for copies of its inputs is over.
+    package mutating func resumeSubmission(
+        _ id: RequestID, inputCopies: Int, _ context: AdmissionContext
+    ) -> [Action] {
+        guard let held = writes.treeCopied(for: id, copies: inputCopies) else { return [] }
+        let inputCopies = held.inputCopies ?? 0
+        do throws(Refusal) {
+            // The node, the members and the table may all have changed during the wait.
+            try checkAdmission(context)
+            var submission = try validate(held.spec, as: held.task, ack: held.ack, context)
+            guard inputCopies > 0 || submission.isRepeat else { throw Refusal.noSuchTree }
+            submission.inputCopies = max(inputCopies, 1)
+            return writes.submit(submission, for: id, wall: context.moment.wall, at: context.now)
+        } catch { return [.refuse(id, error)] }
+    }
+
+    /// Records the wish that a task ends.
+    package mutating func cancel(_ task: TaskID, for id: RequestID, _ context: AdmissionContext)
+        throws(Refusal) -> [Action]
+    {
+        try context.table.record(task)?.spec.checkCanceledAlone()
+        return try writes.cancel(
+            task, for: id, context.table, hasHandedOver: context.hasHandedOver,
+            hasPeers: context.hasPeers, at: context.now)
+    }
+
+    /// Cancels every task that matches.
+    package mutating func cancelAll(
+        _ filter: TaskFilter, of submitter: String?, for id: RequestID, _ context: AdmissionContext,
+        _ counter: inout QueryCounter
+    ) throws(Refusal) -> [Action] {
+        if context.hasHandedOver { throw .leavingNode }
+        let peers = context.features.peers(with: submitter == nil ? .arrays : .schedules)
+        return try bulkCancels.start(
+            filter, of: submitter, for: id, number: counter.next(), peers: peers,
+            hasOlderPeers: peers.count < context.peerCount, gate.holds, context.table,
+            at: context.now)
+    }
+
+    /// Takes in what a peer says about such a cancel.
+    package mutating func received(
+        cancel bytes: [UInt8], from peer: NodeID, _ table: TaskTable, at now: Instant
+    ) -> [Action] {
+        switch try? CancelMessage(decoding: bytes) {
+        case .hold(let selection): gate.hold(selection, for: peer, table, at: now)
+        case .held(let number): bulkCancels.held(number, by: peer, table, at: now)
+        case nil: [.drop("malformed payload")]
+        }
+    }
+
+    /// Adds, changes or removes a schedule.
+    package mutating func serve(
+        _ request: ScheduleRequest, for id: RequestID, _ context: AdmissionContext,
+        _ clock: inout NodeClock, using random: inout SeededGenerator
+    ) throws(Refusal) -> [Action] {
+        if case .add = request, let refusal = context.features.refusal(of: .schedules) {
+            throw refusal
+        }
+        if context.hasHandedOver { throw .leavingNode }
+        let plan = try schedules.requests.plan(
+            request, id, context.table, context.moment,
+            mayRepeat: context.features.isOpen(.release3))
+        if case .held = plan { clock.agreement.refresh(at: context.now) }
+        return switch plan {
+        case .submit(let spec, let task, let ack):
+            try submit(spec, as: task, ack: ack, for: id, context, using: &random)
+        case .setPause(let task, let register):
+            try writes.setPause(register, of: task, id, context.table)
+        case .cancel(let task): try cancel(task, for: id, context)
+        case .held(let end): [schedules.alarm, .timer(.schedules(.wake), due: end)]
+        }
+    }
+
+    /// Sets or unsets a submitter's limits.
+    package mutating func changeLimits(
+        _ change: LimitChange, for id: RequestID, _ context: AdmissionContext
+    ) throws(Refusal) -> [Action] {
+        // Limits can always be unset, also when an older member has come back.
+        if change.settings.values.contains(where: { $0 != .unset }),
+            let refusal = context.features.refusal(of: .release3, to: "enforce limits")
+        {
+            throw refusal
+        }
+        if context.hasHandedOver { throw .leavingNode }
+        return try limits.change(change, for: id, wall: context.moment.wall, at: context.now)
+    }
+
+    private func checkAdmission(_ context: AdmissionContext) throws(Refusal) {
+        try writes.checkAdmission(
+            context, isDiskFull: scheduler.stealer.pressure?.isDiskFull == true)
+    }
+
+    private func validate(
+        _ spec: TaskSpec, as task: TaskID, ack: AckLevel, _ context: AdmissionContext
+    ) throws(Refusal) -> Submission {
+        let submission = try Submission(
+            spec, as: task, ack: ack, context.table, context.content.images.catalog,
+            context.membership.members, context.features)
+        if !submission.isRepeat,
+            let refusal = arrays.refusal(of: spec) ?? ledger.refusal(of: spec, arrays)
+        {
+            throw refusal
+        }
+        return submission
+    }
+}

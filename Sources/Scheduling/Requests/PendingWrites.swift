@@ -1,0 +1,256 @@
+import Content
+import Lock
+import Messaging
+package import Model
+package import Table
+
+/// The submissions and cancels whose clients wait until disks have stored them.
+package struct PendingWrites: Sendable {
+    private struct PendingSubmission: Sendable {
+        let request: RequestID
+        let copiesWanted: Int
+        /// How many disks are known to hold the task.
+        var copies = 0
+        /// How many hold its inputs, if it has any.
+        let inputCopies: Int?
+
+        func reply(_ task: TaskID, copies: Int) -> Action {
+            .reply(request, .submitted(task, copies: min(copies, inputCopies ?? copies)))
+        }
+    }
+
+    /// How many tasks may have submissions waiting, and how many may have cancels.
+    static let countMax = 65_536
+
+    /// How many pauses and resumes of one schedule may wait.
+    private static let pausesMax = 64
+
+    /// How long a client waits for other nodes' disks.
+    private let ackWait: Duration
+    private var submissions: [TaskID: [PendingSubmission]] = [:]
+    /// Submissions that are not in the table yet, because their inputs are being copied.
+    private var held: [RequestID: (submission: Submission, treesLeft: Int)] = [:]
+    private var cancels: [TaskID: [RequestID]] = [:]
+    /// Cancels that the local disk refused, and that no peer has stored yet.
+    private var unstoredCancels: Set<TaskID> = []
+    /// The clients that have paused or resumed each schedule.
+    private var pauses: [TaskID: [RequestID]] = [:]
+
+    init(ackWait: Duration) {
+        self.ackWait = ackWait
+    }
+
+    /// How many clients wait.
+    var count: Int {
+        submissions.values.reduce(0) { $0 + $1.count } + cancels.values.reduce(0) { $0 + $1.count }
+    }
+
+    // MARK: Requests
+
+    /// Throws when the node accepts no task at all at the moment.
+    func checkAdmission(_ context: AdmissionContext, isDiskFull: Bool) throws(Refusal) {
+        guard !context.isStarting else {
+            throw Refusal(.unavailable, "this node is still starting; try again in a second")
+        }
+        guard context.isActive else {
+            throw Refusal(
+                .leaving, "this node is shutting down and accepts no tasks; use another node")
+        }
+        guard !isDiskFull else {
+            throw Refusal(
+                .storage,
+                "the task was not accepted: the disk of the data directory is full or not "
+                    + "writable; free some space, or use another node")
+        }
+        guard !context.table.isFull, submissions.count < PendingWrites.countMax else {
+            throw Refusal(.overloaded, "too many active tasks; try again when some have ended")
+        }
+    }
+
+    /// Keeps a submission while its inputs are copied; `TreeService` bounds how many there are.
+    mutating func hold(_ submission: Submission, for request: RequestID) {
+        held[request] = (submission, submission.spec.submittedTrees.count)
+    }
+
+    /// One of a kept submission's trees is on so many disks; returns the submission after the last.
+    mutating func treeCopied(for request: RequestID, copies: Int) -> Submission? {
+        guard var (submission, treesLeft) = held.removeValue(forKey: request) else { return nil }
+        submission.inputCopies = min(submission.inputCopies ?? copies, copies)
+        treesLeft -= 1
+        guard treesLeft > 0 else { return submission }
+        held[request] = (submission, treesLeft)
+        return nil
+    }
+
+    /// Gives a task to the table; the client is answered once enough disks hold it.
+    mutating func submit(
+        _ submission: Submission, for request: RequestID, wall: WallTime, at now: Instant
+    ) -> [Action] {
+        let (task, copies) = (submission.task, submission.copiesWanted)
+        let timer = submissions[task] == nil ? [ackTimer(task, at: now)] : []
+        submissions[task, default: []].append(
+            PendingSubmission(
+                request: request, copiesWanted: copies, inputCopies: submission.inputCopies))
+        if submission.isRepeat { return timer + [.table(.secure(task, wantedCopies: copies))] }
+        return timer + [
+            .table(.submit(submission.spec, id: task, wall: wall, wantedCopies: copies))
+        ]
+    }
+
+    /// Marks a task as canceled; the client is answered once a disk holds the mark.
+    mutating func cancel(
+        _ task: TaskID, for request: RequestID, _ table: TaskTable, hasHandedOver: Bool,
+        hasPeers: Bool, at now: Instant
+    ) throws(Refusal) -> [Action] {
+        guard let record = table.record(task) else { throw .noSuchTask(task) }
+        if let array = record.spec.owningArray {
+            throw Refusal(.invalid, "task \(task) is part of array \(array); cancel the array")
+        }
+        // No other node might ever hear of it.
+        if hasHandedOver { throw .leavingNode }
+        // A cancel that no disk holds yet may be lost, so a repeat waits like the first request.
+        let needsDisk = !record.isCancelRequested || cancels[task] != nil || table.isStoring(task)
+        guard record.outcome == nil, needsDisk else {
+            return [.reply(request, cancelReply(task, table))]
+        }
+        guard cancels.count < PendingWrites.countMax else {
+            throw Refusal(.overloaded, "too many cancel requests are pending; try again later")
+        }
+        cancels[task, default: []].append(request)
+        if record.isCancelRequested, table.isRefused(task) {
+            return refusedLocally(task, hasPeers: hasPeers, at: now)
+        }
+        guard record.isClosedByCancel else { return [.table(.cancel(task))] }
+        let close = LockEvent.close(task, nil, TaskOutcome(kind: .canceled), birth: record.birth)
+        return [.table(.cancel(task)), .lock(close)]
+    }
+
+    /// Pauses or resumes a schedule; the client is answered once the local disk holds that.
+    mutating func setPause(
+        _ register: PauseRegister, of schedule: TaskID, _ request: RequestID, _ table: TaskTable
+    ) throws(Refusal) -> [Action] {
+        let isNew = register != table.record(schedule)?.pause
+        guard isNew || table.isStoring(schedule) else { return [.reply(request, .accepted)] }
+        guard pauses[schedule, default: []].count < PendingWrites.pausesMax else {
+            throw Refusal(.overloaded, "too many changes of the schedule are pending; try again")
+        }
+        pauses[schedule, default: []].append(request)
+        return [.table(.schedule(ScheduleWrite(kind: .pause(schedule, register))))]
+    }
+
+    // MARK: What the table reports
+
+    /// This many disks hold the task.
+    package mutating func stored(_ task: TaskID, copies: Int, _ table: TaskTable) -> [Action] {
+        var actions = unstoredCancels.contains(task) ? answerCancels(of: task, table) : []
+        guard let pending = submissions[task] else { return actions }
+        var waiting: [PendingSubmission] = []
+        for var submission in pending {
+            submission.copies = max(submission.copies, copies)
+            if submission.copies >= submission.copiesWanted {
+                actions.append(submission.reply(task, copies: submission.copies))
+            } else {
+                waiting.append(submission)
+            }
+        }
+        submissions[task] = waiting.isEmpty ? nil : waiting
+        return actions
+    }
+
+    /// The local disk holds this node's changes to the task.
+    package mutating func storedLocally(_ task: TaskID, _ table: TaskTable) -> [Action] {
+        let cancels = answerCancels(of: task, table)
+        // An earlier write of the schedule may have finished first.
+        guard pauses[task] != nil, !table.isStoring(task) else { return cancels }
+        return cancels + answerPauses(of: task, .accepted)
+    }
+
+    /// The local disk refused a change to the task; for a cancel, a peer's disk will do.
+    package mutating func refusedLocally(_ task: TaskID, hasPeers: Bool, at now: Instant)
+        -> [Action]
+    {
+        let refusals = answerPauses(of: task, .refused(.unsavedPause))
+        guard cancels[task] != nil else { return refusals }
+        guard hasPeers else { return refusals + refuseCancels(of: task) }
+        let timer = unstoredCancels.insert(task).inserted ? [ackTimer(task, at: now)] : []
+        return refusals + timer + [.table(.secure(task, wantedCopies: 1))]
+    }
+
+    /// No disk is known to hold a submitted task, nor will one.
+    package mutating func submissionFailed(_ task: TaskID, reason: String) -> [Action] {
+        let refusal = Refusal(
+            .storage,
+            "could not write the task to disk (\(reason)); another node may still have received "
+                + "it, so submit it again with the same ID")
+        return (submissions.removeValue(forKey: task) ?? []).map { .refuse($0.request, refusal) }
+    }
+
+    /// The task has ended and every member knew it, so every waiting client has what it asked for.
+    package mutating func collected(_ task: TaskID, _ table: TaskTable) -> [Action] {
+        let replies: [Action] = (submissions.removeValue(forKey: task) ?? []).map {
+            $0.reply(task, copies: max(1, $0.copies))
+        }
+        return replies + answerCancels(of: task, table) + answerPauses(of: task, .accepted)
+    }
+
+    /// The wait for other disks is over.
+    ///
+    /// A submission settles for the copies that exist. A cancel that no disk holds is refused.
+    mutating func ackWaitEnded(_ task: TaskID, at now: Instant) -> [Action] {
+        let refusals = unstoredCancels.contains(task) ? refuseCancels(of: task) : []
+        guard let pending = submissions[task] else { return refusals }
+        guard let copies = pending.map(\.copies).max(), copies > 0 else {
+            // Not even the local disk has answered, and only its answer can decide.
+            return refusals + [ackTimer(task, at: now)]
+        }
+        submissions[task] = nil
+        return refusals + pending.map { $0.reply(task, copies: copies) }
+    }
+
+    // MARK: Replies
+
+    private func ackTimer(_ task: TaskID, at now: Instant) -> Action {
+        .timer(.ackWaitEnded(task), due: now + ackWait)
+    }
+
+    private mutating func answerPauses(of schedule: TaskID, _ reply: NodeReply) -> [Action] {
+        (pauses.removeValue(forKey: schedule) ?? []).map { .reply($0, reply) }
+    }
+
+    private mutating func takeCancels(of task: TaskID) -> [RequestID] {
+        unstoredCancels.remove(task)
+        return cancels.removeValue(forKey: task) ?? []
+    }
+
+    private mutating func answerCancels(of task: TaskID, _ table: TaskTable) -> [Action] {
+        takeCancels(of: task).map { .reply($0, cancelReply(task, table)) }
+    }
+
+    private mutating func refuseCancels(of task: TaskID) -> [Action] {
+        let refusal = Refusal(
+            .storage,
+            "could not save the cancellation of task \(task): the disk of the data directory "
+                + "refused the write; the task is being stopped, but may run again if this daemon "
+                + "stops before the disk has space")
+        return takeCancels(of: task).map { .refuse($0, refusal) }
+    }
+
+    /// The reply to a cancel that is stored, or came too late.
+    ///
+    /// A reported end stands even before the lock confirms it. The cancel is stored all the same: a
+    /// node that has not heard of the end may claim the task, and must not run it.
+    private func cancelReply(_ task: TaskID, _ table: TaskTable) -> NodeReply {
+        guard let state = table.record(task)?.state, state.isTerminal, state != .canceled else {
+            return .accepted
+        }
+        return .refused(Refusal(.conflict, "task \(task) has ended (\(state.rawValue))"))
+    }
+}
+
+extension Refusal {
+    fileprivate static let unsavedPause = Refusal(
+        .storage,
+        "could not save the change of the schedule: the disk of the data directory refused the "
+            + "write; the change is in effect, but may be lost if this daemon stops before the disk "
+            + "has space")
+}

@@ -1,0 +1,97 @@
+package import Model
+
+/// Room that a node keeps free for a task which smaller ones would overtake for ever.
+///
+/// It stays kept until the task starts somewhere. Only tasks that outrank that task may use it, and
+/// those that will be gone in time (`Backfill`).
+package struct KeptRoom: Sendable {
+    /// Who it is for.
+    package var task: TaskID
+    /// What that asks for.
+    var resources: Resources
+    /// The line in which it waits.
+    var key: QueueKey
+    /// See `PassedTask.level`.
+    package var level: Int
+    /// When a task that uses the room must have ended.
+    ///
+    /// It never moves back, or each such task would make time for the next.
+    var backfillEnd = Instant.distantFuture
+
+    /// Whether a line whose submitter has this share goes before the task.
+    ///
+    /// By share it does so only with less than half, or two submitters who take turns would never
+    /// let the room grow.
+    func isOutranked(byPriority priority: Int32, share: Double, _ shares: ClusterShares) -> Bool {
+        guard Int(priority) == level else { return Int(priority) > level }
+        return 2 * share < shares.share(of: key.submitter)
+    }
+}
+
+/// A task that comes first, and that others overtake because they fit.
+package struct PassedTask: Hashable, Sendable {
+    /// The task.
+    let task: TaskID
+    /// What it asks for.
+    let resources: Resources
+    /// The priority, with ageing, at which it comes first; higher ones may use its room.
+    var level = 0
+    /// How long it has waited.
+    var waited = Duration.zero
+    /// How many tasks of its line and size are overtaken, itself included.
+    var count = 1
+
+    /// For how long tasks of the same priority may overtake it.
+    static let lead: Duration = .seconds(30)
+    /// After this wait a second node keeps room.
+    static let firstJoin: Duration = .seconds(120)
+
+    /// How many nodes should keep room: one for each task, and one more whenever the wait has grown fourfold.
+    var keeperCount: Int {
+        var (keepers, join) = (count, PassedTask.firstJoin)
+        while join <= waited { (keepers, join) = (keepers + 1, join * 4) }
+        return keepers
+    }
+}
+
+extension PassedTask {
+    /// The tasks that do not fit into `room` and that a claim from the line `next` would overtake.
+    ///
+    /// These are the older ones of its submitter and priority, and those of lines that go before it.
+    static func all(
+        in lines: inout QueueLines, before next: LineOrder.Entry, _ order: LineOrder,
+        priorityMin: Int, lead: Duration, room: Resources, capacity: Resources, at now: Instant
+    ) -> [PassedTask] {
+        let overtaker = lines.keys[next.line]
+        var ahead: [(line: Int, level: Int, since: Instant, cutoff: Instant)] = []
+        for line in lines.keys.indices {
+            let key = lines.keys[line]
+            var cutoff = key.priority > next.priority ? now : now - lead
+            if key.submitter == overtaker.submitter, key.priority == next.priority {
+                cutoff = min(cutoff, next.since)
+            }
+            guard Int(key.priority) >= priorityMin, key != .closing,
+                let since = lines.oldest(in: line, fitting: capacity)?.since, since <= cutoff,
+                let level = order.level(of: key, waitingSince: since, before: next)
+            else { continue }
+            ahead.append((line, level, since, cutoff))
+        }
+        ahead.sort { (-$0.level, $0.since, $0.line) < (-$1.level, $1.since, $1.line) }
+        let parts = min(ahead.count, StealQueue.sizesMax)
+        return ahead.prefix(parts).flatMap { line, level, _, cutoff in
+            let queue = lines.queues[line]
+            return queue.oldestOfEachSize(since: cutoff, parts: parts)
+                .filter { !$0.resources.fits(within: room) }
+                .map { oldest in
+                    var count = 0
+                    queue.scanWindow(fitting: oldest.resources) {
+                        if $0.since <= cutoff, $0.resources == oldest.resources { count += 1 }
+                        return $0.since <= cutoff
+                    }
+                    return PassedTask(
+                        task: oldest.task, resources: oldest.resources, level: level,
+                        waited: now - oldest.since, count: max(count, 1))
+                }
+        }
+    }
+}

@@ -1,0 +1,138 @@
+import Execution
+package import Gossip
+import Messaging
+package import Model
+package import Table
+
+/// Decides which nodes keep room for a task that smaller ones overtake.
+///
+/// Every node works this out alone, from its table and from what the members announce. Those that
+/// keep room go on with it, and the others join in the order in which they would have room.
+package struct RoomKeepers {
+    /// A node's place among those that could keep room; the least goes first.
+    private struct Rank: Comparable {
+        let forecast: RoomForecast
+        let place: Int
+
+        static func < (left: Rank, right: Rank) -> Bool {
+            (left.forecast.estimate, left.place) < (right.forecast.estimate, right.place)
+        }
+
+        static func == (left: Rank, right: Rank) -> Bool { left.place == right.place }
+    }
+
+    /// The peers that could run a task, by what they keep room for.
+    private struct Field {
+        /// Those that keep it for this task, or for another of its line and size.
+        var keepers: [Rank] = []
+        /// Those that could begin to, with their places.
+        var free: [(member: MemberInfo, place: Int)] = []
+        /// How many more nodes may keep room beside those that do so for earlier tasks.
+        var countMax = 0
+        /// `nil` if this node will never have room.
+        var own: Rank?
+        /// Whether this node is known as one of the keepers.
+        var isKeeper = false
+    }
+
+    let holders: HolderIndex
+    let table: TaskTable
+    let membership: Membership
+    /// What this node's containers reserve that are stuck in creation, for an unknown time.
+    var stuck = Resources.zero
+    let now: WallTime
+
+    /// Describes the cluster at one instant.
+    package init(
+        holders: HolderIndex, table: TaskTable, membership: Membership,
+        stuck: Resources = Resources.zero, now: WallTime
+    ) {
+        (self.holders, self.table, self.membership) = (holders, table, membership)
+        (self.stuck, self.now) = (stuck, now)
+    }
+
+    /// How many of so many nodes may keep room at once: a quarter, and two in a small cluster.
+    static func countMax(among count: Int) -> Int { max(count / 4, 2) }
+
+    /// Whether this node should begin to keep room for a task.
+    func shouldJoin(for passed: PassedTask, _ record: TaskRecord) -> Bool {
+        let field = field(for: record)
+        guard let own = field.own, field.countMax > 0 else { return false }
+        let wanted = min(passed.keeperCount, field.countMax)
+        // The task before this one has started elsewhere, and the room passes on.
+        if field.isKeeper { return field.keepers.count { $0 < own } < wanted }
+        let surelySooner = field.keepers.count { $0.forecast.limit != nil && $0 < own }
+        guard surelySooner < passed.count else { return false }
+        // If nobody answers, the better nodes may have an obstacle that only they know of.
+        var open = field.keepers.isEmpty ? passed.keeperCount : wanted - field.keepers.count
+        for (member, place) in field.free where open > 0 {
+            if let forecast = forecast(for: record, on: member),
+                Rank(forecast: forecast, place: place) < own
+            {
+                open -= 1
+            }
+        }
+        return open > 0
+    }
+
+    /// Whether this node may go on keeping room: it can still get it, and is among the best `count` keepers.
+    func mayStay(for record: TaskRecord, among count: Int) -> Bool {
+        let field = field(for: record)
+        guard let own = field.own else { return false }
+        return field.keepers.count { $0 < own } < min(count, field.countMax)
+    }
+
+    /// When a member will have room for a task; `nil` for never.
+    package func forecast(for record: TaskRecord, on member: MemberInfo) -> RoomForecast? {
+        let capacity = member.metadata.capacity
+        let held = holders.tasks(of: member.id).compactMap(table.record).filter {
+            !holders.exited.contains($0.id) && $0.latestAttempt?.isStoringOutputs == false
+        }
+        return RoomForecast(
+            for: record.demand(on: member.id, membership), priority: record.spec.priority,
+            among: held,
+            capacity: member.id == membership.id ? capacity.left(after: stuck) : capacity, at: now)
+    }
+
+    private func field(for record: TaskRecord) -> Field {
+        let spec = record.spec
+        let able = membership.members.filter { $0.id == membership.id || $0.mayStart(spec) }
+        var field = Field(countMax: RoomKeepers.countMax(among: able.count))
+        let turn = CandidateRing.turn(for: record.id, max(able.count, 1))
+        for (index, member) in able.enumerated() {
+            let place = (index + turn) % able.count
+            var rank: Rank? {
+                forecast(for: record, on: member).map { Rank(forecast: $0, place: place) }
+            }
+            let other = member.metadata.report?.keptRoom.flatMap(table.record)
+            let isAlike = other?.spec.needsSameRoom(as: spec) == true
+            if member.id == membership.id {
+                (field.own, field.isKeeper) = (rank, isAlike)
+            } else if isAlike {
+                if let rank { field.keepers.append(rank) }
+            } else if let other, other.state == .queued, other.spec.priority >= spec.priority {
+                let isEarlier = (other.submitted, other.id) < (record.submitted, record.id)
+                if isEarlier || other.spec.priority > spec.priority { field.countMax -= 1 }
+            } else {
+                field.free.append((member, place))
+            }
+        }
+        return field
+    }
+}
+
+extension TaskSpec {
+    /// Whether room that is kept for one of the tasks passes on to the other.
+    fileprivate func needsSameRoom(as other: TaskSpec) -> Bool {
+        QueueKey(self) == QueueKey(other) && resources == other.resources
+            && constraints == other.constraints
+    }
+}
+
+extension MemberInfo {
+    /// Whether the member would start a task once it has room, going by what it advertises.
+    func mayStart(_ spec: TaskSpec) -> Bool {
+        state.isInReach && Eligibility.mayRun(spec, on: metadata)
+            && NodeTrouble.advertised(by: metadata)?.contains(where: \.stopsWork) != true
+    }
+}

@@ -1,0 +1,50 @@
+import Gossip
+import Model
+import Table
+
+/// Makes this node begin or cease to keep room, and works out for how long others may use it.
+struct RoomPlanner: Sendable {
+    private var nextCheck = Instant.zero
+    /// Until the first check, how many keepers were wanted: others may have begun at the same moment.
+    private var wantedCount: Int?
+
+    /// How often a node that keeps room checks that it still should.
+    private static let checkInterval: Duration = .seconds(5)
+
+    /// Call it before a pass claims anything, with the tasks that it would overtake.
+    mutating func review(
+        _ passed: [PassedTask], _ stealer: inout Stealer, _ keepers: RoomKeepers,
+        _ arrays: TaskArrays, at now: Instant
+    ) {
+        for task in passed {
+            guard let record = arrays.candidate(task.task, keepers.table),
+                record.kind.isQueued, keepers.shouldJoin(for: task, record)
+            else { continue }
+            stealer.keepRoom(for: task)
+            nextCheck = now + RoomPlanner.checkInterval
+            wantedCount = task.keeperCount
+            break
+        }
+        guard let task = stealer.favored, let record = arrays.candidate(task, keepers.table),
+            let member = keepers.membership.member(keepers.membership.id)
+        else { return }
+        // `RankOffer` says which nodes keep room for a rank.
+        if nextCheck <= now, record.kind.isQueued {
+            nextCheck = now + RoomPlanner.checkInterval
+            let mayStay = keepers.mayStay(for: record, among: wantedCount ?? .max)
+            wantedCount = nil
+            guard mayStay else { return stealer.giveUpRoom() }
+        }
+        let blocked = keepers.forecast(for: record, on: member)?.blockedTime ?? .zero
+        stealer.limitBackfill(to: now + blocked)
+    }
+
+    /// Whether a batch must end before a task, which may overtake a line that its first task did not.
+    func needsLook(at task: TaskID, after first: TaskID, _ stealer: Stealer) -> Bool {
+        let queue = stealer.queue
+        guard queue.key(of: task) != queue.key(of: first), queue.key(of: task) != .closing
+        else { return false }
+        let room = stealer.room(freeing: .zero)
+        return stealer.favored == nil && queue.queues.contains { !$0.mayFit(within: room) }
+    }
+}

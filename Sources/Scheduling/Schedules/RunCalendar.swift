@@ -1,0 +1,74 @@
+import Cron
+import Model
+import Table
+
+/// Numbers a schedule's runs by the sequences of their births; needs no time zone.
+struct RunCalendar: Equatable, Sendable {
+    let names: RunNames
+    let expression: CronExpression
+    let start: LocalMinute
+    /// The sequence of run 1.
+    let first: UInt64
+
+    /// Fails if this version can't read the expression.
+    init?(_ id: TaskID, _ schedule: ScheduleSpec) {
+        guard let expression = try? CronExpression(schedule.cron) else { return nil }
+        self.init(RunNames(schedule: id), expression, start: schedule.start)
+    }
+
+    private init(_ names: RunNames, _ expression: CronExpression, start: LocalMinute) {
+        self.names = names
+        self.expression = expression
+        self.start = start
+        first = expression.count(after: LocalMinute(0), through: start) + 1
+    }
+
+    /// The calendar of a repeated hour's second runs, from one of them on.
+    func repeats(from match: LocalMinute) -> RunCalendar {
+        let names = RunNames(schedule: names.schedule, areRepeats: true)
+        return RunCalendar(names, expression, start: LocalMinute(match.value - 1))
+    }
+
+    /// When a run is due; `nil` before the first run and after the last.
+    func due(_ sequence: UInt64) -> LocalMinute? {
+        sequence < first ? nil : expression.match(sequence - first + 1, after: start)
+    }
+
+    /// How many runs are due from one that is due at `due` through `last`.
+    func count(from due: LocalMinute, through last: LocalMinute) -> UInt64 {
+        last < due ? 0 : expression.count(after: due, through: last) + 1
+    }
+
+    /// The lowest run from `sequence` on that a later one must wait for.
+    ///
+    /// The runs before it are closed, skipped or collected; with `allow` they may only have started.
+    /// A run that has started is never skipped, so no later skip can cover the one returned.
+    func firstUnsettled(from sequence: UInt64, isOverlapAllowed: Bool, _ table: TaskTable)
+        -> UInt64
+    {
+        var next = sequence
+        while let due = due(next) {
+            if let last = table.lastCollected(from: names.birth(next)) {
+                next = min(last, RunNames.endSequence) + 1
+                continue
+            }
+            guard let run = table.record(names.id(due: due)),
+                run.outcome != nil || isOverlapAllowed && run.hasStarted
+            else { break }
+            next = (run.skip?.sequences(from: next).upperBound ?? next) + 1
+        }
+        return next
+    }
+
+    /// The submission of a run, made from its schedule's spec.
+    func submission(_ sequence: UInt64, due: LocalMinute, spec: TaskSpec, time: WallTime)
+        -> TaskRecord.Submission
+    {
+        var spec = spec
+        spec.scheduleRole =
+            names.areRepeats
+            ? .repeatedRun(schedule: names.schedule, due: due)
+            : .run(schedule: names.schedule, number: sequence - first + 1, due: due)
+        return TaskRecord.Submission(birth: names.birth(sequence), spec: spec, submitted: time)
+    }
+}

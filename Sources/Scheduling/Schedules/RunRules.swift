@@ -1,0 +1,152 @@
+import CRDT
+import Cron
+import Model
+import Table
+
+/// What a node may do with a task that it could claim.
+enum RunVerdict: Equatable, Sendable {
+    /// Treat it like any other task.
+    case start
+    /// Claim it only to close it.
+    case skip(RunSkip)
+    /// Leave it alone, for this reason.
+    case wait(String)
+
+    var isSkip: Bool { if case .skip = self { true } else { false } }
+    var obstacle: String? { if case .wait(let text) = self { text } else { nil } }
+}
+
+/// A scheduled run, which may have no record yet.
+struct PlannedRun {
+    let calendar: RunCalendar
+    let sequence: UInt64
+    let minute: LocalMinute
+
+    var id: TaskID { calendar.names.id(due: minute) }
+    var due: DueTime { DueTime(minute, isRepeat: calendar.names.areRepeats) }
+}
+
+/// Decides whether a run that nobody has begun starts, waits or is skipped.
+///
+/// A run's record proves that the earlier runs are out of its way, but not that it is due: each node
+/// checks that by the agreed time, both when it offers the run and when the lock grants it.
+struct RunRules {
+    let schedule: TaskRecord
+    let policy: ScheduleSpec
+    let calendar: RunCalendar
+    let zone: ZoneRules?
+    /// Whether the driver has yet to say if this machine has the zone.
+    let awaitsZone: Bool
+    /// The time that most clocks have passed; `nil` while this node's clock disagrees with them.
+    let time: WallTime?
+    let table: TaskTable
+
+    var isRemoved: Bool { schedule.isCancelRequested || schedule.outcome != nil }
+
+    var timetable: Timetable? {
+        zone.map { Timetable(calendar.expression, in: $0, repeatsAfter: policy.repeatsAfter) }
+    }
+
+    /// Why this node can't tell which runs are due; `nil` when it can.
+    var obstacle: String? {
+        if zone == nil { return "this node lacks the time zone \(policy.zone); install tzdata" }
+        return time == nil ? "this node's clock is not known to agree with most others" : nil
+    }
+
+    /// The run that later ones must wait for, given the lowest unsettled one of the calendar.
+    ///
+    /// That is this one, unless the second runs of a repeated hour come before it. Its record says that
+    /// they are over, also to a node whose time zone data differs from its writer's.
+    func nextRun(from sequence: UInt64, isOverlapAllowed: Bool) -> PlannedRun? {
+        guard let minute = calendar.due(sequence) else { return nil }
+        let run = PlannedRun(calendar: calendar, sequence: sequence, minute: minute)
+        guard let matches = timetable?.repeats(before: minute), table.record(run.id) == nil else {
+            return run
+        }
+        let repeats = calendar.repeats(from: matches.lowerBound)
+        let next = repeats.firstUnsettled(
+            from: repeats.first, isOverlapAllowed: isOverlapAllowed, table)
+        guard let again = repeats.due(next), matches.contains(again) else { return run }
+        return PlannedRun(calendar: repeats, sequence: next, minute: again)
+    }
+
+    /// The verdict on a scheduled run.
+    func verdict(of run: TaskRecord, due: DueTime, mutation: NodeMutation?) -> RunVerdict {
+        if isRemoved {
+            return .skip(gap(from: run).map { RunSkip(.missed, count: $0) } ?? RunSkip(.removed))
+        }
+        guard let zone, let timetable, let time, zone.instant(of: due) <= time else {
+            return mutation.isOn(.trustsRunRows) ? .start : .wait(obstacle ?? "it is not due yet")
+        }
+        let (dueTime, pause) = (zone.instant(of: due), schedule.pause)
+        let wasPaused = !pause.isPaused && dueTime <= pause.resumed
+        // A skip covers consecutive births, so it ends where a repeated hour begins or ends.
+        let last = timetable.lastInRow(from: due, at: wasPaused ? min(time, pause.resumed) : time)
+        let count = calendar.count(from: due.minute, through: last.minute)
+        if pause.isPaused || wasPaused, !mutation.isOn(.firesPausedRuns) {
+            return skip(.paused, count: count, from: run)
+        }
+        let isLastMissed =
+            !wasPaused && timetable.next(after: last).map { zone.instant(of: $0) <= time } == true
+        let missed = isLastMissed ? count : count - 1
+        if missed > 0 || deadline(after: dueTime).map({ $0 <= time }) == true {
+            let cause: OutcomeReason.Skip =
+                wasBlocked(since: dueTime) ? .overlap : missed > 0 ? .missed : .deadline
+            return skip(cause, count: max(missed, 1), from: run)
+        }
+        // Nodes whose time zone data differ do not agree on the place of the second runs.
+        return waitForOverlap {
+            $0.due == nil || $0.due?.isRepeat != due.isRepeat && $0.latestAttempt != nil
+        }
+    }
+
+    /// The verdict on a manual run; neither the clock nor a pause holds it back.
+    func verdict(ofManual run: TaskRecord) -> RunVerdict {
+        waitForOverlap { $0.latestAttempt != nil || $0.due == nil && $0.id < run.id }
+    }
+
+    /// When the verdict on a scheduled run changes by time alone: at its due time, its deadline, or
+    /// the next due time.
+    func nextChange(ofRunDue due: DueTime) -> WallTime? {
+        guard let zone, !isRemoved else { return nil }
+        guard let time else { return Schedules.onceClocksAgree }
+        let dueTime = zone.instant(of: due)
+        let next = timetable?.next(after: due).map { zone.instant(of: $0) }
+        return [dueTime, deadline(after: dueTime), next].compactMap { $0 }.filter { $0 > time }
+            .min()
+    }
+
+    private func deadline(after due: WallTime) -> WallTime? { policy.deadline.map { due + $0 } }
+
+    private func waitForOverlap(with goesFirst: (TaskRecord) -> Bool) -> RunVerdict {
+        guard policy.overlap == .forbid,
+            let other = table.openRuns(of: schedule.id).first(where: goesFirst)
+        else { return .start }
+        return .wait("the schedule forbids overlap, and its run \(other.id) has not ended")
+    }
+
+    /// Whether another run was under way at a time or after it.
+    private func wasBlocked(since time: WallTime) -> Bool {
+        policy.overlap == .forbid
+            && table.runs(of: schedule.id).contains {
+                $0.latestAttempt != nil && $0.closed.map { $0 >= time } ?? true
+            }
+    }
+
+    private func skip(_ why: OutcomeReason.Skip, count: UInt64, from run: TaskRecord) -> RunVerdict
+    {
+        .skip(RunSkip(why, count: min(count, gap(from: run) ?? count)))
+    }
+
+    /// How many runs a skip may cover before it meets one that has a record or was collected.
+    ///
+    /// An open run has such a successor only if two nodes took in the schedule, each with its own start.
+    private func gap(from run: TaskRecord) -> UInt64? {
+        let origin = run.birth.origin
+        let recorded = table.runs(of: schedule.id).map(\.birth).filter { $0.origin == origin }
+            .map(\.sequence)
+        let collected = table.collected.intervals(of: origin.value).map(\.lowerBound)
+        let first = run.birth.sequence
+        return (recorded + collected).filter { $0 > first }.min().map { $0 - first }
+    }
+}

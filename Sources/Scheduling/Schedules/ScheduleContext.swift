@@ -1,0 +1,37 @@
+package import Model
+package import Table
+
+/// What schedules need to know about their node at one moment.
+package struct ScheduleContext {
+    let now: Instant
+    /// What this node's own clock shows, right or wrong.
+    let wall: WallTime
+    /// The time that most clocks have passed; `nil` while this node's clock disagrees with them.
+    let agreedTime: WallTime?
+    /// Why there is no agreed time.
+    let disagreement: String?
+    let ring: CandidateRing
+    /// Whether the node takes work; one that is leaving writes no runs.
+    let isActive: Bool
+    let mutation: NodeMutation?
+    private let agreement: ClockAgreement
+
+    /// Reads the clocks at this instant.
+    package init(
+        _ clock: NodeClock, _ ring: CandidateRing, isActive: Bool, mutation: NodeMutation?,
+        at now: Instant
+    ) {
+        self.now = now
+        self.ring = ring
+        wall = clock.wall.time(at: now)
+        agreedTime = clock.agreedTime(at: now)
+        disagreement = agreedTime == nil ? clock.disagreement(at: now) : nil
+        (self.isActive, self.mutation) = (isActive, mutation)
+        agreement = clock.agreement
+    }
+
+    /// The agreed time by clocks that were read after an instant; `nil` until they are.
+    func agreedTime(since start: Instant) -> WallTime? {
+        agreement.reached(since: start, own: wall, at: now)
+    }
+}

@@ -1,0 +1,51 @@
+package import Cron
+package import Model
+package import Table
+
+/// What a client can ask about schedules.
+package enum ScheduleRequest: Sendable {
+    /// Take in a schedule, given the rules of its time zone; answered like `NodeRequest.submit`.
+    case add(TaskSpec, id: TaskID?, ack: AckLevel, zone: ZoneRules)
+    /// Start no more runs for now; answered by `accepted` once that is on this node's disk.
+    case pause(TaskID)
+    /// Start the runs that are due from now on; answered like `pause`.
+    case resume(TaskID)
+    /// End a schedule; runs that have begun go on. Answered like `pause`.
+    case remove(TaskID)
+    /// Submit an extra run; answered like `NodeRequest.submit`.
+    case runNow(TaskID, id: TaskID?, ack: AckLevel)
+}
+
+/// All that one node knows about a schedule.
+package struct ScheduleStatus: Hashable, Sendable {
+    /// The newest scheduled run that has begun, is queued or was skipped.
+    package struct LastRun: Hashable, Sendable {
+        /// When it was due; `nil` when this node lacks the zone.
+        package var time: WallTime?
+        /// Its ID; `nil` once it has left the history.
+        package var task: TaskID?
+        /// Its state; `nil` once it has left the history.
+        var state: TaskState?
+        /// Why it was skipped, if it was.
+        package var skip: RunSkip?
+    }
+
+    /// The schedule.
+    package var id: TaskID
+    /// What was asked for.
+    package var spec: TaskSpec
+    /// When it was added.
+    package var submitted: WallTime
+    /// Whether it is paused.
+    package var isPaused: Bool
+    /// Whether a user has removed it.
+    package var isRemoved: Bool
+    /// The next due time after now; `nil` while paused, once removed, or without the zone.
+    package var nextRun: WallTime?
+    /// The last scheduled run; `nil` before the first.
+    package var lastRun: LastRun?
+    /// The runs that have not ended, manual ones too, in rising order.
+    package var openRuns: [TaskID]
+    /// Why this node starts no run, apart from a pause; `nil` when nothing is in the way.
+    package var obstacle: String?
+}

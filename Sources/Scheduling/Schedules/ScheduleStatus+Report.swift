@@ -1,0 +1,58 @@
+import Cron
+import Model
+import Table
+
+/// Tells users what a schedule has done and will do.
+extension ScheduleStatus {
+    /// Describes a schedule; `rules` and `next` are `nil` if this version can't read its expression.
+    init(
+        _ record: TaskRecord, _ rules: RunRules?, next: UInt64?, _ table: TaskTable,
+        _ context: ScheduleContext
+    ) {
+        self.init(
+            id: record.id, spec: record.spec, submitted: record.submitted,
+            isPaused: record.pause.isPaused,
+            isRemoved: record.isCancelRequested || record.outcome != nil,
+            openRuns: table.schedules.openRuns(of: record.id))
+        guard let rules, let next else {
+            obstacle = "this node's version can't read the cron expression; upgrade it"
+            return
+        }
+        lastRun = LastRun(rules, next: next)
+        guard !isPaused, !isRemoved else { return }
+        guard let zone = rules.zone else {
+            obstacle = rules.obstacle
+            return
+        }
+        let time = max(rules.time ?? context.wall, zone.instant(of: rules.calendar.start))
+        nextRun = rules.timetable?.next(after: time)
+        obstacle =
+            context.disagreement.map { "this node starts no run: \($0)" }
+            ?? ScheduleStatus.blockingRun(rules, next: next, at: time)
+    }
+
+    /// Names the run behind which a due one waits, if one does.
+    private static func blockingRun(_ rules: RunRules, next: UInt64, at time: WallTime) -> String? {
+        let planned = rules.nextRun(from: next, isOverlapAllowed: rules.policy.overlap == .allow)
+        guard let run = planned.flatMap({ rules.table.record($0.id) }), run.outcome == nil,
+            let due = run.due
+        else { return nil }
+        if run.awaitsVerdict { return rules.verdict(of: run, due: due, mutation: nil).obstacle }
+        guard let following = rules.timetable?.next(after: due),
+            let dueTime = rules.zone?.instant(of: following), dueTime <= time
+        else { return nil }
+        let verb = rules.policy.overlap == .forbid ? "end" : "start"
+        return "a run is due, and waits for run \(run.id) to \(verb)"
+    }
+}
+
+extension ScheduleStatus.LastRun {
+    fileprivate init?(_ rules: RunRules, next: UInt64) {
+        let runs = rules.table.runs(of: rules.schedule.id)
+        let run = runs.last { $0.due != nil && $0.isListed }
+        let settled = rules.isRemoved ? nil : rules.calendar.due(next - 1)
+        guard let due = run?.due ?? settled.map({ DueTime($0) }) else { return nil }
+        self.init(
+            time: rules.zone?.instant(of: due), task: run?.id, state: run?.state, skip: run?.skip)
+    }
+}

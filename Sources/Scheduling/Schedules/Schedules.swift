@@ -1,0 +1,250 @@
+import CRDT
+package import Cron
+import Execution
+package import Lock
+package import Model
+package import Table
+
+/// Runs this node's share of all schedules.
+///
+/// Events only queue a schedule, and `step` serves the queue. Between due times nothing is queued,
+/// and one alarm of the clock waits for the earliest (`Docs/Internals/Decisions/0053`).
+package struct Schedules: Sendable {
+    /// The deadlines of its parts.
+    package enum Timer: Sendable {
+        case step(TaskID)
+        case zone(String)
+        /// Nothing but a call of `step`.
+        case wake
+    }
+
+    /// An alarm for this time rings as soon as this node's clock agrees with the others.
+    static let onceClocksAgree = WallTime(milliseconds: 0)
+    /// An alarm for this time never rings, but keeps the clocks compared.
+    static let never = WallTime(milliseconds: 1 << 48)
+    /// How many schedules one event serves; the rest follows after a millisecond.
+    private static let stepsMax = 64
+    /// How many skipped runs the lock is told of at once.
+    private static let reportedRunsMax = 4_096
+
+    /// Whether this node has `FeatureLevel.schedules`.
+    private let isEnabled: Bool
+    private var tracked: [TaskID: TrackedSchedule] = [:]
+    /// The schedule of each open run; a node that was away may hear only of the run's collection.
+    private var openRuns: [TaskID: TaskID] = [:]
+    private var zones = ZoneCache()
+    private var ready = WorkQueue()
+    private var lastStep: Instant
+    private var deadlines: [TaskID: Instant] = [:]
+    private var alarms: [TaskID: WallTime] = [:]
+    /// The requests that wait until this node's clock is checked.
+    var requests = ScheduleRequests()
+
+    /// Reads the schedules of a restored table.
+    init(_ configuration: some SchedulingSettings, _ table: TaskTable, at now: Instant) {
+        isEnabled = configuration.features >= .schedules
+        lastStep = now
+        for schedule in table.scheduleRecords {
+            for record in [schedule] + table.openRuns(of: schedule.id) { changed(record.id, table) }
+        }
+    }
+
+    // MARK: Events
+
+    /// Takes in a record that has grown, or was granted: a claim that is released changes no record,
+    /// so nothing else would offer the run again.
+    package mutating func changed(_ task: TaskID, _ table: TaskTable) {
+        guard isEnabled, let record = table.record(task),
+            record.spec.scheduleRole != nil
+        else { return }
+        if let schedule = record.spec.schedule {
+            // Of two submissions with one ID, the table may now keep the other.
+            let calendar = RunCalendar(task, schedule)
+            if calendar != tracked[task]?.calendar { tracked[task] = calendar.map { .init($0) } }
+        }
+        openRuns[task] = record.outcome == nil ? record.spec.owningSchedule : nil
+        ready.append(record.spec.owningSchedule ?? task)
+    }
+
+    /// The table has dropped a record.
+    package mutating func collected(_ task: TaskID) {
+        guard !tracked.isEmpty || !openRuns.isEmpty else { return }
+        if tracked[task] != nil { ready.append(task) }
+        if let schedule = openRuns.removeValue(forKey: task) { ready.append(schedule) }
+    }
+
+    /// The driver has read a time zone.
+    package mutating func loaded(_ zone: String, _ rules: ZoneRules?, at now: Instant) -> [Action] {
+        if zones[zone] != rules || rules == nil {
+            for id in tracked.keys.sorted() { ready.append(id) }
+        }
+        return zones.loaded(zone, rules, at: now)
+    }
+
+    /// The agreed time has reached the alarm.
+    package mutating func alarmRang(reached time: WallTime) -> [Action] {
+        for id in alarms.filter({ $0.value <= time }).keys.sorted() {
+            alarms[id] = nil
+            ready.append(id)
+        }
+        return [alarm]
+    }
+
+    /// Acts on a deadline, if it still matters.
+    mutating func expired(_ timer: Timer, _ table: TaskTable, at now: Instant) -> [Action] {
+        switch timer {
+        case .wake: break
+        case .step(let id):
+            guard let due = deadlines[id], due <= now else { break }
+            deadlines[id] = nil
+            ready.append(id)
+        case .zone(let name):
+            let isUsed = table.scheduleRecords.contains { $0.spec.schedule?.zone == name }
+            return zones.expired(name, isUsed: isUsed, at: now)
+        }
+        return []
+    }
+
+    /// The lock has granted a task: says whether the claim may be used, and whether only for a close.
+    ///
+    /// A skip needs this claim, because only its count shows that no attempt went before. A close
+    /// without a claim would also end a run that has started and lost its node.
+    func use(
+        ofClaimOn record: TaskRecord?, _ count: AttemptCount, _ table: TaskTable,
+        _ context: @autoclosure () -> ScheduleContext
+    ) -> (isUsable: Bool, outcome: TaskOutcome?) {
+        guard let record else { return (true, nil) }
+        switch verdict(of: record, table, context()) {
+        case .start: return (true, nil)
+        case .wait: return (false, nil)
+        case .skip(let skip):
+            if count == .first || context().mutation.isOn(.skipsStartedRuns) {
+                return (true, skip.outcome)
+            }
+            let reason = "the node that claimed it was lost, and it is too late to run it again"
+            return (true, TaskOutcome(kind: .lost, reason: OutcomeReason(reason)))
+        }
+    }
+
+    /// The action, with the due time in the environment if it runs one of a schedule's runs.
+    ///
+    /// A manual run is due when it is asked for.
+    func addingDueTime(to action: Action, _ table: TaskTable) -> Action {
+        guard case .supervisor(.run(var claim)) = action, let id = claim.spec.owningSchedule,
+            let run = table.record(claim.id.task)
+        else { return action }
+        let zone = table.record(id)?.spec.schedule.flatMap { zones[$0.zone] }
+        let time = run.due.flatMap { zone?.instant(of: $0) }
+        claim.spec = claim.spec.withDueTime(time ?? run.submitted)
+        return .supervisor(.run(claim))
+    }
+
+    // MARK: Steps
+
+    /// Whether there is a schedule to serve, or a request that may be able to go on.
+    package var hasWork: Bool { !ready.isEmpty || !requests.isEmpty }
+
+    /// When `step` is needed at the latest, apart from timers and the alarm.
+    var nextDeadline: Instant? { ready.isEmpty ? nil : lastStep + .milliseconds(1) }
+
+    /// Serves the requests that waited for the clock, and some of the queued schedules.
+    package mutating func step(_ table: TaskTable, _ context: ScheduleContext) -> [Action] {
+        lastStep = context.now
+        var actions = requests.release(context)
+        var isAlarmNew = !actions.isEmpty
+        for _ in 0..<Self.stepsMax {
+            guard let id = ready.popFirst() else { break }
+            let step = step(id, table, context)
+            actions += step.actions
+            isAlarmNew = isAlarmNew || alarms[id] != step.alarm
+            alarms[id] = step.alarm
+            guard let due = step.deadline, deadlines[id].map({ due < $0 }) ?? true else { continue }
+            deadlines[id] = due
+            actions.append(.timer(.schedules(.step(id)), due: due))
+        }
+        return isAlarmNew ? actions + [alarm] : actions
+    }
+
+    /// Sets the clock's alarm for the earliest time that anything waits for.
+    var alarm: Action {
+        .alarm(.schedules, alarms.values.min() ?? (requests.isEmpty ? nil : Self.never))
+    }
+
+    private mutating func step(_ id: TaskID, _ table: TaskTable, _ context: ScheduleContext)
+        -> TrackedSchedule.Step
+    {
+        guard let rules = rules(of: id, table, context),
+            var step = tracked[id]?.step(rules, context)
+        else {
+            tracked[id] = nil
+            return TrackedSchedule.Step()
+        }
+        step.actions += zones.need(rules.policy.zone)
+        return step
+    }
+
+    // MARK: Queries
+
+    /// What this node may do with a task; `start` for all but the runs that nobody has begun.
+    func verdict(
+        of record: TaskRecord, _ table: TaskTable, _ context: @autoclosure () -> ScheduleContext
+    ) -> RunVerdict {
+        guard record.awaitsVerdict, let id = record.spec.owningSchedule else { return .start }
+        let context = context()
+        guard let schedule = tracked[id], let rules = rules(of: id, table, context) else {
+            return record.due == nil ? .start : .wait("this node does not know its schedule")
+        }
+        return schedule.verdict(of: record, rules, context)
+    }
+
+    /// Why a schedule holds back one of its runs; `nil` when it does not.
+    package func obstacle(to record: TaskRecord) -> String? {
+        guard record.awaitsVerdict else { return nil }
+        return record.spec.owningSchedule.flatMap { tracked[$0]?.obstacles[record.id] }
+    }
+
+    /// What clients see of a schedule; `nil` for any other record.
+    package func status(of record: TaskRecord, _ table: TaskTable, _ context: ScheduleContext)
+        -> ScheduleStatus?
+    {
+        guard record.isSchedule else { return nil }
+        return ScheduleStatus(
+            record, rules(of: record.id, table, context), next: tracked[record.id]?.next, table,
+            context)
+    }
+
+    /// Some births that the table has collected and the lock has not.
+    ///
+    /// The runs that a skip covers never get an entry in the lock, so each skip would leave a gap in
+    /// its set of collected births.
+    package func skippedBirths(_ table: TaskTable, _ lock: LockNode) -> [BirthDot] {
+        var births: [BirthDot] = []
+        func add(from sequence: UInt64, _ names: RunNames) {
+            let first = lock.firstUncollected(from: names.birth(sequence))
+            guard let last = table.lastCollected(from: first), last < RunNames.endSequence
+            else { return }
+            let sequences = (first.sequence...last).prefix(Self.reportedRunsMax - births.count)
+            births += sequences.map(names.birth)
+        }
+        for record in table.scheduleRecords where births.count < Self.reportedRunsMax {
+            guard let calendar = tracked[record.id]?.calendar else { continue }
+            add(from: calendar.first, calendar.names)
+            let repeats = RunNames(schedule: record.id, areRepeats: true)
+            for hour in table.collected.intervals(of: repeats.origin) {
+                add(from: hour.lowerBound, repeats)
+            }
+        }
+        return births
+    }
+
+    private func rules(of id: TaskID, _ table: TaskTable, _ context: ScheduleContext) -> RunRules? {
+        guard let record = table.record(id), let policy = record.spec.schedule,
+            let calendar = tracked[id]?.calendar
+        else { return nil }
+        let zone = zones[policy.zone]
+        return RunRules(
+            schedule: record, policy: policy, calendar: calendar, zone: zone,
+            awaitsZone: zone == nil && !zones.isMissing(policy.zone), time: context.agreedTime,
+            table: table)
+    }
+}

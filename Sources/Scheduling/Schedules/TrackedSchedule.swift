@@ -1,0 +1,145 @@
+import Cron
+import Lock
+import Model
+import Table
+
+/// Moves one schedule on: gives its next run a record when that is due, and closes the schedule once
+/// it has no next run.
+///
+/// Any node may do either. The first node in the schedule's ring does it at once, and the others
+/// only if it is still undone a little later.
+struct TrackedSchedule: Sendable {
+    /// What one step asks of the node.
+    struct Step {
+        var actions: [Action] = []
+        /// When the schedule needs another step, by the monotonic clock and by the agreed time.
+        var deadline: Instant?
+        var alarm: WallTime?
+
+        mutating func wake(at time: WallTime?) {
+            alarm = [alarm, time].compactMap { $0 }.min()
+        }
+    }
+
+    /// How much later each rank of the ring takes its turn; each rank has twice as many nodes.
+    private static let backupDelay: Duration = .seconds(1)
+    /// How long a manual run waits under `forbid`, so that it and the other runs become known everywhere.
+    static let manualRunDelay: Duration = .seconds(2)
+
+    let calendar: RunCalendar
+    /// The sequence of the lowest run that later ones must wait for.
+    private(set) var next: UInt64
+    /// Since when there is something to write, and for which run or schedule.
+    private var needed: (task: TaskID, since: Instant)?
+    private var closeRetry = RetryTimer()
+    /// Until when each queued manual run is held back.
+    private var manualHolds: [TaskID: Instant] = [:]
+    /// Why queued runs waited at the last step.
+    private(set) var obstacles: [TaskID: String] = [:]
+
+    init(_ calendar: RunCalendar) {
+        self.calendar = calendar
+        next = calendar.first
+    }
+
+    /// The verdict on one of the schedule's runs that nobody has begun.
+    func verdict(of run: TaskRecord, _ rules: RunRules, _ context: ScheduleContext) -> RunVerdict {
+        if let due = run.due { return rules.verdict(of: run, due: due, mutation: context.mutation) }
+        let verdict = rules.verdict(ofManual: run)
+        guard verdict == .start, rules.policy.overlap == .forbid, context.ring.count > 1,
+            manualHolds[run.id].map({ $0 > context.now }) ?? true
+        else { return verdict }
+        return .wait("the other nodes are being told of this run, so that none overlaps it")
+    }
+
+    /// Does what is due.
+    mutating func step(_ rules: RunRules, _ context: ScheduleContext) -> Step {
+        var step = Step()
+        reviewQueuedRuns(rules, context, &step)
+        guard rules.schedule.outcome == nil else { return step }
+        if !rules.schedule.pause.isPaused { step.wake(at: Schedules.never) }
+        let isOverlapAllowed =
+            rules.policy.overlap == .allow || context.mutation.isOn(.startsOverlappingRuns)
+        next = calendar.firstUnsettled(from: next, isOverlapAllowed: isOverlapAllowed, rules.table)
+        // Only the zone says whether a repeated hour comes first, which a removal must close too.
+        guard rules.policy.repeatsAfter == nil || !rules.awaitsZone else { return step }
+        if let run = rules.nextRun(from: next, isOverlapAllowed: isOverlapAllowed),
+            !(rules.isRemoved && context.mutation.isOn(.removesScheduleOnFlag))
+        {
+            write(run, rules, context, &step)
+        } else {
+            close(rules.schedule, context, &step)
+        }
+        return step
+    }
+
+    private mutating func reviewQueuedRuns(
+        _ rules: RunRules, _ context: ScheduleContext, _ step: inout Step
+    ) {
+        let holds = manualHolds
+        (manualHolds, obstacles) = ([:], [:])
+        for run in rules.table.openRuns(of: rules.schedule.id) where run.awaitsVerdict {
+            if let due = run.due {
+                step.wake(at: rules.nextChange(ofRunDue: due))
+            } else {
+                let end = holds[run.id] ?? context.now + Self.manualRunDelay
+                manualHolds[run.id] = end
+                if end > context.now { step.deadline.bringForward(to: end) }
+            }
+            obstacles[run.id] = verdict(of: run, rules, context).obstacle
+            step.actions.append(.reconsider(run.id))
+        }
+    }
+
+    /// Gives the next run a record once it is due.
+    ///
+    /// A paused schedule writes nothing: one skip records all its runs when it is resumed. A removed
+    /// one writes its next run at once, because only the close of that run stops a stale node.
+    private mutating func write(
+        _ run: PlannedRun, _ rules: RunRules, _ context: ScheduleContext, _ step: inout Step
+    ) {
+        let id = run.id
+        guard rules.table.record(id) == nil else { return }
+        var submitted = context.wall
+        if !rules.isRemoved {
+            guard !rules.schedule.pause.isPaused, let dueTime = rules.zone?.instant(of: run.due)
+            else {
+                return needed = nil
+            }
+            guard let time = rules.time, dueTime <= time else {
+                needed = nil
+                return step.wake(at: dueTime)
+            }
+            submitted = dueTime
+        }
+        guard isTurn(for: id, context, &step) else { return }
+        let submission = run.calendar.submission(
+            run.sequence, due: run.minute, spec: rules.schedule.spec, time: submitted)
+        step.actions.append(.table(.schedule(ScheduleWrite(kind: .run(id, submission)))))
+    }
+
+    private mutating func close(
+        _ record: TaskRecord, _ context: ScheduleContext, _ step: inout Step
+    ) {
+        guard isTurn(for: record.id, context, &step) else { return }
+        if closeRetry.due == nil || closeRetry.expires(at: context.now) {
+            let outcome = TaskOutcome(kind: .canceled)
+            step.actions.append(.lock(.close(record.id, nil, outcome, birth: record.birth)))
+            closeRetry.start(at: context.now)
+        }
+        step.deadline.bringForward(to: closeRetry.due)
+    }
+
+    /// Whether this node's turn has come; if not, sets a wake-up.
+    private mutating func isTurn(for task: TaskID, _ context: ScheduleContext, _ step: inout Step)
+        -> Bool
+    {
+        let since = needed.flatMap { $0.task == task ? $0.since : nil } ?? context.now
+        needed = (task, since)
+        let place = context.ring.place(for: calendar.names.schedule)
+        let turn = since + Self.backupDelay * (place.bitWidth - place.leadingZeroBitCount)
+        if turn <= context.now, context.isActive { return true }
+        step.deadline.bringForward(to: turn > context.now ? turn : context.now + Self.backupDelay)
+        return false
+    }
+}

@@ -1,0 +1,111 @@
+import Execution
+import Gossip
+import Lock
+import Messaging
+import Model
+import Table
+
+/// Puts candidates off for as long as asking the lock would be futile, or another node's job.
+struct ClaimDelays {
+    let node: NodeID
+    let voids: VoidClaims
+    let membership: Membership
+    let now: Instant
+
+    /// How long a holder has to close or release an ended attempt, or the node that took a cancel
+    /// has to close the task, before others step in.
+    private static let closeWait: Duration = .seconds(2)
+    /// How long all but a task's first candidates wait for the lock to announce that a dead node's
+    /// session has expired, before they ask themselves.
+    private static let expiryWait: Duration = .seconds(30)
+    /// How long a node waits for a canceled task to close before it asks again.
+    static let cancelRetryInterval: Duration = .seconds(5)
+    private static let absenceDelayMin: Duration = .seconds(10)
+    private static let absenceDelayMax: Duration = .seconds(3_600)
+
+    /// Sets when a denied claim is tried again.
+    func retry(
+        _ task: TaskID, after denial: LockDenial, _ record: TaskRecord?, _ stealer: inout Stealer
+    ) {
+        switch denial {
+        case .heldBy(let holder, let token, let retryAfter):
+            // The table shows the task as queued. Either it was just claimed, and a row will say
+            // so, or its release is on the way to the lock. That changes no row, so nothing would
+            // offer the task again. A task that waits for its node may do so for days, though, as
+            // for the original of a copied node.
+            if let record, record.state == .queued, record.spec.onPartition != .wait {
+                let delay = min(retryAfter, closeDelay(of: task, stealer))
+                return stealer.denied(task, retryAfter: delay, at: now)
+            }
+            let delay = record.map { absenceDelay(of: $0, heldBy: holder, token, stealer) }
+            stealer.denied(task, retryAfter: max(retryAfter, delay ?? .zero), at: now)
+            stealer.markHeld(task)
+        case .notBefore(let retryAfter): stealer.denied(task, retryAfter: retryAfter, at: now)
+        case .noSession: stealer.denied(task, retryAfter: .zero, at: now)
+        case .closed, .collected: break
+        }
+    }
+
+    /// Postpones a new candidate.
+    func delay(
+        _ record: TaskRecord, onlyCloses: Bool, _ stealer: inout Stealer
+    ) {
+        let task = record.id
+        // An own attempt that ended before a restart is closed at once: the lock gives the task to
+        // others as soon as the earlier lease is over.
+        let isOwnEnd = record.state.isTerminal && record.latestAttempt?.node == node
+        if onlyCloses, !isOwnEnd {
+            stealer.postpone(task, until: now + closeDelay(of: task, stealer))
+        }
+        if record.state != .queued, let attempt = record.latestAttempt {
+            if !record.state.isTerminal, stealer.lag(for: task) >= 1,
+                membership.member(attempt.node)?.state == .dead,
+                !voids.isExpired(attempt.token, of: attempt.node)
+            {
+                stealer.postpone(task, until: now + Self.expiryWait)
+            }
+            let delay = absenceDelay(of: record, heldBy: attempt.node, attempt.token, stealer)
+            stealer.postpone(task, until: now + delay)
+            if delay > .zero { stealer.markHeld(task) }
+        }
+        stealer.postpone(task, until: now + RestartBackoff.delay(before: record))
+    }
+
+    /// A canceled task that nobody holds is closed by whichever node comes first.
+    func closeCanceled(
+        _ record: TaskRecord, _ stealer: inout Stealer
+    ) -> LockEvent {
+        stealer.postpone(record.id, until: now + Self.cancelRetryInterval)
+        if let attempt = record.latestAttempt {
+            let delay = absenceDelay(of: record, heldBy: attempt.node, attempt.token, stealer)
+            stealer.postpone(record.id, until: now + delay)
+        }
+        return .close(record.id, nil, TaskOutcome(kind: .canceled), birth: record.birth)
+    }
+
+    private func closeDelay(of task: TaskID, _ stealer: Stealer) -> Duration {
+        Self.closeWait * (1 + Int(stealer.lag(for: task)))
+    }
+
+    /// How long not to ask for a task that waits for its absent holder; zero for any other task.
+    func absenceDelay(
+        of record: TaskRecord, heldBy holder: NodeID, _ token: FencingToken,
+        _ stealer: Stealer
+    ) -> Duration {
+        guard record.spec.onPartition == .wait else { return .zero }
+        let state = membership.member(holder)?.state
+        guard state != .evicted, !voids.isForgotten(token, of: holder),
+            voids.isExpired(token, of: holder) || state?.isInReach != true
+        else { return .zero }
+        return Self.absenceDelay(atPlace: stealer.ring.place(for: record.id))
+    }
+
+    /// That delay for the node at this place among the task's candidates.
+    ///
+    /// The task may wait for any length of time. The delay grows with the place, so that many nodes
+    /// ask little more often than few, and one with room still comes soon.
+    static func absenceDelay(atPlace place: Int) -> Duration {
+        min(absenceDelayMin * (1 + place), absenceDelayMax)
+    }
+
+}

@@ -1,0 +1,123 @@
+package import Gossip
+import Messaging
+package import Model
+
+/// Which node and which submitter hold how much, according to the table; kept up with every change of a record.
+package struct HolderIndex: Sendable {
+    /// What one node's tasks add up to.
+    package struct Usage: Sendable {
+        /// How many tasks it runs or has claimed.
+        package var count = 0
+        /// Thousandths of cores; wide, since records come from peers.
+        var cpuMillis: UInt64 = 0
+        /// Bytes of memory; wraps without harm, since what is added is subtracted again.
+        var memoryBytes: UInt64 = 0
+        /// Named resources.
+        var counts = ResourceCounts()
+
+        /// What the tasks reserve together.
+        package var resources: Resources {
+            Resources(
+                cpuMillis: UInt32(clamping: cpuMillis), memoryBytes: memoryBytes, counts: counts)
+        }
+
+        /// Counts one more task.
+        mutating func add(_ resources: Resources) {
+            count += 1
+            cpuMillis &+= UInt64(resources.cpuMillis)
+            memoryBytes &+= resources.memoryBytes
+            counts = counts + resources.counts
+        }
+
+        /// Counts one task less; what was added must be subtracted once.
+        mutating func subtract(_ resources: Resources) {
+            count -= 1
+            cpuMillis &-= UInt64(resources.cpuMillis)
+            memoryBytes &-= resources.memoryBytes
+            counts = counts.left(after: resources.counts)
+        }
+    }
+
+    private var holders:
+        [TaskID: (node: NodeID, resources: Resources, key: QueueKey, isService: Bool)] = [:]
+    private var usages: [NodeID: Usage] = [:]
+    /// The part of that which services hold.
+    private(set) var services: [NodeID: Usage] = [:]
+    private var tasksByNode: [NodeID: Set<TaskID>] = [:]
+    /// What each submitter's tasks reserve.
+    package private(set) var shares = ClusterShares()
+    /// This node's tasks whose room is free; their rows say so only once their logs are stored.
+    private(set) var exited: Set<TaskID> = []
+    /// The revision of the members from which the cluster's capacity was added up.
+    private var membersRevision: UInt64?
+
+    /// What `node` holds.
+    package subscript(node: NodeID) -> Usage { usages[node] ?? Usage() }
+
+    /// The nodes that hold tasks, sorted.
+    package var nodes: [NodeID] { usages.filter { $0.value.count > 0 }.keys.sorted() }
+
+    /// The tasks that `node` holds, sorted.
+    package func tasks(of node: NodeID) -> [TaskID] { (tasksByNode[node] ?? []).sorted() }
+
+    /// The tasks of a submitter that are held, in any order.
+    func tasks(ofSubmitter name: String) -> [TaskID] {
+        holders.compactMap { task, held in held.key.submitter == name ? task : nil }
+    }
+
+    /// Takes note of who holds a task now, `nil` for nobody; returns whether that is news.
+    @discardableResult
+    mutating func update(
+        _ task: TaskID, holder: NodeID?, resources: Resources, key: QueueKey,
+        isService: Bool = false, at now: Instant
+    ) -> Bool {
+        let known = holders[task]
+        guard known?.node != holder else { return false }
+        if let known {
+            usages[known.node]?.subtract(known.resources)
+            if known.isService { services[known.node]?.subtract(known.resources) }
+            tasksByNode[known.node]?.remove(task)
+            shares.released(known.resources, by: known.key)
+        }
+        holders[task] = nil
+        exited.remove(task)
+        guard let holder else { return true }
+        holders[task] = (holder, resources, key, isService)
+        if isService { services[holder, default: Usage()].add(resources) }
+        shares.claimed(resources, by: key, at: now)
+        usages[holder, default: Usage()].add(resources)
+        tasksByNode[holder, default: []].insert(task)
+        return true
+    }
+
+    /// A container of `node`, which is this node, has ended.
+    mutating func markExited(_ task: TaskID, on node: NodeID) {
+        if holders[task]?.node == node { exited.insert(task) }
+    }
+
+    /// The shares without this node's exited tasks.
+    ///
+    /// Counted, a whole-node task would cost its submitter the turn just when the node is free for the next.
+    var liveShares: ClusterShares {
+        var live = shares
+        for task in exited {
+            if let held = holders[task] { live.released(held.resources, by: held.key) }
+        }
+        return live
+    }
+
+    /// Adds up the cluster's capacity again, if the members have changed.
+    mutating func updateCapacity(_ membership: Membership) {
+        guard membersRevision != membership.revision else { return }
+        membersRevision = membership.revision
+        shares.capacity = capacity(of: membership)
+    }
+
+    /// What the members give to tasks; one that takes no tasks counts if it still holds some.
+    package func capacity(of membership: Membership) -> Resources {
+        membership.members.reduce(.zero) { sum, member in
+            let counts = member.state.isInReach && member.metadata.isEligible
+            return counts || self[member.id].count > 0 ? sum + member.metadata.capacity : sum
+        }
+    }
+}

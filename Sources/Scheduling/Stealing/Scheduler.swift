@@ -1,0 +1,455 @@
+package import Content
+package import Execution
+package import Gossip
+package import Lock
+import Messaging
+package import Model
+package import Table
+
+/// Decides which tasks this node claims from the lock, and when.
+///
+/// It offers its `Stealer` every task that nobody seems to work on and that this node could run or
+/// close, and delays those for which asking now would be futile. The lock has the last word.
+package struct Scheduler: Sendable {
+    /// What other components tell it about candidates.
+    package enum Event {
+        /// Other nodes get the first chance at the task until then: it failed here, or its data is elsewhere.
+        case yielded(TaskID, until: Instant)
+        /// The task needs no claim, or is about to be offered afresh.
+        case withdrawn(TaskID)
+        /// A chunk without a row may be claimed, and could have been for some time.
+        indirect case chunkOffered(TaskID, Resources, QueueKey, waited: Duration)
+    }
+
+    /// One pass over the candidates, and the claims that it has gathered.
+    package struct Round {
+        fileprivate var pass: Stealer.Pass
+        fileprivate let mayClaim: Bool
+        fileprivate let gatherings: Gatherings
+        fileprivate var batch: [AcquireRequest] = []
+        /// Whether it asks for nothing more: its last task preempts others, or has ranks.
+        fileprivate var isComplete = false
+
+        /// Asks the lock for the gathered claims.
+        package var request: [Action] {
+            guard !batch.isEmpty else { return [] }
+            return [.claimsRequested(count: batch.count), .lock(.acquire(batch))]
+        }
+    }
+
+    private let node: NodeID
+    private let mutation: NodeMutation?
+    /// Which tasks this node can run at all.
+    private var eligibility: Eligibility
+    /// Whether it has the files of its own that their software needs.
+    package var systemFiles: SystemFiles
+    /// The queue of candidates, and this node's free resources.
+    package private(set) var stealer: Stealer
+    /// Which node holds which task, according to the table.
+    package private(set) var holders = HolderIndex()
+    /// Which of those claims no longer count.
+    package private(set) var voids = VoidClaims()
+    /// Which task may stop preemptible ones here.
+    private var preemptor: Preemptor
+    private var announcer = RoomAnnouncer()
+    private var planner = RoomPlanner()
+    private var rankTurn = RankTurn()
+    /// When each claim that the lock has not answered yet was requested.
+    private var requestTimes: [TaskID: Instant] = [:]
+
+    init(node: NodeID, configuration: some SchedulingSettings, restored: some Sequence<TaskRecord>)
+    {
+        self.node = node
+        mutation = configuration.mutation
+        preemptor = Preemptor(timing: configuration.preemption, mutation: mutation)
+        eligibility = Eligibility(configuration)
+        systemFiles = SystemFiles(takesTasks: configuration.takesTasks, restored: restored)
+        stealer = Stealer(policy: configuration.policy, capacity: configuration.capacity)
+    }
+
+    // MARK: This node's resources
+
+    /// Accounts for a change of this node's containers.
+    package mutating func handle(_ event: CapacityEvent, at now: Instant) -> [Action] {
+        switch event {
+        case .reserved(let resources): stealer.reserve(resources)
+        case .released(let allocation):
+            preemptor.released(allocation.id.task)
+            holders.markExited(allocation.id.task, on: node)
+            stealer.endOveruse(of: allocation.id)
+            stealer.release(allocation.spec.resources, reservedAfter: allocation.pressureReports)
+        case .containerCreated: stealer.made()
+        case .creationFailed(let task, let reason):
+            guard let pause = stealer.couldNotMake(at: now) else { break }
+            let consequence = "this node takes no tasks for \(Int(pause.seconds)) s"
+            return [.warning(about: task, "\(reason); \(consequence)")]
+        }
+        return []
+    }
+
+    /// Changes a candidate.
+    package mutating func handle(_ event: Event, at now: Instant) {
+        switch event {
+        case .yielded(let task, let end): stealer.postpone(task, until: end)
+        case .withdrawn(let task): withdraw(task)
+        case .chunkOffered(let task, let resources, let key, let waited):
+            let generator = SeededGenerator(seed: node.value.low ^ task.value.low)
+            stealer.offer(
+                chunk: task, resources: resources, key: key, waited: waited, at: now,
+                generator: generator)
+        }
+    }
+
+    /// The node's capacity has changed; review the candidates afterwards.
+    package mutating func reconfigure(_ configuration: some SchedulingSettings) {
+        eligibility = Eligibility(configuration)
+        stealer.resize(to: configuration.capacity)
+    }
+
+    /// The machine reports its free memory and disk space.
+    package mutating func pressureReported(_ pressure: MachinePressure) { stealer.felt(pressure) }
+
+    /// Counts each running task at the larger of its reservation and its measured use.
+    package mutating func overuseMeasured(_ excess: [MeasuredUse]) { stealer.setOveruse(excess) }
+
+    /// Sets what limits leave to each submitter; call it before each round.
+    package mutating func limit(to allowances: LimitAllowances) { stealer.limit(to: allowances) }
+
+    /// Requests another round: a wait is over, or something else may allow a claim.
+    package mutating func wake() { stealer.wake() }
+
+    /// When a round is wanted although nothing happens.
+    var nextDeadline: Instant? {
+        var next = stealer.nextPass
+        next.bringForward(to: preemptor.nextDeadline)
+        next.bringForward(to: announcer.nextDeadline)
+        return next
+    }
+
+    // MARK: Candidates
+
+    /// These peers compete for tasks.
+    package mutating func peersChanged(_ peers: [NodeID]) {
+        stealer.ring = CandidateRing(of: node, among: peers)
+    }
+
+    /// Records who holds a task; the record is `nil` when the table no longer has it.
+    package mutating func trackHolder(of task: TaskID, _ record: TaskRecord?, at now: Instant) {
+        let state = record?.state
+        let holder = state == .claimed || state == .running ? record?.latestAttempt?.node : nil
+        let isNew = holders.update(
+            task, holder: holder, resources: record?.spec.resources ?? .zero,
+            key: record.map { QueueKey($0.spec) } ?? QueueKey(),
+            isService: holder != nil && record?.spec.isService == true, at: now)
+        if let record { preemptor.recent.observe(record) }
+        // A new holder ends every delay.
+        if isNew || record == nil { withdraw(task) }
+    }
+
+    /// Makes a task a candidate or withdraws it; this node must not hold its newest attempt.
+    ///
+    /// - Returns: Whether it has just become a candidate to run.
+    mutating func review(
+        _ record: TaskRecord, isSkipped: Bool = false, _ membership: Membership, at now: Instant,
+        using random: inout SeededGenerator
+    ) -> Bool {
+        let onlyCloses =
+            record.isCancelRequested || record.state.isTerminal || isSkipped
+            || record.endsWithRankZero
+        guard isUnattended(record, membership), onlyCloses || mayRun(record.spec) else {
+            withdraw(record.id)
+            return false
+        }
+        // A task that only needs closing fits anywhere, and is queued afresh before all others.
+        let resources = onlyCloses ? .zero : record.demand(on: node, membership)
+        var key = onlyCloses ? .closing : QueueKey(record.spec)
+        // A task on a lost node counts against limits already, and must not wait for itself.
+        if record.state != .queued, stealer.isLimited(key) { key = key.exempt }
+        if stealer.resources(of: record.id) != resources || stealer.key(of: record.id) != key {
+            withdraw(record.id)
+        }
+        guard !stealer.knows(record.id) else { return false }
+        stealer.offer(record.id, resources: resources, key: key, at: now, generator: random.split())
+        delays(membership, at: now).delay(record, onlyCloses: onlyCloses, &stealer)
+        return !onlyCloses
+    }
+
+    /// Makes a rank the one that this node may claim, in place of any other.
+    mutating func offer(
+        _ offer: RankOffer?, _ table: TaskTable, _ membership: Membership, at now: Instant
+    ) {
+        let record = offer.flatMap { table.record($0.rank) }.flatMap {
+            !$0.kind.standsForItself && isUnattended($0, membership) ? $0 : nil
+        }
+        rankTurn.replace(with: offer, record, &stealer, membership, at: now)
+    }
+
+    /// Takes a task out of the queue.
+    package mutating func withdraw(_ task: TaskID) { stealer.remove(task) }
+
+    /// Reviews the tasks of a member whose state has changed.
+    package func memberChanged(_ member: MemberInfo) -> [Action] {
+        // No task waits for an evicted node.
+        if member.state == .evicted { return requeueTasks(of: member.id) }
+        return holders.tasks(of: member.id).map { .reconsider($0) }
+    }
+
+    /// The lock expired a session of `holder`: its claims up to `token` are void.
+    package mutating func sessionExpired(
+        of holder: NodeID, upTo token: FencingToken, _ membership: Membership
+    ) -> [Action] {
+        guard membership.member(holder) != nil, voids.expire(holder, upTo: token) else { return [] }
+        return requeueTasks(of: holder)
+    }
+
+    /// An operator declared `holder` gone for good: nothing waits for its claims up to `token`.
+    package mutating func forgotten(
+        _ holder: NodeID, upTo token: FencingToken, _ membership: Membership
+    ) -> [Action] {
+        guard membership.member(holder) != nil, voids.forget(holder, upTo: token) else { return [] }
+        return requeueTasks(of: holder)
+    }
+
+    // MARK: Claiming
+
+    /// Starts a pass over the candidates; `nil` when there is nothing to ask for.
+    ///
+    /// First it settles whether room is kept for a large task, and whether a task preempts others.
+    /// Without `mayClaim` the round only closes canceled tasks, which may have no other node to do it.
+    package mutating func beginRound(
+        mayAsk: Bool, mayClaim: Bool, _ supervisor: ContainerSupervisor, _ arrays: TaskArrays,
+        _ gatherings: Gatherings,
+        _ table: TaskTable, _ membership: Membership, _ clock: WallClock, at now: Instant
+    ) -> Round? {
+        if stealer.candidateCount > 0 { holders.updateCapacity(membership) }
+        if !mayClaim { stealer.giveUpRoom() }
+        preemptor.rest()
+        let rank = mayClaim ? rankTurn.take(&stealer, table, at: now) : nil
+        let shares = stealer.candidateCount > 1 ? holders.liveShares : holders.shares
+        guard let pass = stealer.beginPass(mayAsk: mayAsk, shares: shares, at: now) else {
+            return nil
+        }
+        var round = Round(pass: pass, mayClaim: mayClaim, gatherings: gatherings)
+        guard mayClaim else { return round }
+        if let rank, let record = table.record(rank.task) {
+            (round.batch, round.isComplete) = ([ask(for: rank, record, at: now)], true)
+            return round
+        }
+        func admits(_ task: TaskID) -> Bool {
+            RankTurn.admits(task, &stealer, gatherings, table, membership, at: now)
+        }
+        if let favored = stealer.favored, !admits(favored) { stealer.lookAgain() }
+        let passed = stealer.passedTasks(in: pass, lead: preemptor.timing.roomWait, at: now)
+            .filter { admits($0.task) }
+        // Only a pass that could claim something can give room away.
+        if !passed.isEmpty || stealer.favored != nil && pass.topPriority != nil {
+            let keepers = RoomKeepers(
+                holders: holders, table: table, membership: membership,
+                stuck: supervisor.stuckResources,
+                now: clock.time(at: now))
+            planner.review(passed, &stealer, keepers, arrays, at: now)
+        }
+        guard supervisor.hasPreemptible, preemptor.mayLook(at: now) else { return round }
+        let rules = preemptor.rules(
+            supervisor.preemptible, stealer, holders, table, at: clock.time(at: now))
+        let waiter = preemptor.look(
+            rules, priorityMin: pass.topPriority ?? .min, overdueAfter: pass.overdueAfter, arrays,
+            membership, at: now)
+        if let waiter, !admits(waiter.task) {
+            preemptor.denied(waiter.task, at: now)
+        } else if let waiter, let record = arrays.candidate(waiter.task, table) {
+            round.batch = [ask(for: Stealer.Choice(waiter), record, at: now)]
+            round.isComplete = true
+        }
+        return round
+    }
+
+    /// Gathers the candidates whose wait is over.
+    ///
+    /// - Returns: The close of a canceled task, which needs no claim: give it to the lock, then call
+    ///   again. `nil` when the round is complete.
+    package mutating func advance(
+        _ round: inout Round, _ arrays: TaskArrays, _ table: TaskTable, _ membership: Membership,
+        _ content: ContentService, at now: Instant
+    ) -> LockEvent? {
+        let backfill = stealer.keptRoom.map {
+            Backfill(kept: $0, shares: holders.shares, content: content, table: table, now: now)
+        }
+        let admitsAll = mutation.isOn(.givesKeptRoomAway)
+        func mayBackfill(_ task: TaskID) -> Bool {
+            admitsAll || arrays.candidate(task, table).flatMap { backfill?.admits($0) } == true
+        }
+        while round.batch.count < Stealer.batchMax, !round.isComplete,
+            let choice = stealer.next(
+                of: &round.pass, onlyCloses: !round.mayClaim, at: now, mayBackfill: mayBackfill)
+        {
+            guard let record = arrays.candidate(choice.task, table) else { continue }
+            if record.isCancelRequested, !record.state.isTerminal {
+                return delays(membership, at: now).closeCanceled(record, &stealer)
+            }
+            guard round.mayClaim else {
+                stealer.postpone(record.id, until: now + ClaimDelays.cancelRetryInterval)
+                continue
+            }
+            guard RankTurn.admits(record.id, &stealer, round.gatherings, table, membership, at: now)
+            else { continue }
+            if let first = round.batch.first,
+                planner.needsLook(at: choice.task, after: first.task, stealer)
+            {
+                stealer.lookAgain()
+                return nil
+            }
+            if choice.isBackfill, let backfill, backfill.givesWay(record.spec) {
+                preemptor.lend(backfill.kept, to: record.id, at: now)
+            }
+            round.batch.append(ask(for: choice, record, at: now))
+            round.isComplete = !record.kind.startsAlone
+        }
+        return nil
+    }
+
+    /// Tells the peers for which task this node keeps room, if that has changed.
+    package mutating func announceRoom(
+        _ arrays: TaskArrays, _ membership: Membership, at now: Instant
+    )
+        -> [Action]
+    {
+        announcer.announce(
+            stealer.favored.map(arrays.owner), membership, nodeCount: stealer.ring.count, at: now)
+    }
+
+    /// Measures how long the lock took to grant a claim.
+    mutating func timeGrant(of id: ContainerID, at now: Instant) -> [Action] {
+        guard let requested = requestTimes.removeValue(forKey: id.task) else { return [] }
+        return [.claimTook(id, now - requested)]
+    }
+
+    /// The lock granted a claim: the task is run, closed, or released again.
+    ///
+    /// `isUsable` says that the node is active, and that the grant is for its current session.
+    /// `failure` is how the task ends if it is known that it cannot start.
+    mutating func granted(
+        _ id: ContainerID, _ session: SessionID, _ count: AttemptCount, _ record: TaskRecord?,
+        _ membership: Membership, isUsable: Bool, failure: TaskOutcome?,
+        _ supervisor: ContainerSupervisor, _ table: TaskTable, at now: WallTime
+    ) -> [Action] {
+        let reserved = stealer.answered(id.task)
+        let (request, loan) = preemptor.granted(id.task)
+        withdraw(id.task)
+        let release = Action.lock(.release(id.task, id.token, after: nil, notBefore: .zero))
+        guard let record, isUsable else { return [release] }
+        if var outcome = record.reportedOutcome {
+            if mutation.isOn(.closesWithoutOutputs) {
+                outcome.reason = OutcomeReason(outcome.reason.text)
+            }
+            // The last holder reported an end, and was lost before the lock heard of it. Running
+            // the task again, or calling it canceled, would undo what a client may have read.
+            return [.lock(.close(id.task, id.token, outcome))]
+        }
+        if isBeingStored(record, membership) { return [release] }
+        if record.isCancelRequested {
+            return [.lock(.close(id.task, id.token, TaskOutcome(kind: .canceled)))]
+        }
+        if let failure { return [.lock(.close(id.task, id.token, failure))] }
+        // Any node may claim a task only to close it, and reserves nothing for that. If a newer
+        // row made the task runnable meanwhile, eligibility, room and limits are unchecked.
+        let spec = record.spec
+        var claim = Claim(id: id, session: session, spec: spec, count: count)
+        claim.preemptionCount = record.preemptionCount(before: id.token)
+        var hasRoom = reserved == spec.resources || stealer.hasRoom(for: spec.resources)
+        if let request {
+            // Tasks may have ended meanwhile, and shares may have changed.
+            let victims = preemptor.rules(supervisor.preemptible, stealer, holders, table, at: now)
+                .victims(for: request.waiter, request.key, byShare: request.byShare)
+            for victim in victims ?? [] where victim.ground != .keptRoom {
+                let isLower = victim.key.priority < request.key.priority
+                invariant(
+                    isLower || request.byShare && victim.key.priority == request.key.priority,
+                    "\(victim.id) outranks its preemptor")
+            }
+            hasRoom = victims != nil
+            claim.preemptions = (victims ?? []).map {
+                Preemption(
+                    victim: $0.id, chunk: $0.chunk, task: record.listedID, ground: $0.ground)
+            }
+        }
+        guard mayRun(spec), hasRoom, claim.serve(table, beside: supervisor.liveRanks),
+            spec.resources.fits(within: reserved ?? .zero) || !stealer.isLimited(QueueKey(spec))
+        else { return [release, .reconsider(id.task)] }
+        preemptor.confirm(loan, to: id.task)
+        return [.supervisor(.run(claim))]
+    }
+
+    /// The lock denied a claim: what was reserved for it is free.
+    package mutating func denied(_ task: TaskID, at now: Instant) {
+        preemptor.denied(task, at: now)
+        stealer.answered(task)
+        requestTimes[task] = nil
+    }
+
+    /// Sets when a denied claim is tried again.
+    package mutating func scheduleRetry(
+        of task: TaskID, after denial: LockDenial, _ record: TaskRecord?, _ membership: Membership,
+        at now: Instant
+    ) {
+        delays(membership, at: now).retry(task, after: denial, record, &stealer)
+    }
+
+    /// The session is over, so the lock will not answer the outstanding claims.
+    package mutating func abandonClaims(at now: Instant) {
+        for task in stealer.askedTasks { denied(task, at: now) }
+    }
+
+    // MARK: Queries
+
+    /// Whether this node is known to be able to run a task, once it has room.
+    func mayRun(_ spec: TaskSpec) -> Bool {
+        eligibility.check(spec) == nil
+            && (systemFiles.missing(for: spec) == [] || mutation.isOn(.ignoresSystemFiles))
+    }
+
+    /// Every known reason why this node can't run a task.
+    package func obstacles(to spec: TaskSpec) -> [Ineligibility] {
+        eligibility.reasons(against: spec)
+            + (systemFiles.missing(for: spec) ?? []).map(Ineligibility.missingFile)
+    }
+
+    // MARK: Rules
+
+    /// Whether no other node works on the task, as far as this one can tell.
+    func isUnattended(_ record: TaskRecord, _ membership: Membership) -> Bool {
+        guard record.outcome == nil else { return false }
+        guard let attempt = record.latestAttempt, record.state != .queued else { return true }
+        // The holder reported an end but has not closed the task; somebody must.
+        if record.state.isTerminal { return true }
+        if attempt.node == node || isBeingStored(record, membership) { return false }
+        if voids.isExpired(attempt.token, of: attempt.node) { return true }
+        return !membership.isReachable(attempt.node)
+    }
+
+    private mutating func ask(for choice: Stealer.Choice, _ record: TaskRecord, at now: Instant)
+        -> AcquireRequest
+    {
+        stealer.ask(for: choice)
+        requestTimes[record.id] = now
+        return AcquireRequest(
+            task: record.id, birth: record.birth, restart: record.spec.restart,
+            attemptsMax: record.spec.attemptsMax, onPartition: record.spec.onPartition)
+    }
+
+    /// Whether the program has exited on a reachable peer, which will report that even without a lease.
+    private func isBeingStored(_ record: TaskRecord, _ membership: Membership) -> Bool {
+        guard let attempt = record.latestAttempt, attempt.isStoringOutputs else { return false }
+        return attempt.node != node && membership.isReachable(attempt.node)
+    }
+
+    /// The rules by which candidates are put off, at this instant.
+    func delays(_ membership: Membership, at now: Instant) -> ClaimDelays {
+        ClaimDelays(node: node, voids: voids, membership: membership, now: now)
+    }
+
+    /// Offers a node's tasks afresh, without the delays that they had.
+    private func requeueTasks(of holder: NodeID) -> [Action] {
+        holders.tasks(of: holder).flatMap { [.scheduler(.withdrawn($0)), .reconsider($0)] }
+    }
+}

@@ -1,0 +1,492 @@
+package import Model
+package import Table
+
+/// What a node could take, and when it asks for it: stealing without table, lock and membership.
+///
+/// `Scheduler` tells it of tasks on which nobody works, and asks the lock for what it names. Studies of
+/// many nodes drive the same value (`Docs/Studies.md`, "Fidelity"): what is decided about stealing
+/// belongs here.
+package struct Stealer: Sendable {
+    private typealias Candidate = StealQueue.Candidate
+
+    /// How long the node waits before it asks.
+    private let policy: StealPolicy
+    /// What it has left for tasks.
+    private var free: FreeResources
+    /// Where the node stands among those who could take tasks.
+    package var ring: CandidateRing
+    /// The tasks that it could claim.
+    private(set) var queue = QueueLines()
+    /// The line at which the next pass begins: `LineOrder.nextStart`.
+    private var firstLine = 0
+    /// Tasks that the lock was asked for, what they reserve, and how many reports there were by then.
+    private var asked: [TaskID: (resources: Resources, reports: Int)] = [:]
+    /// What it keeps free for a task that does not fit yet.
+    private var kept: KeptRoom?
+    /// When it looks again for a task that needs that.
+    private var nextLook = Instant.zero
+    /// When the first wait or rest that is not over ends, as far as the last pass has seen.
+    package private(set) var nextPass: Instant?
+    /// Whether something has changed since then that may let the node ask.
+    package private(set) var isPassNeeded = false
+
+    /// How many claims one request to the lock may hold.
+    package static let batchMax = 64
+    /// How many of the oldest candidates of a line are weighed, of those that find room and are not put off.
+    package static let windowCount = StealQueue.windowCount
+    /// For so many reports of the machine a program may go without the memory that it has asked for,
+    /// and nobody else gets it: half a minute, with one every two seconds.
+    static let reportsMax = 15
+    /// The shortest time after which a denied claim is tried again.
+    package static let retryAfterMin: Duration = .milliseconds(50)
+
+    /// A node without tasks.
+    package init(
+        policy: StealPolicy, capacity: Resources, ring: CandidateRing = CandidateRing()
+    ) {
+        self.policy = policy
+        free = FreeResources(capacity: capacity)
+        self.ring = ring
+    }
+
+    /// Gives tasks another capacity from now on.
+    mutating func resize(to capacity: Resources) { free.capacity = capacity }
+
+    /// Sets what limits leave to each submitter; each pass needs that afresh.
+    mutating func limit(to allowances: LimitAllowances) { queue.limit(to: allowances) }
+
+    /// Whether limits may hold back the tasks of a line.
+    func isLimited(_ key: QueueKey) -> Bool {
+        !key.isExempt && queue.allowances[key.submitter] != nil
+    }
+
+    // MARK: Candidates
+
+    /// How many tasks the node could claim if it had room.
+    var candidateCount: Int { queue.count }
+
+    /// Whether the task is among them, or the lock was asked for it.
+    package func knows(_ task: TaskID) -> Bool { queue.key(of: task) != nil || asked[task] != nil }
+
+    /// What a candidate would reserve; `nil` when the task is none.
+    func resources(of task: TaskID) -> Resources? { queue[task]?.resources }
+
+    /// The line in which a candidate waits; `nil` when the task is none.
+    func key(of task: TaskID) -> QueueKey? { queue.key(of: task) }
+
+    /// How far the node is behind the first candidate of a task, in ranks.
+    package func lag(for task: TaskID) -> Double { policy.lag(at: ring.place(for: task)) }
+
+    /// How long the node leaves a task to the candidates before it.
+    func rankDelay(for task: TaskID) -> Duration { policy.rule.shortestWait(lag: lag(for: task)) }
+
+    /// Nobody works on a task, as of `now`; it must not be known yet.
+    package mutating func offer(
+        _ task: TaskID, resources: Resources, key: QueueKey = QueueKey(), at now: Instant,
+        generator: SeededGenerator
+    ) {
+        let revision = queue.revision
+        queue.insert(task, resources: resources, key: key, at: now, generator: generator)
+        // It may have a higher priority than all others, and must not be overtaken even once.
+        if queue.revision != revision, !hasRoom(for: resources) { nextLook = .zero }
+        isPassNeeded = true
+    }
+
+    /// Offers a chunk of an array that could have been claimed for some time already.
+    ///
+    /// Only a few of an array's chunks are candidates at once. The wait counts from that earlier
+    /// time, as it would in a backlog of plain tasks, but the place in the order counts from `now`.
+    mutating func offer(
+        chunk: TaskID, resources: Resources, key: QueueKey, waited: Duration, at now: Instant,
+        generator: SeededGenerator
+    ) {
+        offer(chunk, resources: resources, key: key, at: now, generator: generator)
+        queue.withLine(of: chunk) { $0.markChunk(chunk, claimableSince: now - waited) }
+    }
+
+    /// The task is not to be claimed before `instant`.
+    package mutating func postpone(_ task: TaskID, until instant: Instant) {
+        queue.withLine(of: task) { $0.postpone(task, until: instant) }
+    }
+
+    /// Somebody works on the task, or nobody needs to any more.
+    package mutating func remove(_ task: TaskID) {
+        queue.remove(task)
+        if kept?.task == task { giveUpRoom() }
+    }
+
+    /// The node keeps no room any more, and looks at once for the next task that needs it.
+    mutating func giveUpRoom() {
+        guard kept != nil else { return }
+        (kept, nextLook, isPassNeeded) = (nil, .zero, true)
+    }
+
+    /// The next pass looks for overtaken tasks, however recently one did.
+    mutating func lookAgain() { nextLook = .zero }
+
+    /// The lock has not granted a claim, and names the time after which there is any sense in another.
+    package mutating func denied(_ task: TaskID, retryAfter: Duration, at now: Instant) {
+        postpone(task, until: now + max(retryAfter, Stealer.retryAfterMin))
+        if kept?.task == task { kept = nil }
+    }
+
+    /// A task is not to be claimed for a while, which a pass has found out.
+    mutating func rest(_ task: TaskID, for time: Duration, at now: Instant) {
+        denied(task, retryAfter: time, at: now)
+        nextPass.bringForward(to: queue[task]?.notBefore)
+    }
+
+    /// Somebody holds a task, whose node is perhaps away: no room is kept for it until it is offered anew.
+    mutating func markHeld(_ task: TaskID) {
+        queue.withLine(of: task) { $0.markHeld(task) }
+    }
+
+    // MARK: Asking
+
+    /// A look at the candidates that the node has room for, in the order in which it prefers them.
+    package struct Pass: Sendable {
+        fileprivate let shares: ClusterShares
+        fileprivate let contention: Contention
+        fileprivate var order: LineOrder
+        /// Whether the node's room is too small for a line with a backlog.
+        ///
+        /// All nodes are nearly full then, so it waits for its rank only, and not for its load.
+        fileprivate let hasLeftoverRoom: Bool
+        /// The tasks that the pass has named.
+        fileprivate var named: Set<TaskID> = []
+        /// The lines from which it has named a chunk.
+        fileprivate var chunkLines: Set<Int> = []
+        /// How many more tasks it may name that only need closing.
+        fileprivate var closesLeft = Stealer.windowCount
+
+        /// The highest priority of a task that has room; `nil` if none has.
+        var topPriority: Int32? { order.entries.map(\.priority).max() }
+        /// See `Contention.overdueAfter`.
+        var overdueAfter: Duration { contention.overdueAfter }
+    }
+
+    /// Begins a look at the candidates; `nil` when the node is to ask for none of them.
+    ///
+    /// At most one request is under way: while it is, more candidates gather, and the next request
+    /// takes them together. Nor does a node ask while it has no lease, or the like: `mayAsk`.
+    package mutating func beginPass(
+        mayAsk: Bool, shares: ClusterShares = ClusterShares(), at now: Instant
+    ) -> Pass? {
+        isPassNeeded = false
+        nextPass = nil
+        guard mayAsk, asked.isEmpty, queue.count > 0 else { return nil }
+        nextPass = queue.endRests(at: now)
+        free.endRest(at: now)
+        nextPass.bringForward(to: free.restEnd)
+        if let kept, !kept.resources.fits(within: free.room(beside: .zero)) { self.kept = nil }
+        if let kept, !queue.isWithinLimit(kept.task) { (self.kept, nextLook) = (nil, .zero) }
+        let contention = Contention(policy, ring, shares, at: now)
+        let order = LineOrder(&queue, from: firstLine, fitting: room, shares, contention, at: now)
+        firstLine = order.nextStart
+        let hasLeftoverRoom =
+            order.entries.contains { !$0.isOverdue }
+            && queue.hasBlockedLine(
+                since: now - contention.overdueAfter, room: room, capacity: free.capacity)
+        return Pass(
+            shares: shares, contention: contention, order: order, hasLeftoverRoom: hasLeftoverRoom)
+    }
+
+    /// The next task to ask for; `nil` when there is no other.
+    ///
+    /// It counts towards its submitter's share for the rest of the pass. `mayBackfill` says which tasks
+    /// may use kept room.
+    package mutating func next(
+        of pass: inout Pass, onlyCloses: Bool = false, at now: Instant,
+        mayBackfill: (TaskID) -> Bool = { _ in false }
+    ) -> Choice? {
+        let closing = nextToClose(in: &pass, at: now).map { Choice($0) }
+        guard
+            let choice = closing ?? (onlyCloses ? nil : nextToRun(in: &pass, mayBackfill, at: now))
+        else { return nil }
+        pass.named.insert(choice.task)
+        return choice
+    }
+
+    private mutating func nextToClose(in pass: inout Pass, at now: Instant) -> Candidate? {
+        guard pass.closesLeft > 0, let line = queue.line(of: .closing),
+            queue.oldest(in: line, fitting: .zero) != nil,
+            let candidate = best(in: line, fitting: .zero, pass, backlog: nil, at: now)
+        else {
+            pass.closesLeft = 0
+            return nil
+        }
+        pass.closesLeft -= 1
+        return candidate
+    }
+
+    private mutating func nextToRun(
+        in pass: inout Pass, _ mayBackfill: (TaskID) -> Bool, at now: Instant
+    ) -> Choice? {
+        let room = room
+        if pass.order.revision != queue.revision {
+            pass.order = LineOrder(
+                &queue, from: 0, fitting: room, pass.shares, pass.contention, at: now)
+        }
+        while let entry = pass.order.first {
+            var (unkept, isLending) = (room, false)
+            if let kept, !pass.order.outranks(entry, kept), !pass.named.contains(kept.task) {
+                if let favored = dueFavored(in: pass, at: now) { return Choice(favored) }
+                unkept = room.left(after: kept.resources)
+                isLending = !kept.resources.fits(within: room)
+            }
+            // A backlog in another line shows that no node is idle, so the steal delay has nothing
+            // to sort, and would only give this room to a task that should come later.
+            let backlog = pass.order.entries.first { $0.isOverdue && $0.line != entry.line }
+            var found = best(in: entry.line, fitting: unkept, pass, backlog: backlog, at: now)
+            let isBackfill = found == nil && isLending
+            if isBackfill {
+                found = best(
+                    in: entry.line, fitting: room, pass, backlog: backlog, at: now,
+                    among: mayBackfill)
+            }
+            if let found {
+                pass.order.charge(found.resources, to: entry, at: now)
+                if found.isChunk { pass.chunkLines.insert(entry.line) }
+                return Choice(found, isBackfill: isBackfill)
+            }
+            // An array's window is refilled with the lock's answer: its turn must not go to others.
+            if pass.chunkLines.contains(entry.line), !asked.isEmpty { return nil }
+            dropLines(from: &pass, with: entry, room: room, at: now)
+        }
+        return nil
+    }
+
+    /// Drops a line that has nothing to claim, and with it all others that plainly have nothing.
+    ///
+    /// One at a time, they would cost the square of their number.
+    private mutating func dropLines(
+        from pass: inout Pass, with done: LineOrder.Entry, room: Resources, at now: Instant
+    ) {
+        let before = pass
+        let backlog = pass.order.entries.first(where: \.isOverdue)
+        pass.order.remove { entry in
+            guard entry.line != done.line, queue.queues[entry.line].mayFit(within: room)
+            else { return true }
+            return !entry.isOverdue && !before.chunkLines.contains(entry.line)
+                && best(in: entry.line, fitting: room, before, backlog: backlog, at: now)
+                    == nil
+        }
+    }
+
+    /// The task for which room is kept, if it fits and its wait is over.
+    private mutating func dueFavored(in pass: Pass, at now: Instant) -> Candidate? {
+        guard let task = kept?.task, !pass.named.contains(task), let favored = queue[task],
+            hasRoom(for: favored.resources), queue.isWithinLimit(task)
+        else { return nil }
+        let due = earliestClaim(of: favored, lag: lag(for: task))
+        if due <= now { return favored }
+        nextPass.bringForward(to: due)
+        return nil
+    }
+
+    /// Of a line's tasks that may be claimed now, the one whose turn comes first on this node.
+    ///
+    /// Ranks go by the members of now: a node that starts is offered its whole backlog before it has
+    /// heard of anybody, and all nodes would ask for the same tasks.
+    private mutating func best(
+        in line: Int, fitting room: Resources, _ pass: Pass, backlog: LineOrder.Entry?,
+        at now: Instant, among isIncluded: (TaskID) -> Bool = { _ in true }
+    ) -> Candidate? {
+        var best: Candidate?
+        var (bestTurn, placeToBeat) = (Instant.distantFuture, Int.max)
+        var wake = nextPass
+        func isBeaten(_ task: TaskID, since: Instant) -> Bool {
+            since < bestTurn && ring.place(for: task) >= placeToBeat
+        }
+        queue.queues[line].scanWindow(fitting: room, except: isBeaten) { candidate in
+            guard candidate.since < bestTurn else { return false }
+            let place = ring.place(for: candidate.task)
+            guard !pass.named.contains(candidate.task), isIncluded(candidate.task)
+            else { return true }
+            let lag = policy.lag(at: place)
+            let turn = candidate.turn(lag: lag)
+            guard turn < bestTurn else {
+                // Younger tasks from this place on come later still.
+                if !candidate.isChunk { placeToBeat = place }
+                return true
+            }
+            let due =
+                pass.hasLeftoverRoom && policy.rule.candidates != nil
+                ? candidate.notBefore + policy.rule.shortestWait(lag: lag)
+                : earliestClaim(of: candidate, lag: lag)
+            func isAdmitted(before backlog: LineOrder.Entry) -> Bool {
+                pass.contention.admits(
+                    place: place, waited: now - candidate.notBefore,
+                    earlyFraction: pass.order.earlyFraction,
+                    displacesLarger: !backlog.resources.fits(within: candidate.resources))
+            }
+            if due <= now || backlog.map(isAdmitted) == true {
+                (best, bestTurn, placeToBeat) = (candidate, turn, candidate.isChunk ? .max : place)
+            } else {
+                wake.bringForward(to: due)
+            }
+            return true
+        }
+        nextPass = wake
+        return best
+    }
+
+    /// The lock is asked for a task that a pass has named.
+    package mutating func ask(for choice: Choice) {
+        reserve(choice.resources)
+        queue.spendAllowance(on: choice.task)
+        asked[choice.task] = (choice.resources, reportCount)
+    }
+
+    /// The lock has answered for a task that it was asked for, or will not.
+    ///
+    /// - Returns: What was reserved for the request; `nil` when there was none.
+    @discardableResult
+    package mutating func answered(_ task: TaskID) -> Resources? {
+        guard let (resources, reports) = asked.removeValue(forKey: task) else { return nil }
+        release(resources, reservedAfter: reports)
+        return resources
+    }
+
+    /// Whether the lock has still to answer.
+    package var isAsking: Bool { !asked.isEmpty }
+
+    /// The tasks for which it has, in rising order.
+    var askedTasks: [TaskID] { asked.keys.sorted() }
+
+    /// When a task may be claimed with the load that the node has now.
+    private func earliestClaim(of candidate: Candidate, lag: Double) -> Instant {
+        // Who had to wait for the lock waits for its turn after that: else all would ask at once.
+        candidate.notBefore + wait(for: candidate.resources, lag: lag, candidate.generator)
+    }
+
+    /// How long the node waits after it hears of a task, with the load that it has now.
+    ///
+    /// `lag` is from `lag(for:)`, and `generator` is the one with which the task is offered.
+    package func wait(
+        for resources: Resources, lag: Double, _ generator: SeededGenerator
+    ) -> Duration {
+        var generator = generator
+        let offer = StealOffer(
+            load: (free.taken + resources).dominantShare(of: free.capacity), lag: lag,
+            taskCount: free.reserved.count, cores: Double(free.capacity.cpuMillis) / 1_000)
+        return policy.wait(for: offer, using: &generator)
+    }
+
+    // MARK: Room
+
+    /// What the machine has left beside all bookkeeping, as its driver said last.
+    package var pressure: MachinePressure? { free.pressure }
+
+    /// How many such reports there were.
+    package var reportCount: Int { free.reportCount }
+
+    /// Whether a task would fit if the running tasks used no more than they reserve.
+    package func isBlockedByOveruse(_ resources: Resources) -> Bool {
+        (free.reserved.resources + resources).fits(within: free.capacity)
+            && !(free.taken + resources).fits(within: free.capacity)
+    }
+
+    /// What the node has left for one more task.
+    private var room: Resources { free.room() }
+
+    /// What it would have left once tasks that take so much have ended.
+    func room(freeing freed: Resources) -> Resources { free.room(freeing: freed) }
+
+    /// Whether there is room for one more task that asks for so much.
+    package func hasRoom(for resources: Resources) -> Bool { resources.fits(within: room) }
+
+    /// The room that the node keeps until others have ended.
+    ///
+    /// Inlined into other types, reading it crashes the optimiser of Swift 6.3.
+    @inline(never)
+    package var keptRoom: KeptRoom? { kept }
+
+    /// The task that it is for.
+    var favored: TaskID? { keptRoom?.task }
+
+    /// The tasks that this pass would overtake although they come first, the oldest of each size.
+    ///
+    /// None shortly after the last look. While room is kept, only those of a higher priority.
+    package mutating func passedTasks(in pass: Pass, lead: Duration? = nil, at now: Instant)
+        -> [PassedTask]
+    {
+        guard now >= nextLook, pass.order.revision == queue.revision, let next = pass.order.first
+        else { return [] }
+        let levelMin = kept.map { $0.level + 1 } ?? .min
+        guard queue.keys.contains(where: { Int($0.priority) >= levelMin }) else { return [] }
+        let passed = PassedTask.all(
+            in: &queue, before: next, pass.order, priorityMin: levelMin,
+            lead: lead ?? PassedTask.lead, room: room,
+            capacity: free.capacity, at: now)
+        // Most nodes with room never ask for a given task, and need not work out whether they may.
+        var trial = pass
+        guard passed.isEmpty || kept != nil || nextToRun(in: &trial, { _ in false }, at: now) != nil
+        else { return [] }
+        nextLook = now + Stealer.lookInterval
+        return passed
+    }
+
+    /// The node takes nothing that comes later until the task has started, here or elsewhere.
+    mutating func keepRoom(for passed: PassedTask) {
+        kept = KeptRoom(
+            task: passed.task, resources: passed.resources,
+            key: queue.key(of: passed.task) ?? QueueKey(), level: passed.level)
+    }
+
+    /// The kept room may be free at this time, unless that was to be sooner.
+    mutating func limitBackfill(to end: Instant) {
+        if let known = kept?.backfillEnd { kept?.backfillEnd = min(known, end) }
+    }
+
+    /// How often the node looks for tasks that are passed over, at most.
+    static let lookInterval: Duration = .seconds(1)
+
+    /// The node has a task, and keeps room for it.
+    package mutating func reserve(_ resources: Resources) { free.reserve(resources) }
+
+    /// What was reserved, once for each task, is free again; `reports` is what `reportCount` was by then.
+    package mutating func release(_ resources: Resources, reservedAfter reports: Int) {
+        free.release(resources, reservedAfter: reports)
+        isPassNeeded = true
+    }
+
+    /// Sets how far each running container exceeds its reservation.
+    mutating func setOveruse(_ excess: [MeasuredUse]) {
+        free.overuse.replace(with: excess)
+        isPassNeeded = true
+    }
+
+    /// How far a container exceeds its reservation.
+    func overuse(of container: ContainerID) -> Resources { free.overuse[container] }
+
+    /// A container has ended: it uses nothing any more.
+    mutating func endOveruse(of container: ContainerID) { free.overuse.remove(container) }
+
+    /// The driver says what the machine has left.
+    mutating func felt(_ pressure: MachinePressure) {
+        free.felt(pressure)
+        isPassNeeded = true
+    }
+
+    /// Whether the node takes no tasks for a while, since it could not make a container.
+    package var isResting: Bool { free.restEnd != nil }
+
+    /// The node could not make a container, and rests; returns for how long, or `nil` if it did so already.
+    ///
+    /// With room again at once it would be the least loaded node, and go through the whole queue.
+    mutating func couldNotMake(at now: Instant) -> Duration? {
+        let rest = free.rest(at: now)
+        if rest != nil { isPassNeeded = true }
+        return rest
+    }
+
+    /// The node has made a container: nothing hinders it any more.
+    mutating func made() {
+        if isResting { isPassNeeded = true }
+        free.recover()
+    }
+
+    /// Something outside has changed that may let the node ask.
+    mutating func wake() { isPassNeeded = true }
+}

@@ -1,0 +1,121 @@
+import Execution
+import Gossip
+package import Model
+import Table
+
+/// Knows whether this node has the files of its own that open tasks' software needs.
+///
+/// Tasks with the same list of files share one answer. The driver is asked about one list at a time:
+/// at once about a new one, and about all again with each housekeeping, since files are
+/// installed and removed while a daemon runs.
+package struct SystemFiles: Sendable {
+    private struct Need: Sendable {
+        var tasks: Set<TaskID> = []
+        /// Those of the tasks that no node has.
+        var queued: Set<TaskID> = []
+        /// `nil` until the driver has answered.
+        var missing: [String]?
+    }
+
+    /// So many entries of `due` may be outdated, beyond one for each list.
+    static let dueSlack = 64
+
+    private let takesTasks: Bool
+    private var needs: [[String]: Need] = [:]
+    private var lists: [TaskID: [String]] = [:]
+    /// The lists to ask about; the last comes first.
+    private(set) var due: [[String]] = []
+    private var asked: [String]?
+
+    /// Reads the tasks of a restored table; the first housekeeping begins to check them.
+    init(takesTasks: Bool, restored records: some Sequence<TaskRecord>) {
+        self.takesTasks = takesTasks
+        for record in records { track(record.id, record) }
+        due = []
+    }
+
+    // MARK: Events
+
+    /// A task's record has changed; it is `nil` when the table no longer has it.
+    mutating func taskChanged(_ task: TaskID, _ record: TaskRecord?) -> [Action] {
+        track(task, record)
+        return askNext()
+    }
+
+    /// Checks all lists again, unless the last round is still under way.
+    package mutating func recheck() -> [Action] {
+        if due.isEmpty, asked == nil {
+            due = needs.keys.sorted { $0.lexicographicallyPrecedes($1) }
+        }
+        return askNext()
+    }
+
+    /// The driver has answered; returns the tasks for which that is news, and the next question.
+    package mutating func checked(missing: [String]) -> (tasks: [TaskID], next: [Action]) {
+        var tasks: [TaskID] = []
+        if let list = asked, let need = needs[list], need.missing != missing {
+            needs[list]?.missing = missing
+            tasks = need.tasks.sorted()
+        }
+        asked = nil
+        return (tasks, askNext())
+    }
+
+    // MARK: Queries
+
+    /// The files that the node lacks for a task; `nil` while that is not known.
+    func missing(for spec: TaskSpec) -> [String]? {
+        let list = spec.hostFiles
+        return list.isEmpty ? [] : needs[list]?.missing
+    }
+
+    /// What peers are to know: files for which tasks wait, with each task's first before any second.
+    package var missingForQueued: [String] {
+        let ranked = needs.values.filter { !$0.queued.isEmpty }
+            .flatMap { ($0.missing ?? []).enumerated().map { ($0.offset, $0.element) } }
+            .sorted { $0 < $1 }
+        var seen: Set<String> = []
+        let files = ranked.map(\.1).filter { seen.insert($0).inserted }
+        return Array(files.prefix(NodeReport.missingFilesMax))
+    }
+
+    // MARK: Helpers
+
+    var dueMax: Int { 2 * needs.count + Self.dueSlack }
+
+    private mutating func track(_ task: TaskID, _ record: TaskRecord?) {
+        guard takesTasks else { return }
+        guard let record, record.outcome == nil else { return forget(task) }
+        let list = record.spec.hostFiles
+        // Two submissions with one ID may have different specs, until the table has chosen.
+        if !lists.isEmpty, lists[task] != list { forget(task) }
+        guard !list.isEmpty else { return }
+        if needs[list] == nil { due.append(list) }
+        lists[task] = list
+        needs[list, default: Need()].tasks.insert(task)
+        if record.state == .queued {
+            needs[list]?.queued.insert(task)
+        } else {
+            needs[list]?.queued.remove(task)
+        }
+    }
+
+    private mutating func forget(_ task: TaskID) {
+        guard let list = lists.removeValue(forKey: task) else { return }
+        needs[list]?.tasks.remove(task)
+        needs[list]?.queued.remove(task)
+        if needs[list]?.tasks.isEmpty == true { needs[list] = nil }
+        guard due.count > dueMax else { return }
+        var seen: Set<[String]> = []
+        due = due.filter { needs[$0] != nil && seen.insert($0).inserted }
+    }
+
+    private mutating func askNext() -> [Action] {
+        while asked == nil, let list = due.popLast() {
+            guard needs[list] != nil else { continue }
+            asked = list
+            return [.checkSystemFiles(list)]
+        }
+        return []
+    }
+}

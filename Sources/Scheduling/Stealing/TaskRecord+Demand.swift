@@ -1,0 +1,24 @@
+package import Gossip
+package import Model
+import Table
+
+/// A task that gave way for lack of memory waits for as much as it used then.
+///
+/// With its small reservation alone it would start again at once, beside the task that displaced it.
+extension TaskRecord {
+    /// The most memory that an attempt used when it gave way, in bytes; `nil` if none did.
+    var displacedMemoryBytes: UInt64? {
+        attempts.lazy.filter { $0.phase == .lost && $0.exit?.wasOutOfMemory == true }
+            .compactMap { $0.usage?.memoryPeakBytes }.max()
+    }
+
+    /// What must be free on a node before it claims the task; never more than that node has.
+    package func demand(on node: NodeID, _ membership: Membership) -> Resources {
+        var demand = spec.resources
+        guard let used = displacedMemoryBytes,
+            let capacity = membership.member(node)?.metadata.capacity
+        else { return demand }
+        demand.memoryBytes = max(demand.memoryBytes, min(used, capacity.memoryBytes))
+        return demand
+    }
+}

@@ -1,0 +1,176 @@
+import CRDT
+package import Model
+
+/// How a chunk ended, by its committed close.
+///
+/// A chunk has one close. If a recovered lock commits a second one, the later case wins, so a
+/// chunk that once counted as ended for the concurrency limit always does.
+package enum ChunkEnd: UInt8, Comparable, CaseIterable, Sendable {
+    /// It was closed because its array was stopped.
+    case stopped
+    /// Its node was lost, and it may not run again.
+    case lost
+    /// A member failed, or its container could not be started.
+    case failed
+    /// All its members succeeded.
+    case complete
+
+    /// The end that an outcome stands for.
+    package init(_ kind: TaskOutcome.Kind) {
+        switch kind {
+        case .canceled: self = .stopped
+        case .lost: self = .lost
+        case .failed: self = .failed
+        case .complete: self = .complete
+        }
+    }
+
+    /// The end in the lowest two bits of a number.
+    init(lowBitsOf number: UInt64) { self = ChunkEnd(rawValue: UInt8(number & 3)) ?? .stopped }
+
+    /// The kind of the chunk's outcome.
+    package var kind: TaskOutcome.Kind {
+        switch self {
+        case .stopped: .canceled
+        case .lost: .lost
+        case .failed: .failed
+        case .complete: .complete
+        }
+    }
+
+    /// Whether the chunk keeps its row for as long as its array is kept.
+    var keepsRow: Bool { self == .lost || self == .failed }
+
+    /// Orders as the cases are listed.
+    package static func < (left: ChunkEnd, right: ChunkEnd) -> Bool {
+        left.rawValue < right.rawValue
+    }
+}
+
+/// How an array's chunks ended: a grow-only map, kept as runs of equal ends.
+package struct ArraySummary: Lattice, Hashable, Sendable {
+    /// Consecutive chunks that ended in the same way.
+    package struct Run: Hashable, Sendable {
+        /// Their numbers.
+        package var chunks: ClosedRange<Int>
+        /// How they ended.
+        package var end: ChunkEnd
+    }
+
+    /// In rising order; neighbours with the same end are one run.
+    package private(set) var runs: [Run] = []
+
+    /// The most runs; a join that needs more changes nothing.
+    ///
+    /// The limits on failed, running and stopped chunks keep a real array below it.
+    static let runsMax = 1 << 17
+    /// No summary's encoding is larger: the runs of two million chunks average under three bytes.
+    static let sizeBytesMax = 3 * runsMax
+
+    /// Makes a summary without ends.
+    init() {}
+
+    /// Whether no chunk has ended.
+    var isEmpty: Bool { runs.isEmpty }
+
+    /// How a chunk ended; `nil` if that is not known.
+    package subscript(number: Int) -> ChunkEnd? {
+        let index = firstRun(endingAtOrAfter: number)
+        return index < runs.count && runs[index].chunks.contains(number) ? runs[index].end : nil
+    }
+
+    /// Adds one chunk's end; returns whether the summary has grown.
+    @discardableResult
+    mutating func insert(_ number: Int, _ end: ChunkEnd) -> Bool {
+        let index = firstRun(endingAtOrAfter: number)
+        let near = max(index - 1, 0)..<min(index + 2, runs.count)
+        return merge([Run(chunks: number...number, end: end)], into: near)
+    }
+
+    /// Adds all ends of another summary; returns whether this one has grown.
+    @discardableResult
+    mutating func join(_ other: ArraySummary) -> Bool {
+        !other.isEmpty && merge(other.runs, into: runs.indices)
+    }
+
+    /// The ends of the first `count` chunks.
+    func prefix(_ count: Int) -> ArraySummary {
+        guard let last = runs.last, last.chunks.upperBound >= count else { return self }
+        var prefix = ArraySummary()
+        prefix.runs = runs.prefix { $0.chunks.lowerBound < count }.map {
+            Run(chunks: $0.chunks.clamped(to: 0...count - 1), end: $0.end)
+        }
+        return prefix
+    }
+
+    private mutating func merge(_ theirs: [Run], into part: Range<Int>) -> Bool {
+        let merged = ArraySummary.merged(runs[part], theirs[...])
+        guard runs.count - part.count + merged.count <= ArraySummary.runsMax,
+            !merged.elementsEqual(runs[part])
+        else { return false }
+        runs.replaceSubrange(part, with: merged)
+        return true
+    }
+
+    /// Walks both lists from one boundary of a run to the next.
+    private static func merged(_ left: ArraySlice<Run>, _ right: ArraySlice<Run>) -> [Run] {
+        var (left, right) = (left, right)
+        var merged: [Run] = []
+        var next = 0
+        while !left.isEmpty || !right.isEmpty {
+            let lowest = min(
+                left.first?.chunks.lowerBound ?? .max, right.first?.chunks.lowerBound ?? .max)
+            let first = max(next, lowest)
+            var (last, end) = (Int.max, ChunkEnd.stopped)
+            func take(_ run: Run?) {
+                guard let run else { return }
+                let hasBegun = run.chunks.lowerBound <= first
+                last = min(last, hasBegun ? run.chunks.upperBound : run.chunks.lowerBound - 1)
+                if hasBegun { end = max(end, run.end) }
+            }
+            take(left.first)
+            take(right.first)
+            if let before = merged.last, before.end == end, before.chunks.upperBound + 1 == first {
+                merged[merged.count - 1].chunks = before.chunks.lowerBound...last
+            } else {
+                merged.append(Run(chunks: first...last, end: end))
+            }
+            next = last + 1
+            if left.first?.chunks.upperBound == last { left.removeFirst() }
+            if right.first?.chunks.upperBound == last { right.removeFirst() }
+        }
+        return merged
+    }
+
+    private func firstRun(endingAtOrAfter number: Int) -> Int {
+        runs.partitionPoint { $0.chunks.upperBound < number }
+    }
+}
+
+extension ArraySummary: WireCodable {
+    /// Writes each run's distance from the one before, and its length together with its end.
+    package func encode(into writer: inout ByteWriter) {
+        var next = 0
+        writer.list(runs) { writer, run in
+            writer.varint(UInt64(run.chunks.lowerBound - next))
+            writer.varint(UInt64(run.chunks.count - 1) << 2 | UInt64(run.end.rawValue))
+            next = run.chunks.upperBound + 1
+        }
+    }
+
+    /// Reads a summary within the bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        let countMax = UInt64(ArraySpec.chunkCountMax)
+        var next = 0
+        for _ in 0..<(try reader.varint(max: UInt64(ArraySummary.runsMax))) {
+            let first = next + Int(try reader.varint(max: countMax))
+            let lengthAndEnd = try reader.varint(max: countMax << 2)
+            let last = first + Int(lengthAndEnd >> 2)
+            let end = ChunkEnd(lowBitsOf: lengthAndEnd)
+            guard last < ArraySpec.chunkCountMax else { throw .outOfBounds }
+            guard first > next || runs.last?.end != end else { throw .notCanonical }
+            runs.append(Run(chunks: first...last, end: end))
+            next = last + 1
+        }
+    }
+}

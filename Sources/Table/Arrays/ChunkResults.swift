@@ -1,0 +1,54 @@
+package import Model
+
+/// The results of an array's closed chunks at one moment; cheap to take, and readable on any thread.
+package struct ChunkResults: Sendable {
+    /// How one chunk ended, and what it left.
+    package struct Chunk: Sendable {
+        /// Its number in the array.
+        package let number: Int
+        /// How it ended.
+        package let kind: TaskOutcome.Kind
+        /// What it left.
+        package let outputs: AttemptOutputs
+    }
+
+    private let pages: [(number: Int, page: ResultPage)]
+    /// The chunks whose result is only in their rows.
+    private let unpaged: [Chunk]
+
+    /// Takes an array's results from its pages and rows.
+    package init(of array: TaskID, _ table: TaskTable) {
+        pages = table.resultPages(of: array)
+        unpaged = table.chunkRows(of: array).compactMap { row in
+            guard let number = row.spec.chunk?.number, let outcome = row.outcome,
+                !table.isPaged(ChunkID(array: array, number: number))
+            else { return nil }
+            return Chunk(number: number, kind: outcome.kind, outputs: outcome.reason.outputs)
+        }
+    }
+
+    /// How many results there are.
+    package var count: Int { pages.reduce(unpaged.count) { $0 + $1.page.count } }
+
+    /// Visits the chunks with numbers below a limit, in rising order.
+    package func forEach(below limit: Int = .max, _ body: (Chunk) -> Void) {
+        var rows = unpaged[...]
+        for (number, page) in pages where number * ResultPage.chunkCount < limit {
+            for (position, result) in page.entries {
+                let chunk = number * ResultPage.chunkCount + position
+                guard chunk < limit else { break }
+                while let row = rows.first, row.number < chunk { body(rows.removeFirst()) }
+                body(Chunk(number: chunk, kind: result.end.kind, outputs: result.outputs))
+            }
+        }
+        for row in rows where row.number < limit { body(row) }
+    }
+}
+
+extension TaskTable {
+    /// Whether a result page on this node has a chunk's result.
+    package func isPaged(_ chunk: ChunkID) -> Bool {
+        let (page, position) = chunk.number.quotientAndRemainder(dividingBy: ResultPage.chunkCount)
+        return resultPage(page, of: chunk.array)?.contains(position) == true
+    }
+}

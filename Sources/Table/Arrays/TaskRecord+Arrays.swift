@@ -1,0 +1,111 @@
+import Model
+
+/// What only arrays and their parts have, and the records that are derived from an array's.
+extension TaskRecord {
+    /// Where folded results are kept: an array has only a summary, a result page only a page.
+    struct Folded: Hashable, Sendable {
+        var summary = ArraySummary()
+        var page = ResultPage()
+
+        var isEmpty: Bool { summary.isEmpty && page.isEmpty }
+
+        @discardableResult
+        mutating func join(_ other: Folded) -> Bool {
+            let hasSummaryGrown = summary.join(other.summary)
+            return page.join(other.page) || hasSummaryGrown
+        }
+
+        /// As much as a record with this spec can have, whatever a peer has sent.
+        func fitted(to spec: TaskSpec) -> Folded {
+            switch spec.arrayRole {
+            case .array(let array): Folded(summary: summary.prefix(array.chunkCount))
+            case .results: Folded(page: page)
+            case .chunk, nil: Folded()
+            }
+        }
+    }
+
+    /// How long a chunk of several members may run beyond their timeouts and grace periods.
+    static let chunkTimeoutMargin: Duration = .seconds(10)
+    /// How many bytes a chunk's spec is longer than its array's at most.
+    static let chunkSpecGrowthBytesMax = 64
+
+    /// How the chunks ended, as far as that was folded; empty unless this is an array.
+    package var summary: ArraySummary { content.folded.summary }
+    /// The results of chunks; empty unless this is a result page.
+    package var results: ResultPage { content.folded.page }
+
+    /// Whether this is a result page.
+    package var isResultPage: Bool {
+        if case .results = spec.arrayRole { true } else { false }
+    }
+
+    /// Whether results are folded into this record, so that it may change without pause.
+    var takesResults: Bool { isResultPage || spec.array != nil }
+
+    /// One of this array's chunks before anything has happened to it; `nil` if there is no such chunk.
+    package func queuedChunk(_ number: Int) -> TaskRecord? {
+        guard let array = spec.array, (0..<array.chunkCount).contains(number) else { return nil }
+        var chunk = ChunkSpec(
+            array: id, number: number, indices: array.indices(ofChunks: number...number),
+            entries: array.entries)
+        var spec = spec
+        if chunk.hasSeveralMembers, let timeout = spec.timeout {
+            chunk.memberTimeout = timeout
+            let total = (timeout + spec.grace) * chunk.indices.count + TaskRecord.chunkTimeoutMargin
+            // A century stands for any longer time: sums of times must fit 64 bits.
+            spec.timeout = max(min(total, .seconds(100 * 365 * 86_400)), timeout)
+        }
+        spec.arrayRole = .chunk(chunk)
+        spec.checkpoint = spec.checkpoint?.ofMember(chunk.indices[0])
+        let names = PartNames(array: id)
+        return part(names.id(ofChunk: number), names.birth(ofChunk: number), spec)
+    }
+
+    /// One of this array's result pages, empty.
+    func emptyPage(_ number: Int) -> TaskRecord {
+        // A spec without a command cannot be read.
+        var spec = TaskSpec(command: ["results"])
+        spec.arrayRole = .results(array: id, page: number)
+        let names = PartNames(array: id)
+        return part(names.id(ofPage: number), names.birth(ofPage: number), spec)
+    }
+
+    private func part(_ id: TaskID, _ birth: BirthDot, _ spec: TaskSpec) -> TaskRecord {
+        TaskRecord(
+            id: id, submission: Box(Submission(birth: birth, spec: spec, submitted: submitted)))
+    }
+
+    /// This queued chunk with the close and the attempt that a result tells of.
+    func ended(with result: ChunkResult) -> TaskRecord {
+        let outcome = result.outcome
+        var delta = TaskDelta(id: id, dots: [])
+        let time = result.ended ?? result.started ?? submitted
+        delta.close = Close(outcome: outcome, token: result.token, time: time)
+        if let token = result.token {
+            var row = AttemptRow(
+                token: token, session: .none, node: result.node ?? .none, phase: outcome.kind.phase)
+            (row.count, row.exit, row.reason) = (result.count, outcome.exit, outcome.reason)
+            (row.claimed, row.started, row.ended) = (result.started, result.started, result.ended)
+            row.usage = result.usage
+            delta.rows = [row]
+        }
+        var record = self
+        _ = record.join(delta)
+        return record
+    }
+}
+
+extension TaskKind {
+    /// An array is listed, its chunks run, and its pages keep their results.
+    init(_ role: ArrayRole) {
+        self =
+            switch role {
+            case .array: TaskKind(runs: false)
+            case .chunk(let chunk): TaskKind(owner: chunk.array, isFolded: true)
+            case .results(let array, _):
+                TaskKind(
+                    owner: array, hasState: false, runs: false, isQueued: false, isFolded: true)
+            }
+    }
+}

@@ -1,0 +1,77 @@
+import CRDT
+package import Model
+
+/// Collection of chunks and result pages.
+///
+/// A complete or stopped chunk goes once its fold is stable. All other parts go with their array, and so
+/// does a member that has resumed from a checkpoint, for the files of its earlier attempts.
+extension TaskTable {
+    /// Whether an array was collected with all its parts.
+    package func isCollected(array: TaskID) -> Bool {
+        isCollected(PartNames(array: array).collectionMark)
+    }
+
+    /// Drops the chunks whose results every peer has, and parts whose array does not come.
+    mutating func collectParts(stable: UInt64, _ io: inout TableIO) {
+        foldRevisions.forget(upTo: stable)
+        // The row must be stable too: the lock's leader frees an entry when it drops the row.
+        let due = parts.folded(upTo: stable, atMost: TaskTable.collectedAtOnceMax)
+            .compactMap { tasks[$0] }
+            .filter { $0.revision <= stable && hasRoom(forCollected: $0.births) }
+        drop(due, &io)
+        if configuration.mutation.isOn(.collectsUnfoldedChunks) {
+            drop(records.filter { $0.kind.isFolded && $0.outcome?.kind == .complete }, &io)
+        }
+        reviewOrphans(&io)
+    }
+
+    /// Drops rows of one array's chunks, and keeps their results.
+    ///
+    /// A closed chunk stays until its array's record has arrived, because only that can hold its end.
+    mutating func drop(chunks: [TaskRecord], of id: TaskID, _ io: inout TableIO) {
+        var dropped = chunks
+        if !isCollected(array: id), !configuration.mutation.isOn(.collectsUnfoldedChunks) {
+            if let array = tasks[id] {
+                fold(chunks, into: array, at: io.now)
+                // The page must name a chunk's trees before the chunk ceases to.
+                tellGrown(&io)
+            } else {
+                for chunk in chunks { collect(chunk.birth) }
+                dropped.removeAll { $0.close != nil }
+            }
+        }
+        for chunk in dropped { remove(chunk, &io) }
+    }
+
+    /// Collects all births that an array's parts can have, and drops the parts that are here.
+    mutating func dropParts(of array: TaskID, _ io: inout TableIO) {
+        guard !configuration.mutation.isOn(.keepsPartsOfCollectedArrays) else { return }
+        collect(PartNames.sequences, of: PartNames(array: array).origin)
+        for part in partRows(of: array) { remove(part, &io) }
+    }
+
+    /// Deals with parts whose array has arrived at last, or was lost with the only disks that had it.
+    private mutating func reviewOrphans(_ io: inout TableIO) {
+        let wait = max(configuration.retention, TableConfiguration.stallWait)
+        let arrays = parts.takeAwaited { [tasks] id, since in
+            tasks.position(of: id) != nil || io.now - since >= wait
+        }
+        for array in arrays {
+            guard tasks[array] == nil else {
+                drop(chunkRows(of: array).filter { isCollected($0.birth) }, &io)
+                continue
+            }
+            for part in partRows(of: array) {
+                if part.close != nil || part.isResultPage, hasRoom(forCollected: part.births) {
+                    remove(part, &io)
+                } else {
+                    parts.awaitArray(array, from: io.now)
+                }
+            }
+        }
+    }
+
+    private func partRows(of array: TaskID) -> [TaskRecord] {
+        chunkRows(of: array) + parts.pages(of: array).compactMap { tasks[$0.id] }
+    }
+}

@@ -1,0 +1,133 @@
+import CRDT
+package import Model
+
+/// What only tasks with `--nodes` and their ranks have.
+extension TaskRecord {
+    /// How many bytes a rank's spec is longer than its task's at most.
+    package static let rankSpecGrowthBytesMax = 64
+
+    /// Whether this is a rank other than 0, which users do not see as a task.
+    package var isRank: Bool { spec.owningTask != nil }
+
+    /// What rank 0 has last told the others.
+    package var roster: Roster? { content.roster?.content }
+
+    /// The numbers of this task's other ranks; none for any other record.
+    package var otherRanks: Range<Int> { 1..<(spec.leadsRanks ? spec.rankCount : 1) }
+
+    /// Whether the task is lost if its rank 0 is; finding that out must need no room, which the others hold.
+    package var endsWithRankZero: Bool {
+        guard spec.leadsRanks, state != .queued, let row = latestAttempt else { return false }
+        return !spec.runsAgain(after: .loss, row.count)
+    }
+
+    /// The row of this claim.
+    package func row(_ token: FencingToken) -> AttemptRow? { attempts.last { $0.token == token } }
+
+    /// A rank's last claim for one attempt of its task.
+    package func row(serving attempt: FencingToken) -> AttemptRow? {
+        attempts.last { $0.reason.rankZero == attempt }
+    }
+
+    /// The submission of one of this task's other ranks.
+    ///
+    /// Rank 0 alone decides when it runs. Its claim takes the variables, the dependencies and the
+    /// checkpoint from the task's record.
+    fileprivate func submission(ofRank number: Int) -> Submission {
+        var spec = spec
+        spec.ranks?.part = RankSpec.Part(task: id, birth: birth, number: number)
+        (spec.restart, spec.attemptsMax) = (.always, nil)
+        (spec.environment, spec.dependencies, spec.checkpoint) = ([], [], nil)
+        (spec.scheduleRole, spec.notBefore) = (nil, nil)
+        (spec.options.hasInput, spec.options.terminal) = (false, nil)
+        return Submission(
+            birth: RankNames(task: id).birth(of: number), spec: spec, submitted: submitted)
+    }
+
+    /// Which rank this is; `nil` without `--nodes`.
+    package var rankNumber: Int? { spec.ranks?.number }
+
+    /// The part of a checkpoint that a rank has left for rank 0 to merge, while that may need it.
+    package var finalPart: Checkpoint? {
+        isRank && outcome == nil ? latestAttempt?.outputs.checkpoint : nil
+    }
+}
+
+/// Writes, finds and collects the records of ranks.
+extension TaskTable {
+    /// Joins a roster into its task; the ranks get their records when it first gathers.
+    mutating func write(_ roster: Roster, of id: TaskID, at now: Instant) {
+        mutate(id, at: now) { $0.boxedRoster = Box(roster) }
+        guard roster.stage == .gathering, let task = tasks[id] else { return }
+        for number in task.otherRanks where rank(number, of: id) == nil {
+            let submission = task.submission(ofRank: number)
+            guard !isCollected(submission.birth) else { continue }
+            var delta = TaskDelta(id: RankNames(task: id).id(of: number), dots: [])
+            delta.submission = submission
+            if tasks[delta.id] == nil { joinOwn(delta, at: now) }
+        }
+    }
+
+    /// The record of a rank other than 0, if it is here.
+    package func rank(_ number: Int, of task: TaskID) -> TaskRecord? {
+        tasks[RankNames(task: task).id(of: number)].flatMap {
+            $0.spec.owningTask == task ? $0 : nil
+        }
+    }
+
+    /// Those records of a task's other ranks that are here.
+    package func ranks(of task: TaskRecord) -> [TaskRecord] {
+        task.otherRanks.compactMap { rank($0, of: task.id) }
+    }
+
+    /// Whether a rank was collected, or somebody has submitted a task under its ID.
+    package func isGone(rank number: Int, of task: TaskID) -> Bool {
+        let names = RankNames(task: task)
+        guard let record = tasks[names.id(of: number)] else {
+            return isCollected(names.birth(of: number))
+        }
+        return record.spec.owningTask != task
+    }
+
+    /// Whether the ends of all ranks are here that a task's outcome counts; its close may come first.
+    package func hasRankResults(of task: TaskRecord) -> Bool {
+        guard task.spec.leadsRanks, let attempt = task.outcome?.reason.rankZero else { return true }
+        return task.otherRanks.allSatisfy { number in
+            rank(number, of: task.id)?.row(serving: attempt).map { $0.phase > .lost }
+                ?? isGone(rank: number, of: task.id)
+        }
+    }
+
+    /// Whether a record is a rank that stays for its task, which shows its results.
+    func isKeptForTask(_ record: TaskRecord) -> Bool {
+        record.spec.owningTask.map { tasks[$0] != nil } ?? false
+    }
+
+    /// Lets the ended ranks of a task that has left the table follow it.
+    mutating func expireRanks(of task: TaskRecord, at now: Instant) {
+        for rank in ranks(of: task) {
+            guard let time = rank.closed else { continue }
+            closed.evict(TaskHistory.Rank(closed: time, id: rank.id), at: now)
+            closed.postpone(rank.id, until: now)
+        }
+    }
+}
+
+extension TaskSpec {
+    /// On how many nodes the task runs.
+    package var rankCount: Int { ranks?.count ?? 1 }
+
+    /// What all ranks need together, if each needs so much.
+    package func total(_ resources: Resources) -> Resources {
+        (1..<rankCount).reduce(resources) { sum, _ in sum + resources }
+    }
+}
+
+extension TaskKind {
+    /// Rank 0 is the task itself; the others follow its roster.
+    init(_ ranks: RankSpec) {
+        let task = ranks.part?.task
+        self.init(
+            owner: task, isQueued: task == nil, startsAlone: false, standsForItself: task == nil)
+    }
+}

@@ -1,0 +1,142 @@
+package import Model
+
+/// A task's two highest checkpoints, and whether the last try to take one failed; both only grow.
+///
+/// It is a field of the record and not of an attempt's row, which is joined whole: there a checkpoint
+/// could lose to an older one, or go with the row of a lost node.
+package struct CheckpointRegister: Hashable, Sendable {
+    /// The result of a try that recorded no checkpoint.
+    package struct Note: Hashable, Sendable {
+        /// The attempt that the note is about.
+        package var token: FencingToken
+        /// Drawn like a checkpoint's.
+        var sequence: UInt64
+        /// `nil` only from release 0.3.0, where an unchanged folder ends a warning.
+        var failure: CheckpointFailure?
+
+        /// Makes a note.
+        package init(token: FencingToken, sequence: UInt64, failure: CheckpointFailure? = nil) {
+            (self.token, self.sequence, self.failure) = (token, sequence, failure)
+        }
+
+        fileprivate func precedes(_ other: Note) -> Bool {
+            guard (token, sequence) == (other.token, other.sequence) else {
+                return (token, sequence) < (other.token, other.sequence)
+            }
+            return text.lexicographicallyPrecedes(other.text)
+        }
+
+        private var text: [UInt8] {
+            failure.map { Array("\($0.cause.rawValue) \($0.detail)".utf8) } ?? []
+        }
+    }
+
+    /// How many checkpoints are kept.
+    package static let countMax = 2
+
+    /// Newest first.
+    package private(set) var checkpoints: [Checkpoint] = []
+    /// The newest note about a checkpoint that was not stored.
+    package private(set) var note: Note?
+
+    /// Makes the register of one change.
+    package init(_ checkpoint: Checkpoint? = nil, note: Note? = nil) {
+        checkpoints = checkpoint.map { [$0] } ?? []
+        self.note = note
+    }
+
+    /// Why the last try failed, unless a later one has succeeded.
+    package var warning: CheckpointFailure? {
+        guard let note, let newest = checkpoints.first else { return note?.failure }
+        return (newest.token, newest.sequence) < (note.token, note.sequence) ? note.failure : nil
+    }
+
+    /// The highest sequence that an attempt is known to have used.
+    package func lastSequence(of token: FencingToken) -> UInt64? {
+        let used = checkpoints.filter { $0.token == token }.map(\.sequence)
+        return (used + (note.map { $0.token == token ? [$0.sequence] : [] } ?? [])).max()
+    }
+
+    @discardableResult
+    mutating func join(_ other: CheckpointRegister) -> Bool {
+        let before = self
+        let all = checkpoints + other.checkpoints.filter { !checkpoints.contains($0) }
+        checkpoints = Array(all.sorted(by: >).prefix(CheckpointRegister.countMax))
+        if let theirs = other.note, note?.precedes(theirs) != false { note = theirs }
+        return self != before
+    }
+}
+
+extension CheckpointRegister: WireCodable {
+    /// Writes the checkpoints and the note.
+    package func encode(into writer: inout ByteWriter) {
+        writer.list(checkpoints) { $1.encode(into: &$0) }
+        writer.bool(note != nil)
+        guard let note else { return }
+        note.token.encode(into: &writer)
+        writer.varint(note.sequence)
+        writer.bool(note.failure != nil)
+        note.failure?.encode(into: &writer)
+    }
+
+    /// Reads them, within their bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        checkpoints = try reader.list(max: Self.countMax) { (reader) throws(CodecError) in
+            try Checkpoint(from: &reader)
+        }
+        guard zip(checkpoints, checkpoints.dropFirst()).allSatisfy({ $0 > $1 }) else {
+            throw .notCanonical
+        }
+        guard try reader.bool() else { return }
+        note = Note(token: try FencingToken(from: &reader), sequence: try reader.varint())
+        if try reader.bool() { note?.failure = try CheckpointFailure(from: &reader) }
+    }
+}
+
+extension TaskRecord {
+    /// The record's field, with the checkpoints that the ends of attempts name: those may arrive first.
+    package var knownCheckpoints: CheckpointRegister {
+        guard let settings = spec.checkpoint else { return CheckpointRegister() }
+        var register = content.checkpoints?.content ?? CheckpointRegister()
+        for reason in attempts.map(\.reason) + [outcome?.reason ?? ""] {
+            guard let named = reason.outputs.checkpoint, named != settings.start else { continue }
+            register.join(CheckpointRegister(named))
+        }
+        return register
+    }
+
+    /// What an attempt can start from, best first: the task's own checkpoints, then a retry's start.
+    package var checkpoints: [Checkpoint] {
+        guard let settings = spec.checkpoint else { return [] }
+        return knownCheckpoints.checkpoints + (settings.start.map { [$0] } ?? [])
+    }
+
+    /// The spec with the checkpoint that the next attempt would start from.
+    package var resumingSpec: TaskSpec {
+        guard let newest = checkpoints.first else { return spec }
+        var spec = spec
+        spec.checkpoint?.start = newest
+        return spec
+    }
+
+    /// What the folder of an earlier daemon's attempt was last known to hold.
+    package func lastCheckpoint(of row: AttemptRow) -> Checkpoint? {
+        checkpoints.first { $0.token == row.token || $0.time == row.reason.start?.time }
+    }
+}
+
+extension CheckpointFailure {
+    /// Writes the cause and its detail.
+    package func encode(into writer: inout ByteWriter) {
+        writer.string(cause.rawValue)
+        writer.string(detail)
+    }
+
+    /// Reads a failure, within its bounds.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        guard let cause = Cause(rawValue: try reader.string(max: Self.detailSizeBytesMax)) else {
+            throw .malformed
+        }
+        self.init(cause, detail: try reader.string(max: Self.detailSizeBytesMax))
+    }
+}

@@ -1,0 +1,55 @@
+package import Model
+
+/// Whether a schedule is paused, and when it was last resumed; both only grow.
+///
+/// Of two changes that did not see each other, the one with more changes behind it wins. With equally
+/// many, the pause wins.
+package struct PauseRegister: Hashable, Sendable {
+    /// Odd while paused.
+    private var version: UInt32 = 0
+    /// Runs that were due up to this time, and have not begun, are skipped.
+    package private(set) var resumed = WallTime(milliseconds: 0)
+
+    /// Whether the last change was a pause.
+    package var isPaused: Bool { version % 2 == 1 }
+
+    /// The register after a pause; a repeated one also outranks a resume that has not arrived yet.
+    package var paused: PauseRegister { advanced(by: isPaused ? 2 : 1) }
+
+    /// The register after a resume, which changes nothing unless the schedule is paused.
+    package func resumed(at time: WallTime) -> PauseRegister {
+        guard isPaused else { return self }
+        var next = advanced(by: 1)
+        next.resumed = max(resumed, time)
+        return next
+    }
+
+    @discardableResult
+    mutating func join(_ other: PauseRegister) -> Bool {
+        let before = self
+        version = max(version, other.version)
+        resumed = max(resumed, other.resumed)
+        return self != before
+    }
+
+    private func advanced(by step: UInt32) -> PauseRegister {
+        var next = self
+        next.version = UInt32(clamping: UInt64(version) + UInt64(step))
+        return next
+    }
+}
+
+extension PauseRegister: WireCodable {
+    /// Writes the register.
+    package func encode(into writer: inout ByteWriter) {
+        writer.varint(UInt64(version))
+        resumed.encode(into: &writer)
+    }
+
+    /// Reads a register.
+    package init(from reader: inout ByteReader) throws(CodecError) {
+        version = try reader.varint32()
+        resumed = try WallTime(from: &reader)
+        guard version > 0, resumed.milliseconds >= 0 else { throw .malformed }
+    }
+}

@@ -1,0 +1,58 @@
+package import Model
+
+/// The IDs and births of a schedule's runs, which all nodes derive alike.
+///
+/// Neither depends on time zone data, or on `ScheduleSpec.start`: a client that repeats a submission
+/// may get another start from each node. A birth's sequence counts the expression's matches since
+/// 1970, so the births of consecutive runs form one interval.
+///
+/// The second runs of a repeated hour have names of their own, so they shift no other run's.
+package struct RunNames: Hashable, Sendable {
+    /// The schedule.
+    package let schedule: TaskID
+    /// Whether these are the names of the second runs.
+    package let areRepeats: Bool
+    /// The origin of its runs' births.
+    package let origin: UInt64
+
+    /// A sequence above that of every run; it is collected with the run that ends the schedule.
+    package static let endSequence = UInt64(LocalMinute.values.upperBound) + 1
+
+    /// Derives the names for a schedule.
+    package init(schedule: TaskID, areRepeats: Bool = false) {
+        self.schedule = schedule
+        self.areRepeats = areRepeats
+        origin = RunNames.hash(schedule, areRepeats ? -2 : -1).high
+    }
+
+    /// The ID of the run that is due at a local time: a UUID of version 8 with that time, read as UTC.
+    ///
+    /// A second run has a time in the last second of its hour, so that it sorts after the first runs.
+    package func id(due: LocalMinute) -> TaskID {
+        let bits = RunNames.hash(schedule, areRepeats ? -3 - due.value : due.value)
+        let (hour, minute) = UInt64(clamping: due.value).quotientAndRemainder(dividingBy: 60)
+        let time = hour &* 3_600_000 &+ (areRepeats ? 3_599_000 + minute : minute * 60_000)
+        let high = time << 16 | 0x8000 | bits.high & 0x0FFF
+        return TaskID(Wide128(high: high, low: 1 << 63 | bits.low >> 2))
+    }
+
+    /// The birth of the run with this sequence.
+    package func birth(_ sequence: UInt64) -> BirthDot {
+        BirthDot(origin: BootID(origin), sequence: sequence)
+    }
+
+    /// Whether a submission may stand under an ID: a run must have its derived ID and origin.
+    static func fits(_ submission: TaskRecord.Submission, _ id: TaskID) -> Bool {
+        guard let due = submission.spec.due, let schedule = submission.spec.owningSchedule else {
+            return true
+        }
+        let names = RunNames(schedule: schedule, areRepeats: due.isRepeat)
+        let birth = submission.birth
+        return id == names.id(due: due.minute) && birth.origin.value == names.origin
+            && birth.sequence < endSequence
+    }
+
+    private static func hash(_ schedule: TaskID, _ minute: Int64) -> Wide128 {
+        Wide128(hashing: "magpie schedule run", schedule, UInt64(bitPattern: minute))
+    }
+}

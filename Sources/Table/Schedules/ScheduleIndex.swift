@@ -1,0 +1,58 @@
+package import Model
+
+/// Which records of the table are schedules, and which are the runs of each.
+package struct ScheduleIndex: Sendable {
+    private struct Runs: Sendable {
+        var all: Set<TaskID> = []
+        var open: Set<TaskID> = []
+    }
+
+    /// How many ended runs of one schedule the history keeps.
+    static let keptRunsMax = 100
+
+    private(set) var schedules: Set<TaskID> = []
+    private var runs: [TaskID: Runs] = [:]
+    /// The schedules of which a run has ended since `takeGrown`.
+    private var grown: Set<TaskID> = []
+
+    /// Enters a record that is new, or has got its close.
+    mutating func update(_ record: TaskRecord) {
+        guard let role = record.spec.scheduleRole else { return }
+        switch role {
+        case .schedule: schedules.insert(record.id)
+        case .run(let schedule, _, _), .manualRun(let schedule), .repeatedRun(let schedule, _):
+            runs[schedule, default: Runs()].all.insert(record.id)
+            if record.close == nil {
+                runs[schedule]?.open.insert(record.id)
+            } else {
+                runs[schedule]?.open.remove(record.id)
+                grown.insert(schedule)
+            }
+        }
+    }
+
+    mutating func remove(_ id: TaskID, _ spec: TaskSpec) {
+        if spec.schedule != nil { schedules.remove(id) }
+        guard let schedule = spec.owningSchedule else { return }
+        runs[schedule]?.all.remove(id)
+        runs[schedule]?.open.remove(id)
+        if runs[schedule]?.all.isEmpty == true { runs[schedule] = nil }
+    }
+
+    /// The schedules that have more ended runs than before, in rising order.
+    mutating func takeGrown() -> [TaskID] {
+        defer { grown = [] }
+        return grown.sorted()
+    }
+
+    /// A schedule's runs in rising order.
+    func runs(of schedule: TaskID) -> [TaskID] { runs[schedule]?.all.sorted() ?? [] }
+
+    /// Those of them without a close.
+    package func openRuns(of schedule: TaskID) -> [TaskID] { runs[schedule]?.open.sorted() ?? [] }
+
+    /// How many ended runs each schedule keeps, so that all fill about a quarter of the history at most.
+    func keptRunCount(historyCount: Int) -> Int {
+        min(max(historyCount / 4 / max(runs.count, 1), 2), ScheduleIndex.keptRunsMax)
+    }
+}

@@ -1,0 +1,120 @@
+import CRDT
+package import Model
+
+/// A change that a node makes to a schedule's records.
+package struct ScheduleWrite: Sendable {
+    /// The two changes.
+    package enum Kind: Sendable {
+        /// Give a run its record, unless it has one or was collected.
+        case run(TaskID, TaskRecord.Submission)
+        /// Join a pause or a resume into a schedule.
+        case pause(TaskID, PauseRegister)
+    }
+
+    let kind: Kind
+
+    /// Makes a change.
+    package init(kind: Kind) { self.kind = kind }
+}
+
+/// What only schedules and their runs have.
+extension TaskRecord {
+    /// Whether this is a schedule, which never runs.
+    package var isSchedule: Bool { spec.schedule != nil }
+
+    /// The local time at which this is due, if it is a scheduled run.
+    package var due: DueTime? { spec.due }
+
+    /// The runs that this scheduled run's close has skipped, if any.
+    package var skip: RunSkip? { due == nil ? nil : outcome.flatMap(RunSkip.init) }
+
+    /// Whether some attempt's program has started.
+    package var hasStarted: Bool { content.rows.values.contains { $0.row.started != nil } }
+
+    /// Whether a schedule is paused, and since when.
+    package var pause: PauseRegister { content.pause?.content ?? PauseRegister() }
+
+    /// Whether this is a run that its schedule may still hold back or skip.
+    ///
+    /// Once it has an attempt or is canceled, a run is a task like any other.
+    package var awaitsVerdict: Bool {
+        spec.owningSchedule != nil && outcome == nil
+            && latestAttempt == nil && !isCancelRequested
+    }
+}
+
+/// Writes, finds and collects the records of schedules and their runs.
+extension TaskTable {
+    mutating func write(_ write: ScheduleWrite, at now: Instant) {
+        switch write.kind {
+        case .pause(let id, let register): mutate(id, at: now) { $0.boxedPause = Box(register) }
+        case .run(let id, let submission):
+            guard tasks[id] == nil, !isCollected(submission.birth) else { return }
+            var delta = TaskDelta(id: id, dots: [])
+            delta.submission = submission
+            joinOwn(delta, at: now)
+        }
+    }
+
+    // MARK: Queries
+
+    /// The schedules' records in rising order, removed ones too.
+    package var scheduleRecords: [TaskRecord] {
+        schedules.schedules.sorted().compactMap { tasks[$0] }
+    }
+
+    /// A schedule's runs that have a record, manual ones too, in rising order.
+    package func runs(of schedule: TaskID) -> [TaskRecord] {
+        schedules.runs(of: schedule).compactMap { tasks[$0] }
+    }
+
+    /// Those of them without a close.
+    package func openRuns(of schedule: TaskID) -> [TaskRecord] {
+        schedules.openRuns(of: schedule).compactMap { tasks[$0] }
+    }
+
+    /// The end of the stretch of collected births that has this one; `nil` if it is not collected.
+    package func lastCollected(from birth: BirthDot) -> UInt64? {
+        guard isCollected(birth) else { return nil }
+        return collected.interval(joining: birth.sequence...birth.sequence, of: birth.origin.value)
+            .upperBound
+    }
+
+    // MARK: Collection
+
+    /// Collects the runs that a skip covers in the same step as the run that has the skip.
+    ///
+    /// A node that learned only of the first would take the second for the next one to start.
+    mutating func collectSkippedRuns(of record: TaskRecord) {
+        guard let skip = record.skip, !configuration.mutation.isOn(.forgetsSkippedRuns) else {
+            return
+        }
+        collect(skip.sequences(from: record.birth.sequence), of: record.birth.origin.value)
+    }
+
+    /// Whether a run that the lock has collected stays until a peer's table says so too.
+    ///
+    /// Only that tells which later runs its close covered. A removed schedule does not wait: it starts
+    /// nothing, and must be able to end even if those tables are lost.
+    func awaitsSkippedRuns(_ record: TaskRecord) -> Bool {
+        guard record.due != nil, let schedule = record.spec.owningSchedule else { return false }
+        return tasks[schedule]?.isCancelRequested == false
+    }
+
+    /// Takes each schedule's older runs out of the history, so that they displace no other tasks.
+    mutating func limitRunHistory(at now: Instant) {
+        let historyCount = configuration.history.countMax ?? configuration.tasksMax
+        for schedule in schedules.takeGrown() {
+            let ended = runs(of: schedule).compactMap { run in
+                run.closed.map { TaskHistory.Rank(closed: $0, id: run.id) }
+            }
+            let kept = schedules.keptRunCount(historyCount: historyCount)
+            for rank in ended.sorted().dropLast(kept) { closed.evict(rank, at: now) }
+        }
+    }
+}
+
+extension TaskKind {
+    /// A schedule only stands for its runs, which are tasks like any other.
+    static var schedule: TaskKind { TaskKind(hasState: false, runs: false, isQueued: false) }
+}

@@ -1,0 +1,24 @@
+/// Limits that remove ended tasks before their retention is over, oldest first.
+package struct HistoryLimits: Hashable, Sendable {
+    /// How long an ended task is kept unless the task or the operator says otherwise.
+    package static let defaultRetention: Duration = .seconds(7 * 86_400)
+
+    /// How many of the newest ended tasks are kept; `nil` for any number.
+    ///
+    /// Tasks with a retention of their own are neither counted nor removed.
+    package var countMax: Int? = 50_000
+    /// How long after its end a task is safe from these limits, so that clients can read its result.
+    package var keptAtLeast: Duration = .seconds(3_600)
+    /// How many bytes of the lock's table the kept tasks may take.
+    ///
+    /// Three quarters of its 48 MiB, because a full lock stops every task. Tasks with a retention of
+    /// their own are removed only if they alone take more.
+    var lockSizeBytesMax = 36 << 20
+    /// How much memory the result pages of all arrays may take; the oldest ended arrays go first.
+    ///
+    /// That is about ten million chunks without output, or four million with a log each.
+    var pageSizeBytesMax = 256 << 20
+
+    /// Makes the default limits.
+    package init() {}
+}

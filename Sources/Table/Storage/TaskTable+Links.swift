@@ -1,0 +1,56 @@
+import CRDT
+import Model
+
+/// Keeps up the links between records: from arrays to their parts, from schedules to their runs, and
+/// from parents to dependents.
+extension TaskTable {
+    /// Enters a record that is new, has another submission, or has got its close.
+    mutating func link(_ record: TaskRecord, at now: Instant) {
+        let submission = record.content.submission
+        if submission.content.spec.array != nil {
+            // So the array goes too when only the births of its parts are said to be collected.
+            birthIndex.set(record.id, for: PartNames(array: record.id).collectionMark.dot)
+            dependents.insert(record.id, continuing: submission.content.spec.retried)
+        }
+        schedules.update(record)
+        // A chunk has its array's dependencies, and the array ends after it.
+        if !record.kind.isFolded, record.content.close == nil {
+            dependents.insert(record.id, dependingOn: submission.content.spec.dependencies)
+        } else {
+            releaseParents(of: record.id, submission.content.spec.dependencies, at: now)
+        }
+        refreshParts(after: record, at: now)
+    }
+
+    /// Takes note of a change of an array or a part other than an attempt.
+    mutating func refreshParts(after record: TaskRecord, at now: Instant) {
+        guard record.spec.arrayRole != nil else { return }
+        let id = record.spec.owningArray ?? record.id
+        parts.update(record)
+        guard let array = tasks[id] else { return parts.awaitArray(id, from: now) }
+        closed.charge(parts.kept(by: id), to: array)
+        // Most closes come before their fold, and need no search through the unfolded chunks.
+        if record.spec.chunk.map({ array.summary[$0.number] != nil }) ?? true { parts.check(id) }
+    }
+
+    /// Undoes `link` for a record that is gone or has another submission.
+    mutating func unlink(_ id: TaskID, _ spec: TaskSpec, at now: Instant) {
+        if spec.array != nil { birthIndex.remove(PartNames(array: id).collectionMark.dot) }
+        schedules.remove(id, spec)
+        releaseParents(of: id, spec.dependencies, at: now)
+        for array in dependents.remove(id, continuing: spec.retried) {
+            closed.postpone(array, until: now)
+        }
+        guard let owner = spec.owningArray else { return }
+        parts.remove(spec)
+        if let array = tasks[owner] { closed.charge(parts.kept(by: owner), to: array) }
+    }
+
+    private mutating func releaseParents(
+        of id: TaskID, _ dependencies: [Dependency], at now: Instant
+    ) {
+        for parent in dependents.remove(id, dependingOn: dependencies) {
+            closed.postpone(parent, until: now)
+        }
+    }
+}

@@ -1,0 +1,194 @@
+import CRDT
+package import Model
+
+/// One node's copy of the task table; routes between its storage, eager push and repair.
+///
+/// Contexts of dots decide what need not be sent again, and never that something is gone: whatever they
+/// make two replicas miss, comparing fingerprints of the records finds. A context takes in a dot once
+/// what it stands for is on disk.
+///
+/// Source: Almeida et al. 2018 for deltas; Enes et al. (arXiv 1803.02750) for passing on only what
+/// changed the own state; Meyer 2023 for comparing ranges (`Docs/Internals/Decisions/0008`).
+package struct TableReplica: Sendable {
+    /// What this node knows.
+    package internal(set) var table: TaskTable
+    private(set) var push: TablePush
+    private var repair: TableRepair
+    /// What others are still to have before the node leaves; `nil` while it stays.
+    private var handover: TableHandover?
+    var io: TableIO
+
+    /// Begins with what is on disk; rows that can't be read are left out and counted.
+    package init(
+        node: NodeID, bootID: BootID, restored: DurableImage, configuration: TableConfiguration,
+        seed: UInt64, at now: Instant
+    ) {
+        var random = SeededGenerator(seed: seed)
+        table = TaskTable(node: node, bootID: bootID, restored: restored, configuration, at: now)
+        push = TablePush(using: &random)
+        repair = TableRepair(configuration, at: now)
+        io = TableIO(node: node, configuration: configuration, random: random, now: now)
+    }
+
+    /// Takes in one event; hands every effect to `emit`, in the order in which to perform them.
+    package mutating func handle(
+        _ event: TableEvent, at now: Instant, emit: (TableEffect) -> Void
+    ) {
+        io.now = now
+        table.dropCollectedAtStart(&io)
+        route(event, at: now)
+        table.noteFolds()
+        if unsharedCount > 0 { continueHandover() }
+        table.commit(&io)
+        if push.flush(table.outbox, table, &io) { table.outbox = TableOutbox() }
+        for effect in io.effects { emit(effect) }
+        io.effects.removeAll(keepingCapacity: true)
+    }
+
+    // MARK: Queries
+
+    /// When the table next wants `.deadlineReached`, if ever.
+    package var nextDeadline: Instant? { min(repair.due, push.nextDeadline ?? repair.due) }
+
+    /// What peers need to find out whether they know the same: short enough to ride on a probe.
+    package var digestBytes: [UInt8] { TableMessage.digest(table.digest).encoded }
+
+    /// Whether any peer is reachable.
+    package var hasPeers: Bool { !io.peers.isEmpty }
+
+    /// Whether the node is to leave, and peers are asked what they have.
+    package var isHandingOver: Bool { handover != nil }
+
+    /// How many tasks, of those that had not ended when the node was to leave, may be on no other disk.
+    package var unsharedCount: Int { handover?.rest.count ?? 0 }
+
+    // MARK: Routing
+
+    private mutating func route(_ event: TableEvent, at now: Instant) {
+        switch event {
+        case .submit(let spec, let id, let wall, let copies):
+            if let refusal = table.submit(spec, id: id, wall: wall, at: now) {
+                return io.emit(.submitFailed(id, reason: refusal))
+            }
+            push.expect(id, copies: copies, io)
+        case .secure(let id, let copies): push.secure(id, copies: copies, table, &io)
+        case .cancel(let id): table.mutate(id, at: now) { $0.isCancelRequested = true }
+        case .cancelAll(let ids): for id in ids { route(.cancel(id), at: now) }
+        case .writeAttempt(let id, let row): table.writeAttempt(row, of: id, at: now)
+        case .writeChunkAttempt(let id, let row): table.writeAttempt(row, ofChunk: id, at: now)
+        case .collectedElsewhere(let id): table.collectedElsewhere(id, &io)
+        case .close(let id, let outcome, let token, let wall):
+            table.close(id, .init(outcome: outcome, token: token, time: wall), at: now)
+        case .closeChunk(let id, let outcome, let token, let wall):
+            table.close(chunk: id, .init(outcome: outcome, token: token, time: wall), at: now)
+        case .writeCheckpoints(let id, let register):
+            table.mutate(id, at: now) { $0.boxedCheckpoints = Box(register) }
+        case .writeCheckpointExtras(let id, let extras):
+            table.mutate(id, at: now) { $0.boxedExtras = Box(extras) }
+        case .writeRoster(let id, let roster): table.write(roster, of: id, at: now)
+        case .fold(let array): table.fold(array, at: now)
+        case .schedule(let change): table.write(change, at: now)
+        case .received(let bytes, let sender): receive(bytes, from: sender)
+        case .compared(let digest, let peer, let isAnswer):
+            repair.compared(digest, with: peer, isAnswer: isAnswer, table, &io)
+        case .peers(let peers):
+            let present = Set(peers)
+            // Whoever had what others lack may be gone.
+            if isHandingOver, !io.peers.allSatisfy(present.contains) { route(.handOver, at: now) }
+            io.peers = peers.sorted()
+            repair.keep(present)
+        case .handOver:
+            handover = TableHandover(table, hasPeers: hasPeers)
+            repair.startOver(at: now)
+        case .stay: handover = nil
+        case .persisted(let ticket): persisted(ticket)
+        case .persistFailed(let ticket):
+            for id in table.writes.persistFailed(ticket)?.own.sorted() ?? [] {
+                io.emit(.refusedLocally(id))
+                push.refusedLocally(id, &io)
+            }
+        case .deadlineReached:
+            if repair.due <= now {
+                repair.beginRound(table, &handover, &io)
+                table.writes.retryRefused()
+                table.collectDue(stable: repair.stableRevision(among: io.peers, table), &io)
+                table.keepRunningTime(at: now)
+            }
+            push.resendSubmissions(table, &io)
+        }
+    }
+
+    private mutating func receive(_ bytes: [UInt8], from sender: NodeID) {
+        guard let message = try? TableMessage(decoding: bytes) else { return }
+        switch consume message {
+        case .push(let ack, let reach, let deltas):
+            if case .span(let span) = reach {
+                push.pass(bytes, after: TableMessage.pushHead(ack, reach).count, on: span, &io)
+            }
+            let taken = table.take(deltas, from: sender, hops: reach.hopsLeft, &io)
+            if !taken.unplaced.isEmpty {
+                io.send(.lacking(Array(taken.unplaced.prefix(TableMessage.lackingMax))), to: sender)
+            }
+            // A disk that goes with its node is nobody's other copy.
+            guard ack != 0, taken.isComplete, !isHandingOver,
+                table.writes.next.acks.count < TableWrites.acksMax
+            else { break }
+            table.writes.next.acks.append((sender, ack))
+        case .stored(let ack):
+            let confirmed = push.storedRemotely(ack, by: sender, &io)
+            handover?.confirm(confirmed)
+        case .digest(let theirs): repair.asked(by: sender, theirs, table, &io)
+        case .same(let theirs): repair.heard(theirs, from: sender, table, &io)
+        case .buckets(let set, let theirs):
+            repair.compare(theirs, of: set, with: sender, table, &io)
+        case .context(let page, let wantsReply):
+            let origin = table.issuer.origin
+            if let last = page.set.intervals(of: origin).last {
+                table.issuer.heed(last.upperBound, of: origin, isBirth: false, &io)
+            }
+            repair.supply(sender, lacking: page, table, &io)
+            guard wantsReply else { break }
+            repair.sendPages(
+                of: .context, from: page.lower, through: page.upper, wantsReply: false, to: sender,
+                table, &io)
+        case .records(let deltas, let voids, let isMore):
+            let taken = table.take(deltas, from: sender, hops: nil, &io)
+            let isNews = table.learnVoids(voids, &io)
+            if isMore, taken.isAnyNews || isNews { table.writes.next.followUps.insert(sender) }
+        case .collected(let page, let wantsReply):
+            table.learnCollected(page.set, &io)
+            if wantsReply { repair.answerCollected(page, to: sender, table, &io) }
+        case .ranges(let ranges):
+            let lost = RangeComparison(tasks: table.tasks).compare(ranges, with: sender, &io)
+            for id in lost { table.lose(id) }
+        case .lacking(let ids): repair.supply(sender, with: ids, table, &io)
+        }
+    }
+
+    /// A write is on disk: who waits for it is told.
+    private mutating func persisted(_ ticket: TableTicket) {
+        guard let done = table.writes.persisted(ticket, io.configuration.mutation) else { return }
+        for id in done.own.sorted() { io.emit(.storedLocally(id)) }
+        push.storedLocally(done.changed, table, &io)
+        for (peer, ack) in done.acks { io.send(.stored(ack: ack), to: peer) }
+        for peer in done.followUps.sorted() {
+            repair.sendPages(of: .context, wantsReply: false, to: peer, table, &io)
+        }
+        if done.isRetry { table.writes.retryRefused() }
+    }
+
+    private mutating func continueHandover() {
+        if table.writes.refused != nil, let handover {
+            for id in handover.rest where push.submissions.count < TableHandover.confirmedAtOnceMax
+            {
+                guard push.submissions[id] == nil, handover.needsConfirmation(id, table) else {
+                    continue
+                }
+                push.secure(id, copies: 1, table, &io)
+            }
+        }
+        handover?.advance(to: repair.bestRevision(among: io.peers), table)
+    }
+
+    // MARK: Benchmarks
+}

@@ -1,0 +1,105 @@
+import Gossip
+import Model
+import NodeInspection
+import Testing
+
+@testable import Administration
+@testable import Cluster
+@testable import ClusterHarness
+@testable import Content
+@testable import Execution
+@testable import Messaging
+@testable import Reports
+@testable import Scheduling
+@testable import Table
+
+/// A node is a member for the cluster at once, and for whoever started it when its disk says so.
+@Suite struct JoinTests {
+    @Test func `who asked a node to join hears that it has once that is on disk`() throws {
+        var pair = try JoiningPair()
+        #expect(pair.nodes.allSatisfy { $0.isMember && $0.membership.memberCount == 2 })
+        #expect(pair.answer == nil)
+        pair.answerDisk(failure: nil)
+        guard case .joined? = pair.answer else {
+            Issue.record("it heard \(String(describing: pair.answer))")
+            return
+        }
+        #expect(pair.stopReason == nil)
+    }
+
+    @Test func `a node whose disk refuses that it joined writes nothing more, and ends`() throws {
+        var pair = try JoiningPair()
+        pair.answerDisk(failure: "no space left")
+        guard case .refused(let refusal)? = pair.answer else {
+            Issue.record("it heard \(String(describing: pair.answer))")
+            return
+        }
+        #expect(refusal.code == .storage)
+        #expect(pair.stopReason != nil)
+        // Nor when time passes, or the founder says something.
+        #expect(pair.unwritten.isEmpty)
+        pair.run(for: .seconds(30))
+        #expect(pair.unwritten.isEmpty)
+    }
+
+    @Test(arguments: [false, true])
+    func `output is copied once somebody is there to keep it, however late`(hasEnded: Bool) throws {
+        let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63))
+        var pair = try JoiningPair(task: task, hasEnded: hasEnded)
+        #expect(pair.nodes[0].task(task)?.state == (hasEnded ? .complete : .running))
+        #expect(pair.logsRead.isEmpty)
+        pair.run(for: .seconds(5))
+        #expect(pair.logsRead.map(\.task) == [task])
+    }
+
+    @Test func `who has no vote names those on whom the lock can be recovered`() throws {
+        var pair = try JoiningPair()
+        pair.answerDisk(failure: nil)
+        pair.run(for: .seconds(10))
+        pair.ask(.recoverLock)
+        guard case .refused(let refusal)? = pair.answer else {
+            Issue.record("it heard \(String(describing: pair.answer))")
+            return
+        }
+        #expect(refusal.message.hasSuffix("run the recovery on one of the voters: node0"))
+    }
+
+    @Test(arguments: [false, true])
+    func `the only voter is not evicted where nobody else can vote`(isForsworn: Bool) throws {
+        var pair = try JoiningPair.working(isSecondForsworn: isForsworn)
+        pair.ask(.evict(pair.nodes[0].id, isCascading: false))
+        var refusal: String?
+        if case .refused(let refused)? = pair.answer { refusal = refused.message }
+        let isRefused = refusal?.hasPrefix("node node0 is the lock's only voter") == true
+        #expect(isRefused == isForsworn)
+        // Who can vote takes over the vote first.
+        #expect((pair.answer == nil) != isForsworn)
+    }
+
+    @Test func `a founder whose disk refuses its cluster ends`() throws {
+        let now = Instant(nanoseconds: 1_000_000_000)
+        var node = try JoiningPair.node(0, .found(nonce: 3), at: now)
+        var tickets: [PersistTicket] = []
+        node.handle(.wallClock(WallTime(milliseconds: 1_000)), at: now) { effect in
+            if case .persist(_, let ticket) = effect { tickets.append(ticket) }
+        }
+        var endings = 0
+        for ticket in tickets {
+            node.handle(.persistFailed(ticket, reason: "no space left"), at: now) { effect in
+                if case .stop = effect { endings += 1 }
+            }
+        }
+        #expect(endings == 1)
+    }
+
+    @Test(arguments: 1...8)
+    func `a founder that dies between its first writes has a lock all the same`(
+        writeCount: Int
+    ) throws {
+        var rig = try NodeRig(writesMax: writeCount)
+        rig.run(for: .seconds(1))
+        try rig.restart(finding: [])
+        rig.run(for: .seconds(10))
+        #expect(rig.node.hasLease)
+    }
+}

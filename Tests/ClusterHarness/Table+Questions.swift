@@ -1,0 +1,57 @@
+import CRDT
+import Model
+
+@testable import Administration
+@testable import Cluster
+@testable import Content
+@testable import Execution
+@testable import Messaging
+@testable import Reports
+@testable import Scheduling
+@testable import Table
+
+/// What only tests ask.
+extension TaskTable {
+    /// Whether this node has the outputs of every chunk that the summary calls complete, failed or lost.
+    ///
+    /// Summary and pages are separate records, so they may arrive in any order. A page that was
+    /// collected is not waited for.
+    func hasResults(of array: TaskID) -> Bool {
+        guard let runs = tasks[array]?.summary.runs else { return false }
+        let (size, names) = (ResultPage.chunkCount, PartNames(array: array))
+        for run in runs where run.end != .stopped {
+            for number in run.chunks.lowerBound / size...run.chunks.upperBound / size {
+                let page = resultPage(number, of: array) ?? ResultPage()
+                if page.count == size || isCollected(names.birth(ofPage: number)) { continue }
+                let chunks = run.chunks.clamped(to: number * size...(number + 1) * size - 1)
+                let isKnown = chunks.allSatisfy {
+                    page.contains($0 % size) || parts.isClosed(ChunkID(array: array, number: $0))
+                }
+                guard isKnown else { return false }
+            }
+        }
+        return true
+    }
+}
+
+extension TaskTable {
+    /// The tasks and arrays without a close that depend on a parent, in rising order.
+    func openDependents(of parent: TaskID) -> [TaskID] {
+        dependents.tasks(dependingOn: parent)
+    }
+}
+
+extension ArraySummary {
+    /// The chunks that ended in one way, in rising order.
+    func chunks(_ end: ChunkEnd) -> [ClosedRange<Int>] {
+        runs.filter { $0.end == end }.map(\.chunks)
+    }
+}
+
+extension ArraySummary {
+    /// Makes the summary of some ends, in any order.
+    init(_ ends: [(number: Int, end: ChunkEnd)]) {
+        self.init()
+        for (number, end) in ends.sorted(by: { $0.number < $1.number }) { insert(number, end) }
+    }
+}

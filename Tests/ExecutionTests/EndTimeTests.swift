@@ -1,0 +1,98 @@
+import Model
+import Testing
+
+@testable import Administration
+@testable import Cluster
+@testable import ClusterHarness
+@testable import Content
+@testable import Execution
+@testable import Messaging
+@testable import Reports
+@testable import Scheduling
+@testable import Table
+
+/// An attempt has ended when its program did, not when its node heard of it.
+@Suite struct EndTimeTests {
+    private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | 31))
+
+    private func start(
+        _ onPartition: PartitionPolicy, in rig: inout NodeRig
+    ) throws -> (id: ContainerID, started: WallTime) {
+        var spec = TaskSpec(command: ["true"])
+        spec.onPartition = onPartition
+        let made = rig.submit(spec, id: EndTimeTests.task)
+        let id = try #require(made)
+        rig.step(.container(id, .created))
+        rig.step(.container(id, .started))
+        return (id, try #require(rig.node.task(EndTimeTests.task)?.started))
+    }
+
+    struct Found: Sendable, CustomTestStringConvertible {
+        /// When the program ended by what was found of it, counted from its start.
+        var noted: Duration?
+        /// What is shown, counted likewise.
+        var shown: Duration
+        var testDescription: String { "\(noted, default: "unknown")" }
+    }
+
+    /// The daemon was away from 2 s after the start until 10 s after it.
+    @Test(arguments: [
+        Found(noted: .seconds(3), shown: .seconds(3)),
+        Found(noted: nil, shown: .seconds(10)),
+        // The clock was set meanwhile.
+        Found(noted: .seconds(-3), shown: .zero),
+        Found(noted: .seconds(1_000), shown: .seconds(10)),
+    ])
+    func `a program that ended while its daemon was away ended then`(row: Found) throws {
+        var rig = try NodeRig()
+        let (id, started) = try start(.wait, in: &rig)
+        rig.run(for: .seconds(2))
+        rig.sleep(for: .seconds(8))
+        var found = rig.found(id, .exited(ExitStatus(code: 0)))
+        found.ended = row.noted.map { started + $0 }
+        try rig.restart(finding: [found])
+        let ended = try #require(rig.node.task(EndTimeTests.task)?.attempts.first?.ended)
+        #expect(ended == started + row.shown)
+    }
+
+    /// The node wakes up long after its lease, within which the guard has ended everything.
+    @Test(arguments: [nil, .seconds(1)] as [Duration?])
+    func `what a frozen node ran has ended with its lease at the latest`(noted: Duration?) throws {
+        var rig = try NodeRig()
+        let (id, started) = try start(.rerun, in: &rig)
+        let begin = rig.now
+        let lease = try #require(rig.guardDeadline)
+        rig.sleep(for: .seconds(20))
+        if let noted { rig.step(.container(id, .stopped(at: started + noted))) }
+        rig.step(.container(id, .vanished("its guard died")))
+        let ended = try #require(rig.node.task(EndTimeTests.task)?.attempts.first?.ended)
+        // Both are cut to whole milliseconds.
+        #expect(abs((ended - started - (noted ?? lease - begin)).seconds) < 0.002)
+    }
+
+    /// It is asked to end, and the clock is set back by a minute before it does.
+    @Test func `a clock that was set back makes no success of a cancel`() throws {
+        var rig = try NodeRig()
+        let (id, started) = try start(.wait, in: &rig)
+        rig.run(for: .seconds(5))
+        _ = rig.ask(.cancel(EndTimeTests.task))
+        rig.run(for: .seconds(1))
+        let ended = started + .seconds(6 - 60)
+        rig.step(.wallClock(ended))
+        rig.step(.container(id, .stopped(at: ended)))
+        rig.step(.container(id, .exited(ExitStatus(code: 0))))
+        rig.run(for: .seconds(1))
+        #expect(rig.node.task(EndTimeTests.task)?.state == .canceled)
+    }
+
+    /// Another node may have run the task since.
+    @Test func `when an attempt ended of which nothing is left nobody knows`() throws {
+        var rig = try NodeRig()
+        _ = try start(.wait, in: &rig)
+        rig.sleep(for: .seconds(60))
+        try rig.restart(finding: [])
+        rig.run(for: .seconds(1))
+        let attempt = try #require(rig.node.task(EndTimeTests.task)?.attempts.first)
+        #expect(attempt.phase == .lost && attempt.ended == nil)
+    }
+}

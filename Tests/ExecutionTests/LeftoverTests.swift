@@ -1,0 +1,47 @@
+import Model
+import Testing
+
+@testable import Administration
+@testable import Cluster
+@testable import ClusterHarness
+@testable import Content
+@testable import Execution
+@testable import Messaging
+@testable import Reports
+@testable import Scheduling
+@testable import Table
+
+/// A program's exit fixes its result, and its marks are recorded only where every member keeps them.
+@Suite struct LeftoverTests {
+    @Test(arguments: [true, false])
+    func `a timeout that ends only the wait for leftovers fails nothing`(hadExited: Bool) throws {
+        let cluster = try FileCluster(2)
+        var spec = FileCluster.spec()
+        spec.timeout = .seconds(2)
+        let (node, id) = try cluster.launch(spec, as: FileCluster.task(1))
+        cluster.run(for: .seconds(3))
+        #expect(cluster[node].wasTold(id, .stop(nil)))
+        if hadExited { cluster.tell(node, .container(id, .exitedBeforeStop)) }
+        cluster.tell(node, .container(id, .exited(ExitStatus(code: 0))))
+        cluster.store(AttemptOutputs(), of: id, on: node)
+        cluster.run(for: .seconds(1))
+        #expect(cluster.state(1) == (hadExited ? .complete : .failed))
+    }
+
+    @Test(arguments: [FeatureLevel.release3, .release4])
+    func `marks are kept on two nodes, unless a member is old`(level: FeatureLevel) throws {
+        let cluster = try FileCluster(3)
+        cluster[2].features = level
+        try cluster.start(2)
+        cluster.run(for: .seconds(10))
+        let (node, id) = try cluster.launch(FileCluster.spec(on: 0), as: FileCluster.task(1))
+        var outputs = AttemptOutputs(files: FileCluster.tree(1))
+        outputs.marks = FileCluster.tree(2)
+        cluster.tell(node, .container(id, .exited(ExitStatus(code: 0))))
+        cluster.store(outputs, of: id, on: node)
+        cluster.run(for: .seconds(2))
+        let shown = try cluster.status(FileCluster.task(1), at: 1).outputs
+        #expect(shown.files == outputs.files && (shown.marks != nil) == (level == .release4))
+        #expect(cluster.holders(of: FileCluster.tree(2)).count == (level == .release4 ? 2 : 1))
+    }
+}

@@ -1,0 +1,66 @@
+import Model
+
+@testable import Administration
+@testable import Content
+@testable import Execution
+@testable import Messaging
+@testable import Scheduling
+@testable import Table
+
+/// Everything in the targets of `Node` that is made from bytes.
+enum ClusterDecoders {
+    /// One line for each; new ones go here.
+    static let all: [ByteDecoder] = [
+        ByteDecoder(ArraySummary.self),
+        ByteDecoder(AttemptRow.self),
+        ByteDecoder(BlobMessage.self),
+        ByteDecoder(CancelMessage.self),
+        ByteDecoder(CheckpointExtras.self),
+        ByteDecoder(CheckpointRegister.self),
+        ByteDecoder(ClockMessage.self),
+        ByteDecoder(DotPage.self),
+        ByteDecoder(DrainMessage.self, .settled),
+        ByteDecoder(ImageCatalog.Row.self),
+        ByteDecoder(LimitMessage.self),
+        ByteDecoder(LimitTable.Row.self),
+        ByteDecoder(PauseRegister.self),
+        ByteDecoder(PushReach.self),
+        ByteDecoder(ResultPage.self),
+        ByteDecoder(RowPatch.self),
+        // A delta that can't be read is left out.
+        ByteDecoder(TableDeltas.self, .settled),
+        ByteDecoder(TableMessage.self, .settled),
+        // What can't be placed in a row is not written again.
+        ByteDecoder(TaskDelta.self, .settled),
+        ByteDecoder(TaskRecord.Close.self),
+        ByteDecoder(TaskRecord.Submission.self, .settled),
+        // Of an earlier version's, that there was no count yet is written down.
+        ByteDecoder(TaskRow.self, .settled),
+        ByteDecoder(UseMessage.self),
+        ByteDecoder("Content.ImageMessage", .canonical) { bytes in
+            try ImageMessage(decoding: bytes).encoded
+        },
+        ByteDecoder("Messaging.PeerMessage", .canonical) { bytes in
+            try PeerMessage(decoding: bytes).encoded
+        },
+        ByteDecoder("Table.RunSkip", .canonical) { bytes in
+            let reason = OutcomeReason(stored: String(decoding: bytes, as: UTF8.self))
+            let outcome = TaskOutcome(kind: .canceled, reason: reason)
+            guard let skip = RunSkip(outcome) else { throw CodecError.malformed }
+            return skip.outcome.reason.bytes
+        },
+        ByteDecoder("Table.TableRow", .unwritten) { bytes in
+            // The key comes first; all of them have one of two sizes.
+            let size = min(bytes.first.map { $0 < 3 ? 9 : 17 } ?? 0, bytes.count)
+            let row = DurableImage.Row(
+                key: Array(bytes[..<size]), value: Array(bytes[size...]))
+            _ = try TableRow.read(row)
+            return []
+        },
+        ByteDecoder("Table.UnknownFields", .settled) { bytes in
+            var writer = ByteWriter()
+            try UnknownFields(frames: bytes).encode(into: &writer)
+            return writer.bytes
+        },
+    ]
+}

@@ -1,0 +1,50 @@
+import Model
+
+@testable import FileTrees
+
+/// Everything in `FileTrees` that is made from bytes or text which others wrote.
+enum FileTreesDecoders {
+    /// One line for each; new ones go here.
+    static let all: [ByteDecoder] = [
+        ByteDecoder("FileTrees.BlobCodec", .unwritten) { try Array(BlobCodec().decode($0)) },
+        ByteDecoder("FileTrees.TreeManifest", .canonical) { bytes in
+            let manifest = try TreeManifest(content: bytes[...], digest: BlobDigest(hashing: bytes))
+            return TreeManifest.content(
+                pages: manifest.pages, sizeBytes: manifest.tree.sizeBytes,
+                entryCount: manifest.tree.entryCount)
+        },
+        ByteDecoder("FileTrees.ManifestPage", .settled) { bytes in
+            var page = ManifestPage()
+            var validator = ManifestValidator(
+                sizeBytes: TreeLimits.sizeBytesMax, entryCount: TreeLimits.entryCountMax)
+            for record in try ManifestPage.records(in: bytes[...]) {
+                try? validator.check(record)
+                page.append(record)
+            }
+            return page.content
+        },
+        ByteDecoder("FileTrees.StampFrame", .settled) { bytes in
+            var frame = StampFrame()
+            for stamp in try StampFrame.stamps(in: bytes) { frame.append(stamp) }
+            return frame.content
+        },
+        ByteDecoder("FileTrees.IgnoreFile", .unwritten) { bytes in
+            let lines = (IgnoreFile.lines(ofText: bytes) ?? []).map { $0[...] }
+            let names = bytes.prefix(256).split { $0 == .slash || $0 == .newline }
+            guard !names.isEmpty else { return [] }
+            for file in [IgnoreFile(bytes, depth: 0), IgnoreFile(lines: lines, depth: 0)] {
+                _ = (file.verdict(on: names, isFolder: true), file.mayInclude(below: names))
+            }
+            _ = GitListing(bytes, ignoresCase: true).kind(of: names[...])
+            return []
+        },
+        ByteDecoder("FileTrees.DownloadGlobs", .unwritten) { bytes in
+            let text = String(decoding: bytes, as: UTF8.self)
+            _ = try DownloadGlobs([text]).decision(on: TreePath(text), isFolder: true)
+            return []
+        },
+        ByteDecoder(RankPart.Notes.self, .settled),
+        ByteDecoder(SharedFolder.Memory.self, .settled),
+        ByteDecoder(text: "FileTrees.TreePath, text") { try TreePath($0).description },
+    ]
+}

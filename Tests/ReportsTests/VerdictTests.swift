@@ -1,0 +1,147 @@
+import Model
+import Testing
+
+@testable import Administration
+@testable import Cluster
+@testable import ClusterHarness
+@testable import Content
+@testable import Execution
+@testable import Messaging
+@testable import Reports
+@testable import Scheduling
+@testable import Table
+
+/// What is said of a task that does not run, or whose node is gone.
+@Suite struct VerdictTests {
+    private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | 21))
+
+    private func submit(_ spec: TaskSpec, to node: Int, of pair: inout JoiningPair) {
+        let request = NodeRequest.submit(spec, id: VerdictTests.task, ack: .copies(1))
+        pair.tell(node, .request(RequestID(50), request))
+    }
+
+    /// Why each node has not taken the task, by the nodes' names.
+    private func verdicts(of node: Int, in pair: JoiningPair) -> [String: String] {
+        let verdicts = pair.nodes[node].why(VerdictTests.task, at: pair.now)
+        return Dictionary(uniqueKeysWithValues: verdicts.map { ($0.name, $0.reason) })
+    }
+
+    // MARK: Lost holders
+
+    struct Loss: Sendable, CustomTestStringConvertible {
+        var restart = RestartPolicy.onNodeLoss
+        var onPartition = PartitionPolicy.rerun
+        var state: TaskState
+        /// What it waits for, once the lock has done what it does by itself.
+        var waitsFor: String?
+        var testDescription: String { "\(restart) \(onPartition)" }
+    }
+
+    /// No other node can take the task.
+    @Test(arguments: [
+        Loss(
+            onPartition: .wait, state: .running,
+            waitsFor: "its node node1 is dead; the task waits for it, or for "
+                + "'client nodes forget node1'"),
+        Loss(
+            state: .running, waitsFor: "its node node1 is dead; the task waits for another node"),
+        Loss(restart: .never, state: .lost),
+    ])
+    func `a task whose node is dead says what it waits for`(row: Loss) throws {
+        var pair = try JoiningPair.working { index, configuration in
+            configuration.profile = .local
+            if index == 1 { configuration.labels = ["at=there"] }
+        }
+        var spec = TaskSpec(command: ["sleep", "1000"])
+        spec.constraints = ["at=there"]
+        spec.restart = row.restart
+        spec.onPartition = row.onPartition
+        submit(spec, to: 0, of: &pair)
+        pair.run(for: .seconds(10))
+        let before = try #require(pair.nodes[0].task(VerdictTests.task))
+        #expect(before.state == .running && before.nodeName == "node1")
+        #expect(before.waitsFor == nil)
+        #expect(verdicts(of: 0, in: pair)["node1"] == "the node has the task")
+        pair.lose(1)
+        pair.run(for: .seconds(60))
+        let after = try #require(pair.nodes[0].task(VerdictTests.task))
+        #expect(after.state == row.state)
+        #expect(after.waitsFor == row.waitsFor)
+        let verdict = row.waitsFor ?? "the task has ended (lost)"
+        #expect(verdicts(of: 0, in: pair)["node1"] == verdict)
+    }
+
+    // MARK: What is known
+
+    @Test func `a node that is asked knows its disk, and what others report`() throws {
+        var pair = try JoiningPair.working()
+        // Nobody takes it, but a full disk would not even take it in.
+        var pressure = MachinePressure(memoryAvailableBytes: 0, isDiskFull: false)
+        for index in 0...1 { pair.tell(index, .pressure(pressure)) }
+        for index in 0...1 { pair.tell(index, .housekeeping) }
+        submit(TaskSpec(command: ["true"]), to: 0, of: &pair)
+        pressure.isDiskFull = true
+        pair.tell(0, .pressure(pressure))
+        pair.tell(0, .housekeeping)
+        pair.run(for: .seconds(2))
+        #expect(
+            verdicts(of: 0, in: pair)
+                == [
+                    "node0":
+                        "the node can't write to its data directory: the disk is full or failing",
+                    "node1":
+                        "the node has no room: other programs have used up the machine's memory",
+                ])
+    }
+
+    @Test(arguments: [[], ["at=there"]] as [[String]])
+    func `without a majority of voters that is said first`(constraints: [String]) throws {
+        var pair = try JoiningPair.working { $1.profile = .local }
+        pair.lose(0)
+        pair.run(for: .seconds(60))
+        var spec = TaskSpec(command: ["true"])
+        spec.constraints = constraints
+        submit(spec, to: 1, of: &pair)
+        let lack = constraints.isEmpty ? "" : "; also, the node does not have the label at=there"
+        #expect(
+            verdicts(of: 1, in: pair)
+                == [
+                    "node0": "the node is dead",
+                    "node1": "waiting for lock quorum (1 of 1 voters unreachable)" + lack,
+                ])
+    }
+
+    // MARK: Tasks that nobody can run
+
+    struct Wish: Sendable, CustomTestStringConvertible {
+        var name: String
+        var ask: @Sendable (inout TaskSpec) -> Void
+        /// What is said of it, if anything.
+        var words: String?
+        var testDescription: String { name }
+    }
+
+    @Test(arguments: [
+        Wish(name: "nothing special", ask: { _ in }),
+        Wish(
+            name: "a label", ask: { $0.constraints = ["at=there"] },
+            words: "no node has this label: at=there"),
+        Wish(
+            name: "too much", ask: { $0.resources.cpuMillis = 100_000 },
+            words: ", like 1 more, is too small"),
+        Wish(
+            name: "a volume",
+            ask: { $0.volumes = [VolumeMount(source: "/v", target: "/v", isReadOnly: false)] },
+            words: ", like 1 more, does not allow the volume /v"),
+    ])
+    func `a task that no node can run is taken in, and that is said`(row: Wish) throws {
+        var pair = try JoiningPair.working()
+        var spec = TaskSpec(command: ["true"])
+        row.ask(&spec)
+        submit(spec, to: 0, of: &pair)
+        let hindrance = pair.nodes[0].waits(at: pair.now).obstacleEverywhere(
+            to: VerdictTests.task)?.reason
+        #expect((hindrance == nil) == (row.words == nil))
+        if let words = row.words { #expect(hindrance?.contains(words) == true) }
+    }
+}

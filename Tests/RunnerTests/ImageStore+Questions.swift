@@ -1,0 +1,36 @@
+import Foundation
+import Model
+
+@testable import Runner
+
+/// What only tests ask.
+extension ImageStore {
+    /// Gives an image a name, on disk when this returns; the name is taken from whatever had it.
+    ///
+    /// - Throws: `.notFound` for an image that is not here, `.tooLarge` when there are too many names.
+    func setName(_ name: ImageName, to image: ImageDigest) async throws(ImageError) {
+        try await withCatalog { (catalog) throws(ImageError) in try catalog.setName(name, to: image)
+        }
+    }
+
+    /// Notes that an image is used; cheap: on disk at most once a minute.
+    func touch(_ image: ImageDigest) async throws(ImageError) {
+        try await withCatalog { $0.touch(image) }
+    }
+
+    /// What a name stands for; `nil` when there is no such name.
+    func resolve(_ name: ImageName) -> ImageDigest? {
+        lock.withLock { catalog.names[name] }
+    }
+}
+
+extension ImageStore {
+    /// The bytes of an image's manifest.
+    ///
+    /// - Throws: `.notFound`, or `.corrupt` when it was damaged on disk and is removed now.
+    func manifest(_ image: ImageDigest) async throws(ImageError) -> [UInt8] {
+        try await perform(on: light) { [self] () throws(ImageError) in
+            try blobs.images.verified(image, sizeBytesMax: limits.manifestSizeBytesMax)
+        }
+    }
+}

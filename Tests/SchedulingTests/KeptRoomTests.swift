@@ -1,0 +1,237 @@
+import Model
+import Testing
+
+@testable import Administration
+@testable import Cluster
+@testable import ClusterHarness
+@testable import Content
+@testable import Execution
+@testable import Messaging
+@testable import Reports
+@testable import Scheduling
+@testable import Table
+
+/// A large task among small ones that keep coming.
+@Suite struct KeptRoomTests {
+    @Test func `small tasks go first for a while, then room is kept for the large one`() throws {
+        let node = BusyNode(service: .seconds(8))
+        let seconds = try #require(node.secondsUntilLarge(within: .seconds(600)))
+        #expect((30...40).contains(seconds))
+    }
+
+    @Test func `the large one waits no longer than the small tasks run`() throws {
+        let node = BusyNode(service: .seconds(600))
+        let seconds = try #require(node.secondsUntilLarge(within: .seconds(36_000)))
+        #expect(seconds <= 600)
+    }
+
+    @Test func `nothing is kept where a service leaves no room anyway`() {
+        let node = BusyNode(service: .seconds(8), services: 1)
+        #expect(node.secondsUntilLarge(within: .seconds(3_600)) == nil)
+        // Three cores for an hour, eight seconds each, and a quarter of one until the next look.
+        #expect(node.startedCount > 3 * 3_600 / 9)
+    }
+
+    @Test func `room that is kept is free again once somebody else has the task`() {
+        let node = BusyNode(service: .seconds(8))
+        #expect(node.secondsUntilLarge(within: .seconds(33)) == nil)
+        #expect(node.stealer.favored == BusyNode.large)
+        let before = node.startedCount
+        node.stealer.remove(BusyNode.large)
+        #expect(node.stealer.isPassNeeded && node.stealer.favored == nil)
+        #expect(node.secondsUntilLarge(within: .seconds(36)) == nil)
+        #expect(node.startedCount > before)
+    }
+
+    /// Its node is away, and nobody else may have it.
+    @Test func `room is not kept for a task that somebody holds`() throws {
+        let node = BusyNode(service: .seconds(8))
+        _ = try #require(node.secondsUntilLarge(within: .seconds(600)))
+        node.deny(retryAfter: .seconds(10))
+        #expect(node.stealer.favored == nil)
+        let before = node.startedCount
+        #expect(node.secondsUntilLarge(within: .seconds(45)) == nil)
+        #expect(node.startedCount >= before + 4)
+        node.stealer.markHeld(BusyNode.large)
+        for seconds in 46..<600 {
+            // Now and then all cores are free at once, and the lock is asked again.
+            if node.secondsUntilLarge(within: .seconds(seconds)) != nil {
+                node.deny(retryAfter: .seconds(10))
+            }
+            #expect(node.stealer.favored == nil)
+        }
+    }
+
+    /// Other programs have taken memory that small tasks had reserved and not used.
+    @Test func `room is kept no longer once the machine can't have it`() {
+        let node = BusyNode(service: .seconds(8))
+        #expect(node.secondsUntilLarge(within: .seconds(33)) == nil)
+        #expect(node.stealer.favored == BusyNode.large)
+        node.stealer.felt(MachinePressure(memoryAvailableBytes: 0, isDiskFull: false))
+        #expect(node.secondsUntilLarge(within: .seconds(34)) == nil)
+        #expect(node.stealer.favored == nil)
+    }
+
+    @Test func `room stays kept for as long as the tasks in the way run`() {
+        let node = BusyNode(service: .seconds(8))
+        #expect(node.secondsUntilLarge(within: .seconds(27)) == nil)
+        node.service = .seconds(1_000_000)
+        #expect(node.secondsUntilLarge(within: .seconds(40)) == nil)
+        let before = node.startedCount
+        #expect(node.secondsUntilLarge(within: .seconds(3_600)) == nil)
+        #expect(node.stealer.favored == BusyNode.large && node.startedCount == before)
+        #expect(node.stealer.nextPass == nil)
+    }
+
+    @Test(arguments: [(119, 1, 1), (120, 1, 2), (479, 1, 2), (480, 1, 3), (0, 5, 5), (7_680, 2, 6)])
+    func `more nodes join in as the wait grows`(seconds: Int, tasks: Int, nodes: Int) {
+        let passed = PassedTask(
+            task: BusyNode.large, resources: BusyNode.capacity, waited: .seconds(seconds),
+            count: tasks)
+        #expect(passed.keeperCount == nodes)
+    }
+
+    /// As many older ones as a look goes through fit as well, once the node is empty.
+    @Test func `who has waited for its room gets it`() throws {
+        var stealer = Stealer(policy: .none, capacity: BusyNode.capacity)
+        stealer.reserve(BusyNode.capacity)
+        let older = (1...UInt64(Stealer.windowCount)).map { TaskID(Wide128(high: 0, low: $0)) }
+        for task in older + [BusyNode.large] {
+            stealer.offer(
+                task, resources: task == BusyNode.large ? BusyNode.capacity : KeptRoomTests.half,
+                at: .zero, generator: SeededGenerator(seed: 1))
+        }
+        stealer.keepRoom(for: PassedTask(task: BusyNode.large, resources: BusyNode.capacity))
+        stealer.release(BusyNode.capacity, reservedAfter: 0)
+        let begun = stealer.beginPass(mayAsk: true, at: .zero + .seconds(61))
+        var pass = try #require(begun)
+        let choice = stealer.next(of: &pass, at: .zero + .seconds(61))
+        #expect(choice?.task == BusyNode.large)
+    }
+
+    private static let half = Resources(cpuMillis: 2_000, memoryBytes: 2 << 30)
+
+    private func insert(
+        _ number: Int, _ resources: Resources, at time: Duration = .zero,
+        into queue: inout StealQueue
+    ) {
+        queue.insert(
+            TaskID(Wide128(high: 1, low: UInt64(number))), resources: resources,
+            at: .zero + time, generator: SeededGenerator(seed: 1))
+    }
+
+    /// The numbers of those that a small task would go before which comes much later.
+    private func passed(in queue: inout StealQueue, _ lead: Duration = PassedTask.lead) -> [UInt64]
+    {
+        insert(1 << 20, BusyNode.small, at: PassedTask.lead, into: &queue)
+        guard let other = queue[TaskID(Wide128(high: 1, low: 1 << 20))] else { return [] }
+        return queue.oldestOfEachSize(since: other.since - lead).map(\.task.value.low)
+    }
+
+    @Test func `of each size the oldest gets its turn, whatever stands before it`() {
+        var queue = StealQueue()
+        for number in 0..<400 { insert(number, BusyNode.capacity, into: &queue) }
+        for number in 400..<800 { insert(number, KeptRoomTests.half, into: &queue) }
+        #expect(passed(in: &queue, PassedTask.lead + .nanoseconds(1)).isEmpty)
+        #expect(passed(in: &queue) == [0, 400])
+        queue.remove(TaskID(Wide128(high: 1, low: 0)))
+        queue.postpone(TaskID(Wide128(high: 1, low: 1)), until: .distantFuture)
+        queue.markHeld(TaskID(Wide128(high: 1, low: 2)))
+        #expect(passed(in: &queue) == [3, 400])
+    }
+
+    @Test func `sizes and places that are looked at have their bounds`() {
+        var queue = StealQueue()
+        for number in 0...StealQueue.sizesMax {
+            let resources = Resources(cpuMillis: 2_000 + UInt32(number), memoryBytes: 1)
+            insert(number, resources, into: &queue)
+        }
+        #expect(passed(in: &queue).count == StealQueue.sizesMax)
+        queue = StealQueue()
+        for number in 1..<StealQueue.placesMax { insert(number, BusyNode.capacity, into: &queue) }
+        insert(StealQueue.placesMax, KeptRoomTests.half, into: &queue)
+        #expect(passed(in: &queue) == [1, UInt64(StealQueue.placesMax)])
+        queue = StealQueue()
+        for number in 0..<StealQueue.placesMax { insert(number, BusyNode.capacity, into: &queue) }
+        insert(StealQueue.placesMax, KeptRoomTests.half, into: &queue)
+        #expect(passed(in: &queue) == [0])
+    }
+}
+
+/// A node of four busy cores that always has a small task to choose, and a large one that waits.
+private final class BusyNode {
+    static let capacity = Resources(cpuMillis: 4_000, memoryBytes: 4 << 30)
+    static let small = Resources(cpuMillis: 1_000, memoryBytes: 1 << 30)
+    static let large = TaskID(Wide128(high: 1, low: 0))
+
+    var stealer: Stealer
+    /// How long small tasks run.
+    var service: Duration
+    /// How many were started.
+    private(set) var startedCount = 0
+    private var now = Instant.zero
+    /// When those end that run.
+    private var running: [Instant] = []
+    /// What never ends.
+    private var services = Resources.zero
+
+    init(service: Duration, services: Int = 0) {
+        stealer = Stealer(policy: .none, capacity: BusyNode.capacity)
+        self.service = service
+        for core in 0..<4 {
+            stealer.reserve(BusyNode.small)
+            if core < services {
+                self.services = self.services + BusyNode.small
+            } else {
+                // They end one after the other.
+                running.append(now + service * (core + 1) / 4)
+            }
+        }
+        offer(BusyNode.large, BusyNode.capacity)
+        offerSmall()
+    }
+
+    private func offer(_ task: TaskID, _ resources: Resources) {
+        stealer.offer(task, resources: resources, at: now, generator: SeededGenerator(seed: 1))
+    }
+
+    private func offerSmall() {
+        offer(TaskID(Wide128(high: 2, low: UInt64(startedCount))), BusyNode.small)
+    }
+
+    /// Lets time pass until so much has in all; returns the seconds after which the large task is chosen,
+    /// `nil` when it is not.
+    func secondsUntilLarge(within limit: Duration) -> Double? {
+        while now - .zero < limit {
+            now = now + .milliseconds(250)
+            for end in running where end <= now {
+                stealer.release(BusyNode.small, reservedAfter: 0)
+            }
+            running.removeAll { $0 <= now }
+            while let task = choose() {
+                if task == BusyNode.large { return (now - .zero) / .seconds(1) }
+                stealer.remove(task)
+                stealer.reserve(BusyNode.small)
+                running.append(now + service)
+                startedCount += 1
+                offerSmall()
+            }
+        }
+        return nil
+    }
+
+    /// What the node would ask the lock for.
+    private func choose() -> TaskID? {
+        guard var pass = stealer.beginPass(mayAsk: true, at: now) else { return nil }
+        for passed in stealer.passedTasks(in: pass, at: now) {
+            let needed = services + passed.resources
+            if needed.fits(within: BusyNode.capacity) { stealer.keepRoom(for: passed) }
+        }
+        return stealer.next(of: &pass, at: now)?.task
+    }
+
+    /// The lock does not grant the large task.
+    func deny(retryAfter: Duration) {
+        stealer.denied(BusyNode.large, retryAfter: retryAfter, at: now)
+    }
+}

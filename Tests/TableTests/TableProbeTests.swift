@@ -1,0 +1,75 @@
+import Model
+import Testing
+
+@testable import Administration
+@testable import Cluster
+@testable import ClusterHarness
+@testable import Content
+@testable import Execution
+@testable import Messaging
+@testable import Reports
+@testable import Scheduling
+@testable import Table
+
+/// Replicas whose digests come with membership's probes.
+@Suite struct TableProbeTests {
+    private let task = TaskID(Wide128(high: 9, low: 1))
+
+    /// One replica probes the other, and is answered.
+    private func probe(_ prober: Int, _ probed: Int, in bench: inout TableBench) {
+        let (question, answer) = (
+            bench.replicas[prober].digestBytes, bench.replicas[probed].digestBytes
+        )
+        bench.step(
+            probed, .compared(question, with: TableBench.id(prober), isAnswer: false))
+        bench.step(prober, .compared(answer, with: TableBench.id(probed), isAnswer: true))
+    }
+
+    private func settle(_ bench: inout TableBench) {
+        for _ in 0..<1_000 {
+            for index in bench.replicas.indices { while bench.persistOne(index) {} }
+            guard !bench.packets.isEmpty else { return }
+            bench.deliver(0)
+        }
+        Issue.record("they talk without end")
+    }
+
+    @Test func `equal replicas that are probed say nothing`() {
+        var bench = TableBench(seed: 1, count: 2)
+        for _ in 0..<200 {
+            bench.now = bench.now + .seconds(1)
+            probe(0, 1, in: &bench)
+            probe(1, 0, in: &bench)
+            for index in 0..<2 { bench.step(index, .deadlineReached) }
+            #expect(bench.packets.isEmpty)
+        }
+        // Without probes they ask by themselves.
+        bench.now = bench.now + .seconds(2)
+        bench.step(0, .deadlineReached)
+        #expect(!bench.packets.isEmpty)
+    }
+
+    @Test(arguments: [0, 1])
+    func `one probe in either direction is enough for what got lost`(prober: Int) {
+        var bench = TableBench(seed: 2, count: 2)
+        bench.step(
+            0,
+            .submit(
+                TaskSpec(command: ["run"]), id: task, wall: WallTime(milliseconds: 1),
+                wantedCopies: 1))
+        while bench.persistOne(0) {}
+        bench.packets = []
+        #expect(!bench.isConverged)
+        probe(prober, 1 - prober, in: &bench)
+        settle(&bench)
+        #expect(bench.isConverged)
+    }
+
+    @Test func `what is no digest is passed over`() {
+        var bench = TableBench(seed: 3, count: 2)
+        for bytes in [[], [3], [1, 2, 3], Array(repeating: 255, count: 32)] as [[UInt8]] {
+            bench.step(0, .compared(bytes, with: TableBench.id(1), isAnswer: false))
+        }
+        #expect(bench.packets.isEmpty)
+    }
+}
