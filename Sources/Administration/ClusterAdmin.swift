@@ -32,7 +32,7 @@ package struct ClusterAdmin: Sendable {
     package var eviction: EvictOperation
     /// Replaces this node's key.
     package var rotation: KeyRotation
-    /// Declares a node gone for good.
+    /// Declares a node permanently lost.
     package var forgetting = ForgetOperation()
     /// Forces a new quorum.
     package var recovery = RecoverOperation()

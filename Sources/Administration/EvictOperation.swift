@@ -172,7 +172,7 @@ extension Membership {
     }
 
     /// Why the node can't serve clients; `nil` when it can.
-    package var hindrance: Refusal? { evictionRefusal ?? (isMember ? nil : .notMember) }
+    package var nonMemberRefusal: Refusal? { evictionRefusal ?? (isMember ? nil : .notMember) }
 }
 
 /// How a node was shut out.

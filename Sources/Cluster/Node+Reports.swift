@@ -27,7 +27,7 @@ extension Node {
     ///
     /// It names no node, since anybody may ask.
     package func unreadiness(at now: Instant) -> Refusal? {
-        if let refusal = membership.hindrance { return refusal }
+        if let refusal = membership.nonMemberRefusal { return refusal }
         let isStarting =
             executor.lease.guardDeadline == nil && now - lifecycle.started < Node.startGrace
         guard !isStarting, QuorumLoss(diagnosing: lock, membership) != nil else { return nil }

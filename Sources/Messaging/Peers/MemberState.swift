@@ -10,7 +10,7 @@ package enum MemberState: String, Hashable, Sendable {
     case dead
     /// Said goodbye.
     case left
-    /// Is shut out for good.
+    /// Was evicted, and cannot rejoin.
     case evicted
 
     /// The state as membership has it.

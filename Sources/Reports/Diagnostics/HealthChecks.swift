@@ -25,7 +25,7 @@ package struct HealthChecks {
     /// The members that have not left and were not evicted, in order of their names.
     let members: [MemberInfo]
     /// Why this node is no member, if it is none.
-    let hindrance: Refusal?
+    let nonMemberRefusal: Refusal?
     let quorumLoss: QuorumLoss?
     let takesWork: Bool
     let ownTroubles: [NodeTrouble]
@@ -41,7 +41,7 @@ package struct HealthChecks {
         (self.configuration, self.lock, self.table) = (configuration, lock, table)
         (self.features, self.scheduler, self.clock) = (features, scheduler, clock)
         (self.takesWork, self.ownTroubles, self.now) = (takesWork, ownTroubles, now)
-        (id, hindrance) = (membership.id, membership.hindrance)
+        (id, nonMemberRefusal) = (membership.id, membership.nonMemberRefusal)
         members = membership.members.filter { $0.state != .left && $0.state != .evicted }
             .sorted { ($0.name, $0.id) < ($1.name, $1.id) }
         quorumLoss = QuorumLoss(diagnosing: lock, membership)
@@ -63,7 +63,7 @@ package struct HealthChecks {
     }
 
     var findings: [Finding] {
-        if let refusal = hindrance {
+        if let refusal = nonMemberRefusal {
             let remedy = "ask another node, or run 'daemon join' with a new --data-dir"
             return [Finding(code: .notMember, message: refusal.message, remedy: remedy, nodes: [])]
         }

@@ -103,7 +103,7 @@ struct FreeResources: Sendable {
     }
 }
 
-/// How busy a machine really is, whoever keeps it so.
+/// A machine's free memory and disk space, counting programs outside Magpie too.
 package struct MachinePressure: Hashable, Sendable {
     /// Memory that can still be had without swapping, in bytes.
     package var memoryAvailableBytes: UInt64

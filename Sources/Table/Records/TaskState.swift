@@ -15,7 +15,7 @@ package enum TaskState: String, Hashable, Sendable, CaseIterable {
     /// Its node was lost, and its policy forbids another attempt.
     case lost
 
-    /// Whether the task has ended for good.
+    /// Whether the state is final.
     package var isTerminal: Bool {
         switch self {
         case .queued, .claimed, .running: false
