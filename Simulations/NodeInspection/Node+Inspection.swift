@@ -47,7 +47,7 @@ extension Node {
 
     /// The task or array for which this node keeps room.
     package var keptRoom: TaskID? {
-        dispatcher.scheduler.stealer.favored.map(dispatcher.arrays.owner)
+        dispatcher.scheduler.keptRoom.map { dispatcher.arrays.owner(of: $0.task) }
     }
 
     /// Whether a tree is on this node's disk.

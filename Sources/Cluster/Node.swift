@@ -220,6 +220,9 @@ package struct Node: Sendable {
         let lost = ReleasedClaims.markLost(dispatcher.scheduler.holders, table, membership, lock)
         perform(lost)
         perform(dispatcher.ranks.keepHouse(table, at: now))
+        let returns = dispatcher.scheduler.keepHouse(
+            executor.supervisor, replica.table, membership, clock.wall, at: now)
+        perform(returns)
         perform(executor.keepHouse())
         sendFutureMessages()
     }

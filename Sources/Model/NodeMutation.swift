@@ -98,8 +98,12 @@ package enum NodeMutation: String, MutationSwitch {
     case endsWithRankZero
     /// Lets a rank run on although its rank 0 was lost.
     case outlivesRankZero
-    /// Gathers ranks on nodes that an earlier task waits for.
+    /// Keeps the claims of some ranks for ever, although the others find no node.
     case neverGivesWay
+    /// Claims ranks although too few nodes have room.
+    case claimsWithoutRoom
+    /// Stops a task for a rank before all other ranks have a node.
+    case preemptsBeforeRoster
     /// Takes work again after a restart, although it was drained.
     case forgetsDrain
     /// Stops a task at a drain's deadline although it may not run again.

@@ -107,6 +107,7 @@ package struct Dispatcher: Sendable {
         _ task: TaskID, _ record: TaskRecord?, _ table: TaskTable, at now: Instant
     ) -> [Action] {
         scheduler.trackHolder(of: task, record, at: now)
+        trackWait(of: task, record)
         guard let record else {
             arrays.setAside(task, at: now)
             return []
@@ -128,6 +129,7 @@ package struct Dispatcher: Sendable {
         let verdict = schedules.verdict(of: record, table, context)
         guard arrays.admits(record), gate.mayOffer(record), verdict.obstacle == nil else {
             scheduler.withdraw(record.id)
+            if record.needsPlan, !record.isGathering { scheduler.set(record.id, waiting: nil) }
             return false
         }
         return scheduler.review(

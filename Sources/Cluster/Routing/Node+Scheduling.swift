@@ -91,10 +91,14 @@ extension Node {
             lifecycle.phase == .active && executor.lease.allowsClaims && lock.mayAcquire
             && lock.holdsLease(at: now) && !dispatcher.gate.holds.pausesClaims
         dispatcher.scheduler.limit(to: dispatcher.ledger.allowances)
+        if dispatcher.needsPlan {
+            dispatcher.planRanks(
+                replica.table, membership, content, executor.supervisor, clock.wall, at: now)
+        }
         guard
             var round = dispatcher.scheduler.beginRound(
                 mayAsk: mayAsk, mayClaim: lifecycle.takesWork, executor.supervisor,
-                dispatcher.arrays, dispatcher.gatherings, replica.table, membership, clock.wall,
+                dispatcher.arrays, replica.table, membership, clock.wall,
                 at: now)
         else { return }
         while let close = dispatcher.scheduler.advance(
@@ -103,7 +107,7 @@ extension Node {
         perform(round.request)
     }
 
-    /// Moves this node's ranks on, and then offers the scheduler the next one.
+    /// Moves this node's ranks on.
     @inline(never) mutating func advanceRanks() {
         for _ in 0..<TaskRanks.stepsMax where dispatcher.ranks.hasWork {
             let actions = dispatcher.stepRanks(
@@ -111,8 +115,6 @@ extension Node {
                 isLeaseHeld: lock.holdsLease(at: now), at: now)
             perform(actions)
         }
-        dispatcher.offerRank(
-            replica.table, membership, content, executor.supervisor, clock.wall, at: now)
     }
 
     func scheduleContext(at now: Instant) -> ScheduleContext {

@@ -8,9 +8,12 @@ package struct WaitView: Codable, Hashable, Sendable {
     package var remedy: String?
     /// How long the wait still lasts, where that is known.
     package var secondsLeft: Int?
+    /// When timeouts make the room free that is kept for the task.
+    package var latestStart: String?
 
     enum CodingKeys: String, CodingKey {
         case kind, reason, remedy
+        case latestStart = "latest_start"
         case secondsLeft = "seconds_left"
     }
 
@@ -29,6 +32,7 @@ package struct WaitView: Codable, Hashable, Sendable {
         try fields.encode(reason, forKey: .reason)
         try fields.encode(remedy, forKey: .remedy)
         try fields.encode(secondsLeft, forKey: .secondsLeft)
+        try fields.encode(latestStart, forKey: .latestStart)
     }
 
     /// The time left, such as `about 17 s` or `about 3 h`.

@@ -22,6 +22,12 @@ package enum AttemptReason {
         + "processes and threads; start fewer, or limit them with --pids"
 
     static let victimsLinger = "the tasks that were preempted for it have not ended"
+    /// The reason of a claim that need not wait for its victims.
+    package static let roomElsewhere = "a node became free before the preempted tasks had ended"
+    /// The reason of a claim that would have delayed the task whose room it had.
+    package static let lateForBackfill = "was not ready in time to use room kept for another task"
+    /// The reason of a rank 0 whose other ranks have lost their room.
+    package static let roomTaken = "too few nodes had room left for its ranks"
 
     static let rankStopped = "stopped with the other ranks"
     static let rankOrphaned = "rank 0 was lost"

@@ -101,15 +101,16 @@ struct ContainerPreparer: Sendable {
     /// The image and all trees are here.
     mutating func create(_ allocation: inout Allocation, at now: Instant) -> [Action] {
         let id = allocation.id
+        // A rank's variables name the nodes of all others, and nothing is stopped before it has those.
+        if allocation.hasRoster == false,
+            allocation.claim.preemptions.isEmpty || !mutation.isOn(.preemptsBeforeRoster)
+        {
+            return allocation.awaitRoster()
+        }
         // Only now, so that nothing is stopped for a task whose inputs can't be fetched.
         guard allocation.claim.preemptions.isEmpty else {
             defer { allocation.claim.preemptions = [] }
             return room.begin(allocation.claim, grace: allocation.victimGrace, at: now)
-        }
-        // A rank's variables name the nodes of all others.
-        if allocation.hasRoster == false {
-            allocation.claim.rank?.step = .prepared
-            return [.wakeRanks]
         }
         invariant(room.victims(of: id) == nil, "\(id) is created while it waits for its victims")
         allocation.isCreateRequested = true
@@ -136,6 +137,20 @@ struct ContainerPreparer: Sendable {
         let reason = AttemptReason.victimsLinger
         let notice = Action.warning(about: allocation.id.task, reason)
         return .ends([notice] + allocation.giveUp(reason, context, table, membership))
+    }
+
+    /// The claim should wait elsewhere; nothing happens if it is about to start.
+    mutating func giveBack(
+        _ allocation: inout Allocation, _ reason: String, _ context: ExecutionContext
+    ) -> Result {
+        guard allocation.phase == .creating, allocation.endCause == nil else { return .goesOn([]) }
+        if allocation.outlastsExit {
+            return allocation.obey(
+                .conclude(.abandoned(reason: reason, backoff: .zero)), &self, context)
+        }
+        guard abort(allocation) else { return .goesOn([]) }
+        let report = AttemptReport(allocation, context)
+        return .ends(report.neverRan(reason: reason, backoff: .zero).actions)
     }
 
     /// The container exists, and its row says where it begins: the daemon may not outlive the start.
@@ -190,6 +205,7 @@ struct ContainerPreparer: Sendable {
     mutating func fetch(for allocation: inout Allocation, _ context: ExecutionContext)
         -> [Action]
     {
+        if allocation.gathersBeforeFetch { return allocation.awaitRoster() }
         let requests = waits.add(allocation.id, for: allocation.spec, context.storedTrees)
         return requests.isEmpty ? create(&allocation, at: context.now) : requests
     }

@@ -19,6 +19,8 @@ extension ContainerSupervisor {
         indirect case preempt(Preemption)
         /// Create a container that waits for preempted ones, if they have ended.
         case createIfRoom(ContainerID)
+        /// Release a claim that still waits for files, victims or ranks; it uses no attempt.
+        indirect case giveBack(ContainerID, reason: String)
         /// Move a rank on.
         indirect case rank(ContainerID, RankDuty.Order)
         /// Remove an exited container once its exit is on disk.

@@ -48,6 +48,7 @@ package struct ContainerSupervisor: Sendable {
         case .startIfReady(let task): startIfReady(task, context, table)
         case .preempt(let preemption): preempt(preemption, context, table)
         case .createIfRoom(let id): createIfRoom(id, context)
+        case .giveBack(let id, let reason): prepare(id) { $0.giveBack(&$1, reason, context) }
         case .rank(let id, let order): prepare(id) { $1.obey(order, &$0, context) }
         case .removeOnceStored(let id): reaper.add(id, table)
         case .checkpointTaken(let id, let last): endings.checkpointTaken(id, last, context)
@@ -191,6 +192,9 @@ package struct ContainerSupervisor: Sendable {
         preparer.room.stoppable.sorted().compactMap(live)
             .filter { $0.endCause == nil || $0.endCause?.preemptor != nil }
     }
+
+    /// The claims that wait for preempted containers to end.
+    package var preemptors: [ContainerID] { preparer.room.waiting }
 
     /// How many containers are stuck in creation.
     package var stuckCount: Int { stuck.count }

@@ -5,7 +5,7 @@ package import Table
 package struct RankDuty: Sendable {
     /// How far a rank's claim has come.
     package enum Step: Equatable {
-        /// It waits for its image, its inputs or its room.
+        /// It waits for its checkpoint, its image or its inputs.
         case preparing
         /// Its container is created once it has a roster.
         case prepared
@@ -33,6 +33,11 @@ package struct RankDuty: Sendable {
     package var step = Step.preparing
     /// What rank 0 reports, once that is decided.
     var verdict: RankVerdict?
+    /// Whether it fetches its inputs before it takes a roster.
+    ///
+    /// Rank 0 does so only after a start that failed: it may have to fall back to an older checkpoint,
+    /// and should hold no other node for inputs that are lost.
+    var fetchesFirst = true
 
     /// The duty of a claim for one attempt of a task, which a restarted daemon may not know yet.
     init(serving attempt: FencingToken, of task: TaskRecord?, count: AttemptCount? = nil) {
@@ -70,6 +75,15 @@ extension Allocation {
 
     /// Whether only the roster is missing before the container is created.
     package var awaitsRoster: Bool { claim.rank?.step == .prepared && spec.ranks?.roster == nil }
+
+    /// Whether the other ranks are claimed before this one fetches anything.
+    var gathersBeforeFetch: Bool { hasRoster == false && claim.rank?.fetchesFirst == false }
+
+    /// Nothing more can be done without the roster.
+    mutating func awaitRoster() -> [Action] {
+        claim.rank?.step = .prepared
+        return [.wakeRanks]
+    }
 
     /// Whether the container exists, and must not start before those of the other ranks do.
     var awaitsRanks: Bool { isCreated && claim.rank.map { $0.step != .cleared } == true }
@@ -156,6 +170,7 @@ extension Claim {
         else { return false }
         guard spec.owningTask != nil else {
             rank = RankDuty(serving: id.token, of: task, count: count)
+            rank?.fetchesFirst = task.latestAttempt.map { $0.started == nil } ?? false
             return true
         }
         guard let roster = task.roster, roster.stage == .gathering else { return false }

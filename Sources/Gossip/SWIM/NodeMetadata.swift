@@ -80,6 +80,7 @@ extension NodeMetadata: WireCodable {
                 fields.field(15) { $0.list(report.missingFiles) { $0.varint(UInt64($1)) } }
             }
             if let task = report.keptRoom { fields.field(17) { task.encode(into: &$0) } }
+            if let task = report.shortOf { fields.field(18) { task.encode(into: &$0) } }
         }
         writer.blob(fields.bytes)
     }
@@ -122,9 +123,9 @@ extension NodeMetadata: WireCodable {
             case 14:
                 let machine = try content.string(max: TaskSoftware.architectureSizeBytesMax)
                 report?.architecture = machine
-            case 17:
+            case 17, 18:
                 let task = try TaskID(from: &content)
-                report?.keptRoom = task
+                if tag == 17 { report?.keptRoom = task } else { report?.shortOf = task }
             default:
                 return false
             }

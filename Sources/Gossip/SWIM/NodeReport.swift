@@ -17,6 +17,8 @@ package struct NodeReport: Hashable, Sendable {
     package var missingFiles: [UInt32] = []
     /// The task or array for which it keeps room.
     package var keptRoom: TaskID?
+    /// A task on several nodes for which it has no room, although its tasks' reservations leave some.
+    package var shortOf: TaskID?
 
     /// The most `missingFiles` that a node announces.
     package static let missingFilesMax = 16

@@ -1,4 +1,4 @@
-import Model
+package import Model
 
 /// Why a task waits, what a person can do about it, and how long it lasts.
 ///
@@ -26,7 +26,7 @@ package struct WaitReason: Hashable, Sendable {
         case keptRoom = "kept_room"
         /// The task's node is stopping preemptible tasks for it.
         case preemption
-        /// The task's ranks lack nodes or containers, or an earlier task is gathering its own.
+        /// The task's ranks lack room, nodes or containers.
         case ranks
         /// Nothing is known to be in the way.
         case turn
@@ -56,6 +56,8 @@ package struct WaitReason: Hashable, Sendable {
     package var remedy: String?
     /// How long the wait still lasts, where that is known.
     package var timeLeft: Duration?
+    /// When timeouts make the room free that is kept for the task.
+    package var latestStart: WallTime?
 
     /// Makes a reason.
     package init(_ kind: Kind, _ reason: String, remedy: String? = nil, timeLeft: Duration? = nil) {

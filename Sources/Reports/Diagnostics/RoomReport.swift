@@ -13,6 +13,7 @@ struct RoomReport {
     let record: TaskRecord
     /// The task or array for which this node keeps room, and its `KeptRoom.level`; its announcement may lag.
     let favored: (task: TaskID, level: Int)?
+    let plan: RankPlan
     let holders: HolderIndex
     let table: TaskTable
     let membership: Membership
@@ -25,9 +26,11 @@ struct RoomReport {
     func wait(forRoomOn members: [NodeID]) -> WaitReason? {
         let keepers = members.filter(keepsRoom)
         guard !keepers.isEmpty else { return nil }
-        return WaitReason(
+        var wait = WaitReason(
             .keptRoom, "room is kept on \(names(keepers)); the task starts when enough is free",
             timeLeft: timeUntilRoom(for: record, on: keepers))
+        wait.latestStart = wait.timeLeft.flatMap { left in now.map { $0 + left } }
+        return wait
     }
 
     /// That some of these members hold the task back, because they keep room for another.
@@ -90,6 +93,9 @@ struct RoomReport {
 
     private func timeUntilRoom(for task: TaskRecord, on members: [NodeID]) -> Duration? {
         guard let now else { return nil }
+        guard task.spec.rankCount == 1 else {
+            return plan.outlooks[task.id]?.reservation?.promise.map { max($0.time - now, .zero) }
+        }
         let keepers = RoomKeepers(holders: holders, table: table, membership: membership, now: now)
         return members.compactMap(membership.member)
             .compactMap { keepers.forecast(for: task, on: $0)?.limit }.min()

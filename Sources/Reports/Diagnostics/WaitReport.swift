@@ -43,6 +43,11 @@ package final class WaitReport {
 
     private var limits: LimitReport { LimitReport(dispatcher, table) }
     private var ranks: RankReport { RankReport(dispatcher, table, membership) }
+    private var outlook: OutlookReport {
+        OutlookReport(
+            plan: dispatcher.scheduler.rankPlan, membership: membership,
+            now: now.map(clock.wall.time))
+    }
 
     // MARK: The cluster
 
@@ -82,10 +87,10 @@ package final class WaitReport {
         ]
         if let wait = WaitReason(allOf: blocked) ?? arrayWait(of: record) { return wait }
         guard placement.arrayObstacle == nil else { return nil }
-        if let wait = ranks.rivalry(of: record) { return wait }
         return placement.missingFiles ?? delay(of: placement.record)
             ?? (configuration.takesTasks ? missingLease : nil)
-            ?? limitWait(of: placement) ?? doubt(about: record, placement) ?? placement.roomOrTurn
+            ?? limitWait(of: placement) ?? doubt(about: record, placement)
+            ?? outlook.wait(of: record) ?? placement.roomOrTurn
     }
 
     /// For each member, why it has not taken a task; empty when there is no such task.
@@ -134,9 +139,10 @@ package final class WaitReport {
     private func standingWait(of record: TaskRecord) -> WaitReason? {
         guard record.state == .queued else {
             return absentHolder(of: record)
-                ?? (record.state.isTerminal ? nil : ranks.wait(of: record))
+                ?? (record.state.isTerminal ? nil : ranks.absentRank(of: record))
         }
         return WaitReason(allOf: [dependencies(of: record).wait, outage]) ?? arrayWait(of: record)
+            ?? outlook.reservation(of: record)
     }
 
     /// An array waits for the node of its lowest open chunk, or else for its running members.
@@ -242,7 +248,7 @@ package final class WaitReport {
                 timeLeft: left)
         }
         if !record.kind.startsAlone, record.kind.standsForItself, attempt.started == nil {
-            return WaitReason(.backoff, "the task gathers its nodes again shortly", timeLeft: left)
+            return WaitReason(.backoff, "the task claims its nodes again shortly", timeLeft: left)
         }
         let cause = attempt.started == nil ? "could not start" : "has ended"
         return WaitReason(
@@ -266,9 +272,10 @@ package final class WaitReport {
         let record = array?.requeuedChunk.flatMap(table.chunkRow) ?? record
         let room = RoomReport(
             record: record,
-            favored: dispatcher.scheduler.stealer.keptRoom.map {
+            favored: dispatcher.scheduler.keptRoom.map {
                 (dispatcher.arrays.owner(of: $0.task), $0.level)
-            }, holders: dispatcher.scheduler.holders, table: table, membership: membership,
+            }, plan: dispatcher.scheduler.rankPlan, holders: dispatcher.scheduler.holders,
+            table: table, membership: membership,
             now: now.map(clock.wall.time))
         return PlacementReport(
             record: record,

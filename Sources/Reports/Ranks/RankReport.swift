@@ -8,11 +8,10 @@ package import Table
 /// Says where the ranks of a task are, and what keeps them from starting together.
 package struct RankReport {
     let context: RankContext
-    let gatherings: Gatherings
 
     /// Looks at a node's parts.
     package init(_ dispatcher: Dispatcher, _ table: TaskTable, _ membership: Membership) {
-        (context, gatherings) = (dispatcher.rankContext(table, membership), dispatcher.gatherings)
+        context = dispatcher.rankContext(table, membership)
     }
 
     /// The ranks of a task's newest attempt; after its end, those of the last one that ran.
@@ -56,23 +55,6 @@ package struct RankReport {
         }
     }
 
-    /// Why a queued task does not begin to gather, although enough nodes could run it.
-    func rivalry(of task: TaskRecord) -> WaitReason? {
-        let membership = context.membership
-        guard task.spec.leadsRanks, !gatherings.hasNodes(for: task, membership) else { return nil }
-        guard
-            let rival = membership.members.compactMap({ gatherings.rival(of: task, on: $0) }).first
-        else {
-            let count = membership.members.count { gatherings.isOpen($0, to: task) }
-            return WaitReason(
-                .noRoom,
-                "the task needs \(task.spec.rankCount) nodes, and tasks with --restart always "
-                    + "leave room on only \(count)",
-                remedy: "cancel one of those, add nodes, or ask for less")
-        }
-        return WaitReason(.ranks, "task \(rival) comes first, and is gathering its nodes")
-    }
-
     /// What the ranks of a claimed or running task wait for.
     func wait(of task: TaskRecord) -> WaitReason? {
         guard let roster = task.roster, roster.token == task.latestAttempt?.token else {
@@ -91,18 +73,22 @@ package struct RankReport {
             return WaitReason(
                 .ranks,
                 "the task has \(claims.count - missing) of \(claims.count) nodes (\(held)), and "
-                    + "waits for room on \(missing) more",
-                remedy: "wait for running tasks to end, or add a node")
+                    + "is claiming \(missing) more")
         case .placed:
             return names { $0.phase == .claimed }.map {
                 WaitReason(
-                    .ranks, "all ranks have a node; inputs and containers are not ready on \($0)")
+                    .ranks,
+                    "all ranks have a node; inputs, room or containers are not ready on \($0)")
             }
-        case .started, .stopping: return absentRank(in: roster, of: task)
+        case .started, .stopping: return absentRank(of: task)
         }
     }
 
-    private func absentRank(in roster: Roster, of task: TaskRecord) -> WaitReason? {
+    /// That a task which has started has a rank on an unreachable node.
+    func absentRank(of task: TaskRecord) -> WaitReason? {
+        guard let roster = task.roster, roster.token == task.latestAttempt?.token,
+            roster.stage == .started || roster.stage == .stopping
+        else { return nil }
         let absent = roster.entries.enumerated().first { number, entry in
             !context.membership.isReachable(entry.node)
                 && context.table.rank(number, of: task.id).map {

@@ -65,6 +65,37 @@ struct PreemptionRules {
         }
     }
 
+    /// The victims of a task that the lock has granted: tasks may have ended since the request.
+    func victims(for request: Preemptor.Request) -> [Victim]? {
+        let victims = victims(for: request.waiter, request.key, byShare: request.byShare)
+        for victim in victims ?? [] where victim.ground != .keptRoom {
+            let isLower = victim.key.priority < request.key.priority
+            invariant(
+                isLower || request.byShare && victim.key.priority == request.key.priority,
+                "\(victim.id) outranks its preemptor")
+        }
+        return victims
+    }
+
+    /// The victims that make room for a rank, of those that its plan allows.
+    func victims(for demand: Resources, among allowed: [TaskID: Preemption.Ground]) -> [Victim]? {
+        VictimChoice(demand: demand, room: stealer.room(freeing:)).choose(from: running(allowed))
+    }
+
+    /// What the node has left once all of those have ended.
+    func room(without allowed: [TaskID: Preemption.Ground]) -> Resources {
+        stealer.room(freeing: running(allowed).reduce(.zero) { $0 + $1.freed })
+    }
+
+    private func running(_ allowed: [TaskID: Preemption.Ground]) -> [Victim] {
+        running.compactMap { victim in
+            var victim = victim
+            guard let ground = allowed[victim.id.task] else { return nil }
+            victim.ground = ground
+            return victim
+        }
+    }
+
     /// The containers of a line's priority whose submitters have a larger share than its own.
     func rivals(of key: QueueKey) -> [Victim] {
         let share = holders.shares.share(of: key.submitter)

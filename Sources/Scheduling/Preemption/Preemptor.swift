@@ -60,6 +60,11 @@ struct Preemptor: Sendable {
             mutation: mutation)
     }
 
+    /// The submitters whose tasks of its own priority a line does not stop at the moment.
+    func spared(by key: QueueKey, _ table: TaskTable, at now: WallTime) -> Set<String> {
+        recent.winners(over: key, since: now + (.zero - timing.truce), table)
+    }
+
     // MARK: Events
 
     /// A preemptible task is claimed into kept room.
@@ -99,8 +104,8 @@ struct Preemptor: Sendable {
 
     /// The task to ask for; none below `priorityMin`, since a task of that priority has room.
     mutating func look(
-        _ rules: PreemptionRules, priorityMin: Int32, overdueAfter: Duration, _ arrays: TaskArrays,
-        _ membership: Membership, at now: Instant
+        _ rules: PreemptionRules, priorityMin: Int32, overdueAfter: Duration, hold: RankPlan.Hold?,
+        _ arrays: TaskArrays, _ membership: Membership, at now: Instant
     ) -> StealQueue.Candidate? {
         let (queue, shares) = (rules.stealer.queue, rules.holders.shares)
         let lowest = max(rules.running.map(\.key.priority).min() ?? .max, priorityMin)
@@ -118,6 +123,12 @@ struct Preemptor: Sendable {
                 kept == nil || kept?.task == oldest.task
             {
                 waiters.append(Request(waiter: oldest, key: key, byShare: true))
+            }
+            if let hold {
+                waiters.removeAll { request in
+                    arrays.candidate(request.waiter.task, rules.table)
+                        .map { !hold.yields(to: $0, since: request.waiter.since) } ?? true
+                }
             }
             if let found = first(of: waiters, rules, arrays, membership, at: now) {
                 request = found

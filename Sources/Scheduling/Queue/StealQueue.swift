@@ -28,10 +28,12 @@ struct StealQueue: Sendable {
         fileprivate(set) var isChunk = false
         /// Whether it is postponed: nobody looks at it.
         fileprivate(set) var isResting = false
+        /// Whether a `RankPlan` says when it is claimed: no query finds it.
+        fileprivate(set) var isPlanned = false
         /// Whether it has left the queue, and is a hole in the order.
         fileprivate var isRemoved = false
 
-        fileprivate var isVisible: Bool { !isResting && !isRemoved }
+        fileprivate var isVisible: Bool { !isResting && !isRemoved && !isPlanned }
 
         /// When it is this task's turn on a node that is `lag` ranks behind its first candidate.
         ///
@@ -121,6 +123,11 @@ struct StealQueue: Sendable {
         if let position = positions[task] { order[position].isHeld = true }
     }
 
+    /// A task is a rank; nothing happens when it is not there.
+    mutating func markPlanned(_ task: TaskID) {
+        if let position = positions[task] { order[position].isPlanned = true }
+    }
+
     /// A task that was just inserted is a chunk, whose wait has begun earlier.
     mutating func markChunk(_ task: TaskID, claimableSince start: Instant) {
         guard let position = positions[task] else { return }
@@ -208,7 +215,7 @@ struct StealQueue: Sendable {
 
     /// The first candidates in the order, postponed ones included.
     func first(_ count: Int) -> [Candidate] {
-        Array(order.lazy.filter { !$0.isRemoved }.prefix(count))
+        Array(order.lazy.filter { !$0.isRemoved && !$0.isPlanned }.prefix(count))
     }
 
     /// Of each size, the oldest candidate that has waited since `cutoff` or longer.
@@ -222,7 +229,7 @@ struct StealQueue: Sendable {
         where !candidate.isRemoved {
             guard candidate.since <= cutoff, found.count * parts < StealQueue.sizesMax
             else { break }
-            guard !candidate.isResting, !candidate.isHeld,
+            guard candidate.isVisible, !candidate.isHeld,
                 allowance?.admits(candidate.resources) != false,
                 !found.contains(where: { $0.resources == candidate.resources })
             else { continue }

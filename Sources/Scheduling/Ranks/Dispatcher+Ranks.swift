@@ -5,13 +5,6 @@ package import Model
 package import Table
 
 extension Dispatcher {
-    /// The tasks that gather ranks; services come and go without a step of those.
-    package var gatherings: Gatherings {
-        var current = ranks.gatherings
-        current.services = scheduler.holders.services
-        return current
-    }
-
     /// What the rules for ranks read.
     package func rankContext(_ table: TaskTable, _ membership: Membership) -> RankContext {
         RankContext(table: table, membership: membership, voids: scheduler.voids)
@@ -23,32 +16,32 @@ extension Dispatcher {
         isLeaseHeld: Bool, at now: Instant
     ) -> [Action] {
         ranks.step(
-            supervisor.liveRanks, rankContext(table, membership),
-            services: scheduler.holders.services, isLeaseHeld: isLeaseHeld, at: now)
+            supervisor.liveRanks, rankContext(table, membership), scheduler.rankPlan,
+            isLeaseHeld: isLeaseHeld, at: now)
     }
 
-    /// Offers the scheduler the next rank, after those steps.
-    package mutating func offerRank(
+    /// Brings the plan for tasks on several nodes up to date; call it before each round.
+    package mutating func planRanks(
         _ table: TaskTable, _ membership: Membership, _ content: ContentService,
         _ supervisor: ContainerSupervisor, _ clock: WallClock, at now: Instant
     ) {
-        if let first = ranks.gathering(wanting: membership), scheduler.mayRun(first.task.spec),
-            gate.verdict(of: first.task) == .met
-        {
-            let keepers = RoomKeepers(
-                holders: scheduler.holders, table: table, membership: membership,
-                now: clock.time(at: now))
-            ranks.offer = RankOffer(
-                for: first, after: ranks.offer, ranks.gatherings, keepers, at: now)
-        } else {
-            ranks.offer = nil
+        let (context, wall) = (rankContext(table, membership), clock.time(at: now))
+        guard scheduler.planRanks(supervisor, arrays, context, wall: wall, at: now) else { return }
+        for offer in scheduler.rankPlan.offers where !offer.leads {
+            guard let spec = table.record(offer.task)?.resumingSpec else { continue }
+            yieldToData(
+                of: spec, [offer.rank], since: offer.since, table, membership, content, at: now)
         }
-        // The lock would grant a rank again, with its old token, whose outputs this node still copies.
-        let offer = ranks.offer.flatMap { offer in
-            supervisor.claims { $0.id.task == offer.rank }.isEmpty ? offer : nil
-        }
-        scheduler.offer(offer, table, membership, at: now)
-        guard let offer, let spec = table.record(offer.attempt.task)?.resumingSpec else { return }
-        yieldToData(of: spec, [offer.rank], since: offer.since, table, membership, content, at: now)
+    }
+
+    /// Whether `planRanks` may have anything to do.
+    package var needsPlan: Bool { scheduler.rankTurn.hasWork }
+
+    /// Keeps a task in the plan until its roster is placed; `offer` decides about one that is queued.
+    mutating func trackWait(of task: TaskID, _ record: TaskRecord?) {
+        guard let record else { return scheduler.set(task, waiting: nil) }
+        guard record.needsPlan, record.state != .queued || record.isCancelRequested else { return }
+        let isWaiting = record.isGathering && gate.verdict(of: record) == .met
+        scheduler.set(task, waiting: isWaiting ? record : nil)
     }
 }

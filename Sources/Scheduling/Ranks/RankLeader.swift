@@ -7,12 +7,12 @@ import Table
 ///
 /// What must outlast the daemon is in the table, and a restarted one goes on from there.
 struct RankLeader: Sendable {
-    /// How long a gathering may be in the way of an earlier one, or lack nodes that could fit.
-    ///
-    /// Where there is room for both, both have their nodes by then.
+    /// How long a gathering may lack room by the plan; the claims of a rival may be given back by then.
     static let patience: Duration = .milliseconds(500)
-    /// How often the time for gathering doubles at most.
-    static let doublingsMax: UInt8 = 10
+    /// How long the other nodes have to claim their ranks, beside their delay for missing data.
+    static let claimTime: Duration = .seconds(4)
+    /// How often that time doubles at most, for a cluster that is slow.
+    static let doublingsMax: UInt8 = 3
 
     /// How long the first gathering may take.
     private let gatherTime: Duration
@@ -23,8 +23,8 @@ struct RankLeader: Sendable {
     /// When it wants another step although nothing happens.
     private(set) var nextDeadline: Instant?
 
-    init(_ profile: TimingProfile, mutation: NodeMutation?) {
-        gatherTime = .seconds(profile == .local ? 60 : 600)
+    init(dataDelayMax: Duration, mutation: NodeMutation?) {
+        gatherTime = Self.claimTime + dataDelayMax
         self.mutation = mutation
     }
 
@@ -33,7 +33,7 @@ struct RankLeader: Sendable {
 
     /// The next step of rank 0's live claim; call it again once the actions are performed.
     mutating func step(
-        _ zero: Allocation, _ gatherings: Gatherings, _ context: RankContext, isLeaseHeld: Bool,
+        _ zero: Allocation, _ plan: RankPlan, _ context: RankContext, isLeaseHeld: Bool,
         at now: Instant
     ) -> [Action] {
         invariant(zero.spec.leadsRanks && zero.phase != .ended, "\(zero.id) is no live rank 0")
@@ -49,13 +49,13 @@ struct RankLeader: Sendable {
         else { return [] }
         guard let roster else { return begin(zero, task, at: now) }
         return roster.stage == .gathering
-            ? gather(zero, task, roster, gatherings, context, at: now)
+            ? gather(zero, task, roster, plan, context, at: now)
             : awaitContainers(zero, task, roster, context)
     }
 
     // MARK: Before the start
 
-    /// Rank 0 has its inputs and its checkpoint, so the others can get them too.
+    /// Rank 0 has chosen its checkpoint, which the others get too.
     private mutating func begin(_ zero: Allocation, _ task: TaskRecord, at now: Instant) -> [Action]
     {
         var roster = Roster(token: zero.id.token)
@@ -69,7 +69,7 @@ struct RankLeader: Sendable {
     }
 
     private mutating func gather(
-        _ zero: Allocation, _ task: TaskRecord, _ roster: Roster, _ gatherings: Gatherings,
+        _ zero: Allocation, _ task: TaskRecord, _ roster: Roster, _ plan: RankPlan,
         _ context: RankContext, at now: Instant
     ) -> [Action] {
         var roster = roster
@@ -87,6 +87,7 @@ struct RankLeader: Sendable {
             invariant(Set(members.map(\.id)).count == members.count, "two ranks share a node")
             return [zero.announce(roster, as: .placed)]
         }
+        guard !mutation.isOn(.neverGivesWay) else { return [] }
         guard now < gatherEnd else {
             let time = Int((gatherTime * (1 << Int(roster.overdueCount))).seconds)
             roster.overdueCount += 1
@@ -94,20 +95,18 @@ struct RankLeader: Sendable {
                 port == nil
                 ? "found no free port on its node"
                 : "got only \(members.count) of \(task.spec.rankCount) nodes in \(time) s, and let "
-                    + "them go; the next try waits longer"
-            return [
-                zero.announce(roster, as: .stopping),
-                zero.abandon(reason, backoff: .seconds(time) / 10),
-            ]
+                    + "them go"
+            let backoff = RestartBackoff.delay(afterFailedCreation: roster.token, of: task)
+            return [zero.announce(roster, as: .stopping), zero.abandon(reason, backoff: backoff)]
         }
-        let rival = members.lazy.compactMap { gatherings.rival(of: task, on: $0) }.first
-        let isStuck = rival != nil || !gatherings.hasNodes(for: task, context.membership)
+        let outlook = plan.outlooks[task.id]
+        let isStuck = outlook.map { $0.roomCount < task.spec.rankCount } == true
         patienceEnd = isStuck ? patienceEnd ?? now + Self.patience : nil
         guard let patienceEnd, patienceEnd <= now else {
-            nextDeadline = min(patienceEnd ?? gatherEnd, gatherEnd)
+            nextDeadline = min(patienceEnd ?? now + Self.patience, gatherEnd)
             return []
         }
-        let reason = rival.map(AttemptReason.gaveWay) ?? "too few nodes were left for its ranks"
+        let reason = outlook?.rival.map(AttemptReason.gaveWay) ?? AttemptReason.roomTaken
         return [zero.abandon(reason, backoff: .zero)]
     }
 

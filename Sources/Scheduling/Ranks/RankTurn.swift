@@ -1,79 +1,141 @@
+import Execution
 import Gossip
 import Model
 import Table
 
-/// Puts the offered rank before all other work of the `Stealer`, and holds back tasks that can't gather.
+/// Keeps this node's `RankPlan` current, and says when it claims the ranks that the plan offers it.
+///
+/// Ranks are candidates of the `Stealer`, which knows their delays, but no pass chooses them.
 struct RankTurn: Sendable {
-    /// The level of room that is kept for a rank: above every priority.
-    static let level = Int(TaskSpec.priorities.upperBound) + 2
-    /// How long a task that can't gather is left alone at most.
-    private static let restMax: Duration = .seconds(2)
+    /// How long a node leaves its rank to each node that was dealt the same one before it.
+    static let turnDelay: Duration = .milliseconds(100)
+    /// The longest such wait.
+    static let delayMax: Duration = .seconds(1)
+    /// The pause after a plan for each unit of its cost, so that planning takes a small part of a core.
+    private static let pausePerCost: Duration = .microseconds(10)
+    /// No room is kept during a longer backoff: the task may never be able to start.
+    private static let backoffMax: Duration = .seconds(10)
 
-    private var offer: RankOffer?
+    private var queue = RankQueue()
+    private(set) var plan = RankPlan()
+    private var isStale = false
+    private var pauseEnd = Instant.zero
+    /// The offer for which the lock was asked.
+    private var asked: RankPlan.Offer?
+    /// When it wants a round although nothing happens.
+    private(set) var nextDeadline: Instant?
 
-    /// Replaces the offer; `record` is the rank's, and `nil` while nobody can claim it.
-    mutating func replace(
-        with newer: RankOffer?, _ record: TaskRecord?, _ stealer: inout Stealer,
-        _ membership: Membership, at now: Instant
-    ) {
-        let newer = record == nil ? nil : newer
-        if let offer, offer.rank != newer?.rank || newer?.due ?? now < offer.due && now < offer.due
-        {
-            stealer.remove(offer.rank)
-        }
-        if offer?.keepsRoom != newer?.keepsRoom { stealer.wake() }
-        offer = newer
-        guard let newer, let record, !stealer.knows(record.id) else { return }
-        stealer.offer(
-            record.id, resources: record.demand(on: membership.id, membership),
-            key: QueueKey(record.spec).exempt, at: now,
-            generator: SeededGenerator(seed: membership.id.value.low ^ record.id.value.low))
-        stealer.postpone(record.id, until: newer.due)
+    /// Whether `beginRound` must be called.
+    var hasWork: Bool { isStale || nextDeadline != nil }
+
+    /// A task waits for nodes, or does so no longer.
+    mutating func set(_ task: TaskID, waiting record: TaskRecord?) {
+        if let record { queue.insert(record) } else { queue.remove(task) }
     }
 
-    /// The rank, if it can be claimed now; otherwise room is kept for it, if that is this node's job.
-    ///
-    /// Room that is kept already for a task that comes first stays so, or a stream of small ranks
-    /// would starve it.
-    func take(_ stealer: inout Stealer, _ table: TaskTable, at now: Instant) -> Stealer.Choice? {
-        guard let offer, let candidate = stealer.queue[offer.rank], !stealer.isAsking
-        else { return nil }
-        if let kept = stealer.keptRoom, let priority = stealer.key(of: offer.rank)?.priority {
-            let isSingle = table.record(kept.task)?.spec.ranks == nil
-            if kept.key.priority > priority || kept.key.priority == priority && isSingle {
-                return nil
+    /// Something has changed that a plan reads; returns whether a new one is needed.
+    mutating func invalidate() -> Bool {
+        isStale = isStale || !queue.isEmpty || !plan.outlooks.isEmpty
+        return isStale
+    }
+
+    /// The same, during a round.
+    mutating func invalidate(at now: Instant) {
+        if invalidate() { nextDeadline = max(pauseEnd, now + .milliseconds(1)) }
+    }
+
+    /// A round begins; returns whether to call `replace` now.
+    mutating func beginRound(at now: Instant) -> Bool {
+        nextDeadline = isStale && now < pauseEnd ? pauseEnd : nil
+        return isStale && nextDeadline == nil
+    }
+
+    /// The tasks that the next plan is for, in order.
+    func waiting(_ stealer: Stealer, _ table: TaskTable, at now: WallTime) -> [TaskRecord] {
+        queue.window(table).filter { task in
+            guard Self.isWithinLimits(task, stealer) else { return false }
+            guard let row = task.latestAttempt, let ended = row.ended else { return true }
+            let backoff =
+                row.started == nil
+                ? RestartBackoff.delay(afterFailedCreation: row.token, of: task)
+                : RestartBackoff.delay(before: task)
+            return backoff <= Self.backoffMax || now < ended || now - ended >= backoff
+        }
+    }
+
+    /// Takes a new plan; `claimable` are the offered ranks other than 0 that nobody holds.
+    mutating func replace(
+        with newer: RankPlan, claimable: [TaskRecord], _ stealer: inout Stealer,
+        _ membership: Membership, at now: Instant
+    ) {
+        for offer in plan.offers where !offer.leads {
+            if !claimable.contains(where: { $0.id == offer.rank }) { stealer.remove(offer.rank) }
+        }
+        for rank in claimable where !stealer.knows(rank.id) {
+            stealer.offer(
+                rank.id, resources: rank.demand(on: membership.id, membership),
+                key: QueueKey(rank.spec).exempt, at: now,
+                generator: SeededGenerator(seed: membership.id.value.low ^ rank.id.value.low))
+            stealer.markPlanned(rank.id)
+        }
+        var newer = newer
+        for (index, offer) in newer.offers.enumerated() {
+            let former = plan.offers.first { $0.task == offer.task && $0.leads == offer.leads }
+            newer.offers[index].since = former?.since ?? now
+        }
+        (plan, isStale, pauseEnd) = (newer, false, now + Self.pausePerCost * newer.cost)
+        if newer.displacesKeptRoom { stealer.giveUpRoom() }
+    }
+
+    /// The tasks that do not fit, and come before the one that this node keeps room for; `nil` if it keeps none.
+    func passedTasks(
+        _ stealer: inout Stealer, _ arrays: TaskArrays, _ table: TaskTable, lead: Duration,
+        at now: Instant
+    ) -> [PassedTask]? {
+        guard let hold = plan.hold, stealer.favored == nil else { return nil }
+        guard hold.stage != .gathering else { return [] }
+        return stealer.passedTasks(byRankOf: hold.room.key.priority, lead: lead, at: now)
+            .filter { passed in
+                arrays.candidate(passed.task, table)
+                    .map { hold.precedence.follows($0, since: now - passed.waited) } == true
             }
-        }
-        if candidate.notBefore <= now, stealer.hasRoom(for: candidate.resources) {
+    }
+
+    /// The rank to ask for now, after the tasks that a round has chosen.
+    mutating func take(_ stealer: Stealer, _ table: TaskTable, at now: Instant) -> Stealer.Choice? {
+        // A plan that is out of date may name room that is gone.
+        guard !isStale else { return nil }
+        for offer in plan.offers {
+            guard let candidate = stealer.queue[offer.rank], candidate.isPlanned,
+                let task = table.record(offer.task), Self.isWithinLimits(task, stealer),
+                offer.victims.isEmpty
+                    ? stealer.hasRoom(for: candidate.resources) : !stealer.isAsking
+            else { continue }
+            let due =
+                max(offer.since, candidate.notBefore)
+                + min(Self.turnDelay * offer.turn, Self.delayMax)
+            guard due <= now else {
+                nextDeadline.bringForward(to: due)
+                continue
+            }
+            asked = offer
             return Stealer.Choice(candidate)
-        }
-        if offer.keepsRoom, stealer.favored != offer.rank {
-            stealer.keepRoom(
-                for: PassedTask(task: offer.rank, resources: candidate.resources, level: Self.level)
-            )
-        } else if !offer.keepsRoom, stealer.favored == offer.rank {
-            stealer.giveUpRoom()
         }
         return nil
     }
 
-    /// Whether a candidate may be claimed, or have room kept; if not, it rests in its place in the queue.
-    ///
-    /// Only a task with `--nodes` may not: while it can't gather, or its limits do not allow all ranks.
-    static func admits(
-        _ task: TaskID, _ stealer: inout Stealer, _ gatherings: Gatherings, _ table: TaskTable,
-        _ membership: Membership, at now: Instant
-    ) -> Bool {
-        guard let record = table.record(task), record.spec.leadsRanks,
-            let key = stealer.key(of: task), key != .closing, let candidate = stealer.queue[task]
-        else { return true }
-        let allowance = key.isExempt ? nil : stealer.queue.allowances[key.submitter]
-        if allowance?.admits(record.spec.total(candidate.resources)) != false,
-            gatherings.mayBegin(record, membership)
-        {
-            return true
-        }
-        stealer.rest(task, for: min((now - candidate.since) / 4, restMax), at: now)
-        return false
+    /// The lock has answered; returns the tasks that may be stopped, if it was for a rank that needs that.
+    @discardableResult
+    mutating func answered(_ rank: TaskID) -> [TaskID: Preemption.Ground]? {
+        guard let offer = asked, offer.rank == rank else { return nil }
+        (asked, isStale) = (nil, true)
+        return offer.victims.isEmpty ? nil : offer.victims
+    }
+
+    /// Limits are checked once, for all ranks; a task that is claimed counts against them already.
+    private static func isWithinLimits(_ task: TaskRecord, _ stealer: Stealer) -> Bool {
+        task.state != .queued
+            || stealer.queue.allowances[QueueKey(task.spec).submitter]?
+                .admits(task.spec.total(task.spec.resources)) != false
     }
 }

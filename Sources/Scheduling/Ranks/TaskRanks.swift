@@ -11,26 +11,20 @@ package struct TaskRanks: Sendable {
     /// How many steps follow one event; what is left waits for the next.
     package static let stepsMax = 8
 
-    private let profile: TimingProfile
+    private let dataDelayMax: Duration
     private let mutation: NodeMutation?
-    /// The open tasks whose roster says that they gather.
-    private var gathering: Set<TaskID> = []
     /// The open ranks of each task.
     private var open: [TaskID: Set<TaskID>] = [:]
     private var leaders: [ContainerID: RankLeader] = [:]
     private var closer = RankCloser()
     /// Whether this node had a live rank at the last step.
     private var hasRanks = false
-    /// The rank that this node may claim, as of the last step.
-    var offer: RankOffer?
-    /// As of the last step.
-    private(set) var gatherings = Gatherings()
     /// Whether `step` may have anything to do.
     package private(set) var hasWork = false
     private(set) var nextDeadline: Instant?
 
     init(_ configuration: some SchedulingSettings) {
-        profile = configuration.profile
+        dataDelayMax = configuration.policy.dataDelayMax
         mutation = configuration.mutation
     }
 
@@ -50,16 +44,13 @@ package struct TaskRanks: Sendable {
             open[task, default: []].insert(record.id)
             return review([record.id], of: task, table, at: now)
         }
-        gathering.remove(record.id)
-        guard record.outcome == nil else { return ended(record.id, table, at: now) }
-        if record.roster?.stage == .gathering { gathering.insert(record.id) }
-        return []
+        return record.outcome == nil ? [] : ended(record.id, table, at: now)
     }
 
     /// Any record has left the table.
     package mutating func collected(_ id: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
         closer.forget(id)
-        if gathering.remove(id) != nil || open[id] != nil { wake(at: now) }
+        if open[id] != nil { wake(at: now) }
         return ended(id, table, at: now)
     }
 
@@ -69,40 +60,32 @@ package struct TaskRanks: Sendable {
         wake(at: now)
     }
 
-    /// Catches up with what no record reports: members, forecasts, and collections of unknown tasks.
+    /// Catches up with what no record reports: members, and collections of unknown tasks.
     package mutating func keepHouse(_ table: TaskTable, at now: Instant) -> [Action] {
-        if hasRanks || !gathering.isEmpty { wake(at: now) }
+        if hasRanks { wake(at: now) }
         return open.keys.filter { table.record($0) == nil }.sorted()
             .flatMap { ended($0, table, at: now) }
     }
 
     /// Moves this node's live ranks on.
     mutating func step(
-        _ live: [Allocation], _ context: RankContext, services: [NodeID: HolderIndex.Usage],
+        _ live: [Allocation], _ context: RankContext, _ plan: RankPlan,
         isLeaseHeld: Bool, at now: Instant
     ) -> [Action] {
         (hasWork, nextDeadline, hasRanks) = (false, nil, !live.isEmpty)
-        let own = Set(live.map { $0.spec.owningTask ?? $0.id.task })
-        gatherings = Gatherings(among: gathering, own: own, context, mutation)
-        gatherings.services = services
         var actions = live.compactMap { RankFollower.step($0, context, mutation) }
             .map(Action.supervisor)
         actions += live.compactMap { RankFollower.announcement(of: $0, context) }
         let former = leaders
         leaders = [:]
         for zero in live where zero.spec.leadsRanks {
-            var leader = former[zero.id] ?? RankLeader(profile, mutation: mutation)
-            actions += leader.step(zero, gatherings, context, isLeaseHeld: isLeaseHeld, at: now)
+            var leader =
+                former[zero.id] ?? RankLeader(dataDelayMax: dataDelayMax, mutation: mutation)
+            actions += leader.step(zero, plan, context, isLeaseHeld: isLeaseHeld, at: now)
             nextDeadline.bringForward(to: leader.nextDeadline)
             leaders[zero.id] = leader
         }
         return actions
-    }
-
-    /// The gathering of which this node should take a rank.
-    func gathering(wanting membership: Membership) -> Gatherings.Gathering? {
-        let first = membership.member(membership.id).flatMap(gatherings.first)
-        return first.flatMap { gatherings.holdsRank(of: $0.task.id) ? nil : $0 }
     }
 
     // MARK: Closing

@@ -7,30 +7,58 @@ import Table
 ///
 /// Source: Lifka, "The ANL/IBM SP Scheduling System" (JSSPP 1995).
 struct Backfill {
+    /// On what terms a task gets the room.
+    enum Terms: Equatable {
+        /// It comes before the task that the room is kept for.
+        case comesFirst
+        /// It is stopped when the room is needed.
+        case givesWay
+        /// Its timeout ends in time, if it starts by then.
+        case startsBy(Instant)
+    }
+
+    /// The time that a task must have to spare if it needs a fetch, which its timeout does not cover.
+    static let fetchTime: Duration = .seconds(120)
+    /// The same, for claiming ranks and starting them together.
+    static let rankTime: Duration = .seconds(10)
+
     let kept: KeptRoom
+    /// The same room, if it is kept for a task on several nodes.
+    let hold: RankPlan.Hold?
     let shares: ClusterShares
     let content: ContentService
     let table: TaskTable
     let now: Instant
 
-    /// Whether a task may use the room.
-    func admits(_ record: TaskRecord) -> Bool { givesWay(record.spec) || endsInTime(record) }
+    /// `nil` if a task, which this node was offered at `since`, may not use the room.
+    func admits(_ record: TaskRecord, since: Instant) -> Terms? {
+        if hold?.yields(to: record, since: since) == true { return .comesFirst }
+        if givesWay(record) { return .givesWay }
+        guard let deadline = kept.startDeadline(of: record.spec), now <= deadline,
+            now + Self.fetchTime <= deadline || hasInputs(for: record)
+        else { return nil }
+        return .startsBy(deadline)
+    }
+
+    /// What a task on several nodes must have to spare; no node knows which files the others have.
+    static func setUpTime(onSeveralNodes record: TaskRecord) -> Duration {
+        let spec = record.resumingSpec
+        let needsNothing = spec.inputTrees.isEmpty && spec.rootfs.imageDigest == nil
+        return needsNothing && spec.dependencies.isEmpty ? rankTime : fetchTime
+    }
 
     /// Whether the task could be stopped for the one that the room is kept for.
-    func givesWay(_ spec: TaskSpec) -> Bool {
+    private func givesWay(_ record: TaskRecord) -> Bool {
+        let spec = record.spec
         guard spec.isPreemptible else { return false }
+        if let hold {
+            return hold.stage == .waiting && hold.precedence.ground(against: record) != nil
+        }
         guard spec.priority == kept.key.priority else { return spec.priority < kept.key.priority }
         return shares.share(of: kept.key.submitter) <= shares.share(of: QueueKey(spec).submitter)
     }
 
-    private func endsInTime(_ record: TaskRecord) -> Bool {
-        // A timeout does not cover the wait for other ranks.
-        guard let timeout = record.spec.timeout, record.kind.startsAlone else { return false }
-        return now + timeout + record.spec.grace <= kept.backfillEnd
-            && hasInputs(for: record)
-    }
-
-    /// Whether a task could start without a fetch, which its timeout does not cover.
+    /// Whether a task could start without a fetch.
     private func hasInputs(for record: TaskRecord) -> Bool {
         guard record.spec.rootfs.imageDigest.map(content.images.complete.contains) != false,
             let parents = try? ParentOutputs(for: record.spec, table, mutation: nil)

@@ -18,6 +18,11 @@ package struct KeptRoom: Sendable {
     /// It never moves back, or each such task would make time for the next.
     var backfillEnd = Instant.distantFuture
 
+    /// When a task must start to have ended in time; `nil` if it has no timeout.
+    func startDeadline(of spec: TaskSpec) -> Instant? {
+        spec.timeout.map { backfillEnd - ($0 + spec.grace) }
+    }
+
     /// Whether a line whose submitter has this share goes before the task.
     ///
     /// By share it does so only with less than half, or two submitters who take turns would never
@@ -46,15 +51,32 @@ package struct PassedTask: Hashable, Sendable {
     /// After this wait a second node keeps room.
     static let firstJoin: Duration = .seconds(120)
 
-    /// How many nodes should keep room: one for each task, and one more whenever the wait has grown fourfold.
-    var keeperCount: Int {
-        var (keepers, join) = (count, PassedTask.firstJoin)
-        while join <= waited { (keepers, join) = (keepers + 1, join * 4) }
-        return keepers
+    /// How many nodes should keep room: one for each task, and those that have joined.
+    var keeperCount: Int { count + Self.joinerCount(after: waited) }
+
+    /// One more node keeps room whenever the wait has grown fourfold.
+    static func joinerCount(after waited: Duration) -> Int {
+        sequence(first: firstJoin) { $0 * 4 }.prefix { $0 <= waited }.count
     }
 }
 
 extension PassedTask {
+    /// A line that comes first, and until when its tasks must have joined it to count.
+    private typealias Line = (line: Int, level: Int, since: Instant, cutoff: Instant)
+
+    /// The tasks of this priority or a higher one that do not fit into `room`.
+    static func all(
+        in lines: QueueLines, from priority: Int32, lead: Duration, room: Resources, at now: Instant
+    ) -> [PassedTask] {
+        let ahead = lines.keys.enumerated().compactMap { line, key -> Line? in
+            guard key.priority >= priority, key != .closing,
+                let since = lines.queues[line].first(1).first?.since
+            else { return nil }
+            return (line, Int(key.priority), since, key.priority > priority ? now : now - lead)
+        }
+        return oldest(of: ahead, in: lines, room: room, at: now)
+    }
+
     /// The tasks that do not fit into `room` and that a claim from the line `next` would overtake.
     ///
     /// These are the older ones of its submitter and priority, and those of lines that go before it.
@@ -63,7 +85,7 @@ extension PassedTask {
         priorityMin: Int, lead: Duration, room: Resources, capacity: Resources, at now: Instant
     ) -> [PassedTask] {
         let overtaker = lines.keys[next.line]
-        var ahead: [(line: Int, level: Int, since: Instant, cutoff: Instant)] = []
+        var ahead: [Line] = []
         for line in lines.keys.indices {
             let key = lines.keys[line]
             var cutoff = key.priority > next.priority ? now : now - lead
@@ -76,7 +98,13 @@ extension PassedTask {
             else { continue }
             ahead.append((line, level, since, cutoff))
         }
-        ahead.sort { (-$0.level, $0.since, $0.line) < (-$1.level, $1.since, $1.line) }
+        return oldest(of: ahead, in: lines, room: room, at: now)
+    }
+
+    private static func oldest(
+        of ahead: [Line], in lines: QueueLines, room: Resources, at now: Instant
+    ) -> [PassedTask] {
+        let ahead = ahead.sorted { (-$0.level, $0.since, $0.line) < (-$1.level, $1.since, $1.line) }
         let parts = min(ahead.count, StealQueue.sizesMax)
         return ahead.prefix(parts).flatMap { line, level, _, cutoff in
             let queue = lines.queues[line]

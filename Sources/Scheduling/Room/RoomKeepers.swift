@@ -85,13 +85,17 @@ package struct RoomKeepers {
     /// When a member will have room for a task; `nil` for never.
     package func forecast(for record: TaskRecord, on member: MemberInfo) -> RoomForecast? {
         let capacity = member.metadata.capacity
-        let held = holders.tasks(of: member.id).compactMap(table.record).filter {
+        return RoomForecast(
+            for: record.demand(on: member.id, membership), among: held(by: member.id),
+            capacity: member.id == membership.id ? capacity.left(after: stuck) : capacity, at: now
+        ) { $0.spec.isPreemptible && $0.spec.priority < record.spec.priority }
+    }
+
+    /// A node's tasks whose programs have not ended.
+    func held(by node: NodeID) -> [TaskRecord] {
+        holders.tasks(of: node).compactMap(table.record).filter {
             !holders.exited.contains($0.id) && $0.latestAttempt?.isStoringOutputs == false
         }
-        return RoomForecast(
-            for: record.demand(on: member.id, membership), priority: record.spec.priority,
-            among: held,
-            capacity: member.id == membership.id ? capacity.left(after: stuck) : capacity, at: now)
     }
 
     private func field(for record: TaskRecord) -> Field {
@@ -111,6 +115,8 @@ package struct RoomKeepers {
             } else if isAlike {
                 if let rank { field.keepers.append(rank) }
             } else if let other, other.state == .queued, other.spec.priority >= spec.priority {
+                // The keepers of a task on several nodes are beyond the bound.
+                guard other.spec.rankCount == 1 else { continue }
                 let isEarlier = (other.submitted, other.id) < (record.submitted, record.id)
                 if isEarlier || other.spec.priority > spec.priority { field.countMax -= 1 }
             } else {
@@ -125,7 +131,7 @@ extension TaskSpec {
     /// Whether room that is kept for one of the tasks passes on to the other.
     fileprivate func needsSameRoom(as other: TaskSpec) -> Bool {
         QueueKey(self) == QueueKey(other) && resources == other.resources
-            && constraints == other.constraints
+            && constraints == other.constraints && rankCount == other.rankCount
     }
 }
 

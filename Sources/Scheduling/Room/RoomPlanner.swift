@@ -18,7 +18,7 @@ struct RoomPlanner: Sendable {
     ) {
         for task in passed {
             guard let record = arrays.candidate(task.task, keepers.table),
-                record.kind.isQueued, keepers.shouldJoin(for: task, record)
+                keepers.shouldJoin(for: task, record)
             else { continue }
             stealer.keepRoom(for: task)
             nextCheck = now + RoomPlanner.checkInterval
@@ -28,8 +28,7 @@ struct RoomPlanner: Sendable {
         guard let task = stealer.favored, let record = arrays.candidate(task, keepers.table),
             let member = keepers.membership.member(keepers.membership.id)
         else { return }
-        // `RankOffer` says which nodes keep room for a rank.
-        if nextCheck <= now, record.kind.isQueued {
+        if nextCheck <= now {
             nextCheck = now + RoomPlanner.checkInterval
             let mayStay = keepers.mayStay(for: record, among: wantedCount ?? .max)
             wantedCount = nil

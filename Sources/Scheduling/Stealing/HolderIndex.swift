@@ -38,11 +38,8 @@ package struct HolderIndex: Sendable {
         }
     }
 
-    private var holders:
-        [TaskID: (node: NodeID, resources: Resources, key: QueueKey, isService: Bool)] = [:]
+    private var holders: [TaskID: (node: NodeID, resources: Resources, key: QueueKey)] = [:]
     private var usages: [NodeID: Usage] = [:]
-    /// The part of that which services hold.
-    private(set) var services: [NodeID: Usage] = [:]
     private var tasksByNode: [NodeID: Set<TaskID>] = [:]
     /// What each submitter's tasks reserve.
     package private(set) var shares = ClusterShares()
@@ -68,22 +65,19 @@ package struct HolderIndex: Sendable {
     /// Takes note of who holds a task now, `nil` for nobody; returns whether that is news.
     @discardableResult
     mutating func update(
-        _ task: TaskID, holder: NodeID?, resources: Resources, key: QueueKey,
-        isService: Bool = false, at now: Instant
+        _ task: TaskID, holder: NodeID?, resources: Resources, key: QueueKey, at now: Instant
     ) -> Bool {
         let known = holders[task]
         guard known?.node != holder else { return false }
         if let known {
             usages[known.node]?.subtract(known.resources)
-            if known.isService { services[known.node]?.subtract(known.resources) }
             tasksByNode[known.node]?.remove(task)
             shares.released(known.resources, by: known.key)
         }
         holders[task] = nil
         exited.remove(task)
         guard let holder else { return true }
-        holders[task] = (holder, resources, key, isService)
-        if isService { services[holder, default: Usage()].add(resources) }
+        holders[task] = (holder, resources, key)
         shares.claimed(resources, by: key, at: now)
         usages[holder, default: Usage()].add(resources)
         tasksByNode[holder, default: []].insert(task)

@@ -11,32 +11,6 @@ package import Table
 /// It offers its `Stealer` every task that nobody seems to work on and that this node could run or
 /// close, and delays those for which asking now would be futile. The lock has the last word.
 package struct Scheduler: Sendable {
-    /// What other components tell it about candidates.
-    package enum Event {
-        /// Other nodes get the first chance at the task until then: it failed here, or its data is elsewhere.
-        case yielded(TaskID, until: Instant)
-        /// The task needs no claim, or is about to be offered afresh.
-        case withdrawn(TaskID)
-        /// A chunk without a row may be claimed, and could have been for some time.
-        indirect case chunkOffered(TaskID, Resources, QueueKey, waited: Duration)
-    }
-
-    /// One pass over the candidates, and the claims that it has gathered.
-    package struct Round {
-        fileprivate var pass: Stealer.Pass
-        fileprivate let mayClaim: Bool
-        fileprivate let gatherings: Gatherings
-        fileprivate var batch: [AcquireRequest] = []
-        /// Whether it asks for nothing more: its last task preempts others, or has ranks.
-        fileprivate var isComplete = false
-
-        /// Asks the lock for the gathered claims.
-        package var request: [Action] {
-            guard !batch.isEmpty else { return [] }
-            return [.claimsRequested(count: batch.count), .lock(.acquire(batch))]
-        }
-    }
-
     private let node: NodeID
     private let mutation: NodeMutation?
     /// Which tasks this node can run at all.
@@ -53,7 +27,9 @@ package struct Scheduler: Sendable {
     private var preemptor: Preemptor
     private var announcer = RoomAnnouncer()
     private var planner = RoomPlanner()
-    private var rankTurn = RankTurn()
+    private var returns = ClaimReturns()
+    /// Which tasks wait for several nodes, and this node's part in them.
+    private(set) var rankTurn = RankTurn()
     /// When each claim that the lock has not answered yet was requested.
     private var requestTimes: [TaskID: Instant] = [:]
 
@@ -71,6 +47,7 @@ package struct Scheduler: Sendable {
 
     /// Accounts for a change of this node's containers.
     package mutating func handle(_ event: CapacityEvent, at now: Instant) -> [Action] {
+        replan()
         switch event {
         case .reserved(let resources): stealer.reserve(resources)
         case .released(let allocation):
@@ -123,6 +100,7 @@ package struct Scheduler: Sendable {
         var next = stealer.nextPass
         next.bringForward(to: preemptor.nextDeadline)
         next.bringForward(to: announcer.nextDeadline)
+        next.bringForward(to: rankTurn.nextDeadline)
         return next
     }
 
@@ -131,6 +109,7 @@ package struct Scheduler: Sendable {
     /// These peers compete for tasks.
     package mutating func peersChanged(_ peers: [NodeID]) {
         stealer.ring = CandidateRing(of: node, among: peers)
+        replan()
     }
 
     /// Records who holds a task; the record is `nil` when the table no longer has it.
@@ -139,8 +118,8 @@ package struct Scheduler: Sendable {
         let holder = state == .claimed || state == .running ? record?.latestAttempt?.node : nil
         let isNew = holders.update(
             task, holder: holder, resources: record?.spec.resources ?? .zero,
-            key: record.map { QueueKey($0.spec) } ?? QueueKey(),
-            isService: holder != nil && record?.spec.isService == true, at: now)
+            key: record.map { QueueKey($0.spec) } ?? QueueKey(), at: now)
+        if isNew || record?.kind.startsAlone != true { replan() }
         if let record { preemptor.recent.observe(record) }
         // A new holder ends every delay.
         if isNew || record == nil { withdraw(task) }
@@ -156,7 +135,9 @@ package struct Scheduler: Sendable {
         let onlyCloses =
             record.isCancelRequested || record.state.isTerminal || isSkipped
             || record.endsWithRankZero
-        guard isUnattended(record, membership), onlyCloses || mayRun(record.spec) else {
+        let isUnattended = isUnattended(record, membership)
+        if record.needsPlan, isUnattended { set(record.id, waiting: onlyCloses ? nil : record) }
+        guard isUnattended, onlyCloses || mayRun(record.spec) else {
             withdraw(record.id)
             return false
         }
@@ -170,25 +151,54 @@ package struct Scheduler: Sendable {
         }
         guard !stealer.knows(record.id) else { return false }
         stealer.offer(record.id, resources: resources, key: key, at: now, generator: random.split())
+        if record.needsPlan, !onlyCloses { stealer.markPlanned(record.id) }
         delays(membership, at: now).delay(record, onlyCloses: onlyCloses, &stealer)
         return !onlyCloses
     }
 
-    /// Makes a rank the one that this node may claim, in place of any other.
-    mutating func offer(
-        _ offer: RankOffer?, _ table: TaskTable, _ membership: Membership, at now: Instant
-    ) {
-        let record = offer.flatMap { table.record($0.rank) }.flatMap {
-            !$0.kind.standsForItself && isUnattended($0, membership) ? $0 : nil
-        }
-        rankTurn.replace(with: offer, record, &stealer, membership, at: now)
+    /// A task waits for several nodes, or does so no longer.
+    mutating func set(_ task: TaskID, waiting record: TaskRecord?) {
+        rankTurn.set(task, waiting: record)
+        replan()
+    }
+
+    /// Something has changed that the plan for such tasks reads.
+    private mutating func replan() { if rankTurn.invalidate() { stealer.wake() } }
+
+    /// Makes a new plan before a round, if one is due; returns whether it did.
+    mutating func planRanks(
+        _ supervisor: ContainerSupervisor, _ arrays: TaskArrays, _ context: RankContext,
+        wall: WallTime, at now: Instant
+    ) -> Bool {
+        // A request under way reserves room that the table does not show.
+        guard rankTurn.beginRound(at: now), !stealer.isAsking else { return false }
+        holders.updateCapacity(context.membership)
+        let plan = RankPlan(
+            self, preemptor, supervisor, arrays, context, mutation: mutation, wall: wall, at: now)
+        let claimable = plan.offers.compactMap { context.table.record($0.rank) }
+            .filter { !$0.kind.standsForItself && isUnattended($0, context.membership) }
+        for (task, outlook) in plan.outlooks { returns.limit(task, to: outlook.startDeadline) }
+        rankTurn.replace(with: plan, claimable: claimable, &stealer, context.membership, at: now)
+        return true
+    }
+
+    /// Catches up with what no record reports, and gives back claims that should not wait here.
+    package mutating func keepHouse(
+        _ supervisor: ContainerSupervisor, _ table: TaskTable, _ membership: Membership,
+        _ clock: WallClock, at now: Instant
+    ) -> [Action] {
+        replan()
+        let keepers = RoomKeepers(
+            holders: holders, table: table, membership: membership, now: clock.time(at: now))
+        return returns.review(supervisor, keepers, stealer, at: now)
     }
 
     /// Takes a task out of the queue.
     package mutating func withdraw(_ task: TaskID) { stealer.remove(task) }
 
     /// Reviews the tasks of a member whose state has changed.
-    package func memberChanged(_ member: MemberInfo) -> [Action] {
+    package mutating func memberChanged(_ member: MemberInfo) -> [Action] {
+        replan()
         // No task waits for an evicted node.
         if member.state == .evicted { return requeueTasks(of: member.id) }
         return holders.tasks(of: member.id).map { .reconsider($0) }
@@ -218,29 +228,22 @@ package struct Scheduler: Sendable {
     /// Without `mayClaim` the round only closes canceled tasks, which may have no other node to do it.
     package mutating func beginRound(
         mayAsk: Bool, mayClaim: Bool, _ supervisor: ContainerSupervisor, _ arrays: TaskArrays,
-        _ gatherings: Gatherings,
         _ table: TaskTable, _ membership: Membership, _ clock: WallClock, at now: Instant
     ) -> Round? {
         if stealer.candidateCount > 0 { holders.updateCapacity(membership) }
         if !mayClaim { stealer.giveUpRoom() }
         preemptor.rest()
-        let rank = mayClaim ? rankTurn.take(&stealer, table, at: now) : nil
         let shares = stealer.candidateCount > 1 ? holders.liveShares : holders.shares
         guard let pass = stealer.beginPass(mayAsk: mayAsk, shares: shares, at: now) else {
             return nil
         }
-        var round = Round(pass: pass, mayClaim: mayClaim, gatherings: gatherings)
+        var round = Round(pass: pass, mayClaim: mayClaim)
         guard mayClaim else { return round }
-        if let rank, let record = table.record(rank.task) {
-            (round.batch, round.isComplete) = ([ask(for: rank, record, at: now)], true)
-            return round
-        }
-        func admits(_ task: TaskID) -> Bool {
-            RankTurn.admits(task, &stealer, gatherings, table, membership, at: now)
-        }
-        if let favored = stealer.favored, !admits(favored) { stealer.lookAgain() }
-        let passed = stealer.passedTasks(in: pass, lead: preemptor.timing.roomWait, at: now)
-            .filter { admits($0.task) }
+        round.pass.withheld = rankTurn.plan.hold?.room.resources
+        let (lead, favored) = (preemptor.timing.roomWait, stealer.favored)
+        let passed =
+            rankTurn.passedTasks(&stealer, arrays, table, lead: lead, at: now)
+            ?? stealer.passedTasks(in: pass, lead: lead, at: now)
         // Only a pass that could claim something can give room away.
         if !passed.isEmpty || stealer.favored != nil && pass.topPriority != nil {
             let keepers = RoomKeepers(
@@ -248,16 +251,15 @@ package struct Scheduler: Sendable {
                 stuck: supervisor.stuckResources,
                 now: clock.time(at: now))
             planner.review(passed, &stealer, keepers, arrays, at: now)
+            if stealer.favored != favored { rankTurn.invalidate(at: now) }
         }
         guard supervisor.hasPreemptible, preemptor.mayLook(at: now) else { return round }
         let rules = preemptor.rules(
             supervisor.preemptible, stealer, holders, table, at: clock.time(at: now))
         let waiter = preemptor.look(
-            rules, priorityMin: pass.topPriority ?? .min, overdueAfter: pass.overdueAfter, arrays,
-            membership, at: now)
-        if let waiter, !admits(waiter.task) {
-            preemptor.denied(waiter.task, at: now)
-        } else if let waiter, let record = arrays.candidate(waiter.task, table) {
+            rules, priorityMin: pass.topPriority ?? .min, overdueAfter: pass.overdueAfter,
+            hold: rankTurn.plan.hold, arrays, membership, at: now)
+        if let waiter, let record = arrays.candidate(waiter.task, table) {
             round.batch = [ask(for: Stealer.Choice(waiter), record, at: now)]
             round.isComplete = true
         }
@@ -272,12 +274,17 @@ package struct Scheduler: Sendable {
         _ round: inout Round, _ arrays: TaskArrays, _ table: TaskTable, _ membership: Membership,
         _ content: ContentService, at now: Instant
     ) -> LockEvent? {
-        let backfill = stealer.keptRoom.map {
-            Backfill(kept: $0, shares: holders.shares, content: content, table: table, now: now)
+        let hold = stealer.keptRoom == nil ? rankTurn.plan.hold : nil
+        let backfill = (stealer.keptRoom ?? hold?.room).map {
+            Backfill(
+                kept: $0, hold: hold, shares: holders.shares, content: content, table: table,
+                now: now)
         }
         let admitsAll = mutation.isOn(.givesKeptRoomAway)
-        func mayBackfill(_ task: TaskID) -> Bool {
-            admitsAll || arrays.candidate(task, table).flatMap { backfill?.admits($0) } == true
+        func mayBackfill(_ task: TaskID, since: Instant) -> Bool {
+            admitsAll
+                || arrays.candidate(task, table).flatMap { backfill?.admits($0, since: since) }
+                    != nil
         }
         while round.batch.count < Stealer.batchMax, !round.isComplete,
             let choice = stealer.next(
@@ -291,19 +298,25 @@ package struct Scheduler: Sendable {
                 stealer.postpone(record.id, until: now + ClaimDelays.cancelRetryInterval)
                 continue
             }
-            guard RankTurn.admits(record.id, &stealer, round.gatherings, table, membership, at: now)
-            else { continue }
             if let first = round.batch.first,
                 planner.needsLook(at: choice.task, after: first.task, stealer)
             {
                 stealer.lookAgain()
                 return nil
             }
-            if choice.isBackfill, let backfill, backfill.givesWay(record.spec) {
-                preemptor.lend(backfill.kept, to: record.id, at: now)
-            }
             round.batch.append(ask(for: choice, record, at: now))
-            round.isComplete = !record.kind.startsAlone
+            guard choice.isBackfill, let backfill else { continue }
+            switch backfill.admits(record, since: choice.since) {
+            case .givesWay where hold == nil: preemptor.lend(backfill.kept, to: record.id, at: now)
+            case .startsBy(let deadline): returns.limit(record.id, to: deadline)
+            default: break
+            }
+        }
+        if round.mayClaim, !round.isComplete, round.batch.count < Stealer.batchMax,
+            let rank = rankTurn.take(stealer, table, at: now), let record = table.record(rank.task)
+        {
+            round.batch.append(ask(for: rank, record, at: now))
+            returns.limit(rank.task, to: rankTurn.plan.outlooks[rank.task]?.startDeadline)
         }
         return nil
     }
@@ -311,11 +324,10 @@ package struct Scheduler: Sendable {
     /// Tells the peers for which task this node keeps room, if that has changed.
     package mutating func announceRoom(
         _ arrays: TaskArrays, _ membership: Membership, at now: Instant
-    )
-        -> [Action]
-    {
+    ) -> [Action] {
         announcer.announce(
-            stealer.favored.map(arrays.owner), membership, nodeCount: stealer.ring.count, at: now)
+            keptRoom.map { arrays.owner(of: $0.task) }, shortOf: rankTurn.plan.shortOf, membership,
+            nodeCount: stealer.ring.count, at: now)
     }
 
     /// Measures how long the lock took to grant a claim.
@@ -335,6 +347,7 @@ package struct Scheduler: Sendable {
     ) -> [Action] {
         let reserved = stealer.answered(id.task)
         let (request, loan) = preemptor.granted(id.task)
+        let allowed = rankTurn.answered(id.task)
         withdraw(id.task)
         let release = Action.lock(.release(id.task, id.token, after: nil, notBefore: .zero))
         guard let record, isUsable else { return [release] }
@@ -357,16 +370,11 @@ package struct Scheduler: Sendable {
         var claim = Claim(id: id, session: session, spec: spec, count: count)
         claim.preemptionCount = record.preemptionCount(before: id.token)
         var hasRoom = reserved == spec.resources || stealer.hasRoom(for: spec.resources)
-        if let request {
-            // Tasks may have ended meanwhile, and shares may have changed.
-            let victims = preemptor.rules(supervisor.preemptible, stealer, holders, table, at: now)
-                .victims(for: request.waiter, request.key, byShare: request.byShare)
-            for victim in victims ?? [] where victim.ground != .keptRoom {
-                let isLower = victim.key.priority < request.key.priority
-                invariant(
-                    isLower || request.byShare && victim.key.priority == request.key.priority,
-                    "\(victim.id) outranks its preemptor")
-            }
+        if request != nil || allowed != nil {
+            let rules = preemptor.rules(supervisor.preemptible, stealer, holders, table, at: now)
+            let victims =
+                request.map(rules.victims)
+                ?? rules.victims(for: spec.resources, among: allowed ?? [:])
             hasRoom = victims != nil
             claim.preemptions = (victims ?? []).map {
                 Preemption(
@@ -383,6 +391,7 @@ package struct Scheduler: Sendable {
     /// The lock denied a claim: what was reserved for it is free.
     package mutating func denied(_ task: TaskID, at now: Instant) {
         preemptor.denied(task, at: now)
+        rankTurn.answered(task)
         stealer.answered(task)
         requestTimes[task] = nil
     }
@@ -431,6 +440,7 @@ package struct Scheduler: Sendable {
         -> AcquireRequest
     {
         stealer.ask(for: choice)
+        returns.forget(record.id)
         requestTimes[record.id] = now
         return AcquireRequest(
             task: record.id, birth: record.birth, restart: record.spec.restart,

@@ -6,11 +6,13 @@ extension Stealer {
         /// The task.
         package let task: TaskID
         let resources: Resources
+        /// When the node was offered it.
+        let since: Instant
         /// Whether it takes room that is kept for another task.
         let isBackfill: Bool
 
         init(_ candidate: StealQueue.Candidate, isBackfill: Bool = false) {
-            (task, resources) = (candidate.task, candidate.resources)
+            (task, resources, since) = (candidate.task, candidate.resources, candidate.since)
             self.isBackfill = isBackfill
         }
     }

@@ -130,10 +130,9 @@ package struct Stealer: Sendable {
         if kept?.task == task { kept = nil }
     }
 
-    /// A task is not to be claimed for a while, which a pass has found out.
-    mutating func rest(_ task: TaskID, for time: Duration, at now: Instant) {
-        denied(task, retryAfter: time, at: now)
-        nextPass.bringForward(to: queue[task]?.notBefore)
+    /// A task is a rank, which no pass chooses.
+    mutating func markPlanned(_ task: TaskID) {
+        queue.withLine(of: task) { $0.markPlanned(task) }
     }
 
     /// Somebody holds a task, whose node is perhaps away: no room is kept for it until it is offered anew.
@@ -142,28 +141,6 @@ package struct Stealer: Sendable {
     }
 
     // MARK: Asking
-
-    /// A look at the candidates that the node has room for, in the order in which it prefers them.
-    package struct Pass: Sendable {
-        fileprivate let shares: ClusterShares
-        fileprivate let contention: Contention
-        fileprivate var order: LineOrder
-        /// Whether the node's room is too small for a line with a backlog.
-        ///
-        /// All nodes are nearly full then, so it waits for its rank only, and not for its load.
-        fileprivate let hasLeftoverRoom: Bool
-        /// The tasks that the pass has named.
-        fileprivate var named: Set<TaskID> = []
-        /// The lines from which it has named a chunk.
-        fileprivate var chunkLines: Set<Int> = []
-        /// How many more tasks it may name that only need closing.
-        fileprivate var closesLeft = Stealer.windowCount
-
-        /// The highest priority of a task that has room; `nil` if none has.
-        var topPriority: Int32? { order.entries.map(\.priority).max() }
-        /// See `Contention.overdueAfter`.
-        var overdueAfter: Duration { contention.overdueAfter }
-    }
 
     /// Begins a look at the candidates; `nil` when the node is to ask for none of them.
     ///
@@ -197,7 +174,7 @@ package struct Stealer: Sendable {
     /// may use kept room.
     package mutating func next(
         of pass: inout Pass, onlyCloses: Bool = false, at now: Instant,
-        mayBackfill: (TaskID) -> Bool = { _ in false }
+        mayBackfill: (TaskID, _ since: Instant) -> Bool = { _, _ in false }
     ) -> Choice? {
         let closing = nextToClose(in: &pass, at: now).map { Choice($0) }
         guard
@@ -220,7 +197,7 @@ package struct Stealer: Sendable {
     }
 
     private mutating func nextToRun(
-        in pass: inout Pass, _ mayBackfill: (TaskID) -> Bool, at now: Instant
+        in pass: inout Pass, _ mayBackfill: (TaskID, Instant) -> Bool, at now: Instant
     ) -> Choice? {
         let room = room
         if pass.order.revision != queue.revision {
@@ -233,6 +210,8 @@ package struct Stealer: Sendable {
                 if let favored = dueFavored(in: pass, at: now) { return Choice(favored) }
                 unkept = room.left(after: kept.resources)
                 isLending = !kept.resources.fits(within: room)
+            } else if kept == nil, let withheld = pass.withheld {
+                (unkept, isLending) = (room.left(after: withheld), true)
             }
             // A backlog in another line shows that no node is idle, so the steal delay has nothing
             // to sort, and would only give this room to a task that should come later.
@@ -290,7 +269,7 @@ package struct Stealer: Sendable {
     /// heard of anybody, and all nodes would ask for the same tasks.
     private mutating func best(
         in line: Int, fitting room: Resources, _ pass: Pass, backlog: LineOrder.Entry?,
-        at now: Instant, among isIncluded: (TaskID) -> Bool = { _ in true }
+        at now: Instant, among isIncluded: (TaskID, Instant) -> Bool = { _, _ in true }
     ) -> Candidate? {
         var best: Candidate?
         var (bestTurn, placeToBeat) = (Instant.distantFuture, Int.max)
@@ -301,7 +280,7 @@ package struct Stealer: Sendable {
         queue.queues[line].scanWindow(fitting: room, except: isBeaten) { candidate in
             guard candidate.since < bestTurn else { return false }
             let place = ring.place(for: candidate.task)
-            guard !pass.named.contains(candidate.task), isIncluded(candidate.task)
+            guard !pass.named.contains(candidate.task), isIncluded(candidate.task, candidate.since)
             else { return true }
             let lag = policy.lag(at: place)
             let turn = candidate.turn(lag: lag)
@@ -421,9 +400,21 @@ package struct Stealer: Sendable {
             capacity: free.capacity, at: now)
         // Most nodes with room never ask for a given task, and need not work out whether they may.
         var trial = pass
-        guard passed.isEmpty || kept != nil || nextToRun(in: &trial, { _ in false }, at: now) != nil
+        guard
+            passed.isEmpty || kept != nil
+                || nextToRun(in: &trial, { _, _ in false }, at: now) != nil
         else { return [] }
         nextLook = now + Stealer.lookInterval
+        return passed
+    }
+
+    /// The tasks that do not fit and that a rank of this priority might overtake; none shortly after the last look.
+    mutating func passedTasks(byRankOf priority: Int32, lead: Duration, at now: Instant)
+        -> [PassedTask]
+    {
+        guard now >= nextLook, kept == nil else { return [] }
+        let passed = PassedTask.all(in: queue, from: priority, lead: lead, room: room, at: now)
+        if !passed.isEmpty { nextLook = now + Stealer.lookInterval }
         return passed
     }
 

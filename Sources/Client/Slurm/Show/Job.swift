@@ -157,6 +157,11 @@ struct Job: Sendable {
 
     var submitted: WallTime? { WallTime(api: task.submitted) }
     var started: WallTime? { state == .pending ? nil : WallTime(api: run?.started) }
+    /// For a pending job, the latest start that time limits allow, or else its `--begin`.
+    var expectedStart: WallTime? {
+        guard state == .pending else { return nil }
+        return WallTime(api: task.waiting?.latestStart ?? task.spec?.notBefore)
+    }
     var ended: WallTime? { isOpen ? nil : (run ?? task).endTime }
     /// When it has ended, or else when its time limit ends it.
     var expectedEnd: WallTime? {

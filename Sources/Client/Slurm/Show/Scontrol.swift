@@ -80,7 +80,7 @@ struct Scontrol: SlurmProgram {
             "RunTime=\(SlurmText.duration(job.elapsedSeconds)) "
                 + "TimeLimit=\(job.limit(isShort: false)) TimeMin=N/A",
             "SubmitTime=\(SlurmText.time(job.submitted))",
-            "StartTime=\(SlurmText.time(job.started)) EndTime=\(SlurmText.time(job.expectedEnd)) "
+            "StartTime=\(SlurmText.time(job.started ?? job.expectedStart)) EndTime=\(SlurmText.time(job.expectedEnd)) "
                 + "Deadline=N/A",
             "Partition=\(job.partition)", "NodeList=\(job.nodeList ?? "")",
             job.node.map { "BatchHost=\($0)" },

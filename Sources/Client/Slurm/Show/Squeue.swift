@@ -51,8 +51,7 @@ struct Squeue: SlurmProgram {
         .init("r", "Reason", "REASON") { $0.why },
         .init("V", "SubmitTime", "SUBMIT_TIME") { SlurmText.time($0.submitted) },
         .init("S", "StartTime", "START_TIME") {
-            let planned = $0.state == .pending ? WallTime(api: $0.task.spec?.notBefore) : nil
-            return SlurmText.time($0.started ?? planned, else: "N/A")
+            SlurmText.time($0.started ?? $0.expectedStart, else: "N/A")
         },
         .init("e", "EndTime", "END_TIME") { SlurmText.time($0.expectedEnd, else: "N/A") },
         .init("Z", "WorkDir", "WORK_DIR") { $0.task[.folder] ?? "(null)" },

@@ -8,6 +8,7 @@ extension WaitView {
         self.init(
             kind: wait.kind.rawValue, reason: wait.reason, remedy: wait.remedy,
             secondsLeft: wait.timeLeft?.secondsRoundedUp)
+        latestStart = wait.latestStart?.description
     }
 
     /// Why a task waits, with the cause of a failed start if the caller may see that.

@@ -1,0 +1,77 @@
+import Gossip
+import Messaging
+import Model
+import Scheduling
+import Table
+
+/// Says how much room a queued task on several nodes has, and when it starts at the latest.
+struct OutlookReport {
+    /// How many tasks a sentence names.
+    private static let namesMax = 3
+
+    let plan: RankPlan
+    let membership: Membership
+    /// `nil` where no time left is wanted.
+    let now: WallTime?
+
+    /// `nil` for a task on one node.
+    func wait(of task: TaskRecord) -> WaitReason? {
+        let count = task.spec.rankCount
+        guard count > 1 else { return nil }
+        guard let outlook = plan.outlooks[task.id] else {
+            return WaitReason(.turn, "the task waits for its turn among those on several nodes")
+        }
+        guard outlook.roomCount < count else {
+            return WaitReason(.turn, "the task has room on \(count) nodes, and is being claimed")
+        }
+        if let wait = reservation(of: task) { return wait }
+        if let rival = outlook.rival {
+            return WaitReason(
+                .ranks,
+                "\(room(of: task, outlook)); task \(rival) comes first, and a latest "
+                    + "start is known once that has its nodes")
+        }
+        guard let possible = outlook.possibleCount else {
+            return WaitReason(.ranks, room(of: task, outlook))
+        }
+        return WaitReason(
+            .noRoom,
+            "the task needs \(count) nodes, and tasks with --restart always, or programs outside "
+                + "the cluster, leave room on only \(possible)",
+            remedy: "end one of those, add nodes, or ask for less")
+    }
+
+    /// The wait of a task for which room is kept.
+    func reservation(of task: TaskRecord) -> WaitReason? {
+        guard let outlook = plan.outlooks[task.id], let reservation = outlook.reservation,
+            outlook.roomCount < task.spec.rankCount
+        else { return nil }
+        let (room, meanwhile) = (room(of: task, outlook), "shorter tasks run meanwhile")
+        if let (time, node) = reservation.promise {
+            var wait = WaitReason(
+                .ranks,
+                "\(room); \(membership.displayName(of: node)) is free by \(Self.minute(of: time)) "
+                    + "at the latest; \(meanwhile)", timeLeft: now.map { max(time - $0, .zero) })
+            wait.latestStart = time
+            return wait
+        }
+        let names = Set(reservation.untimedTasks).sorted().map(\.description)
+        let list = NameList(names, shownMax: Self.namesMax)
+        let cause =
+            switch names.count {
+            case 0: "an earlier task waits for one of its nodes"
+            case 1: "task \(list) has no timeout"
+            default: "tasks \(list) have no timeout"
+            }
+        return WaitReason(.ranks, "\(room); its start is unknown, because \(cause); \(meanwhile)")
+    }
+
+    private func room(of task: TaskRecord, _ outlook: RankPlan.Outlook) -> String {
+        "the task has room on \(outlook.roomCount) of \(task.spec.rankCount) nodes"
+    }
+
+    /// As in `2026-03-01 14:20 UTC`, rounded up.
+    private static func minute(of time: WallTime) -> String {
+        String((time + .seconds(60)).description.dropLast(8).map { $0 == "T" ? " " : $0 }) + " UTC"
+    }
+}

@@ -1,0 +1,118 @@
+import Execution
+import Model
+import Table
+
+/// Says which tasks come before one that waits for several nodes, and which may be stopped for it.
+///
+/// These are the rules of `KeptRoom` and `PreemptionRules`, read from the table: each node must reach
+/// the same verdict on the tasks of all others.
+struct RankPrecedence: Sendable {
+    private let key: QueueKey
+    private let submitted: WallTime
+    private let demand: Resources
+    private let rankCount: Int
+    /// What its submitter holds, without the ranks that it has claimed so far.
+    private let held: Resources
+    private let isGathering: Bool
+    private let shares: ClusterShares
+    private let timing: PreemptionTiming
+    private let wall: WallTime
+    private let now: Instant
+    /// The submitters whose tasks of its priority it must not stop; `nil` for all of them.
+    var spared: Set<String>?
+    /// Whether none of its submitter's other claims waits for room.
+    var mayUseShare = false
+
+    /// Waits beyond this count as this long; it keeps a wrong clock's times in range.
+    private static let waitMax: Duration = .seconds(365 * 86_400)
+
+    init(
+        of task: TaskRecord, claimCount: Int, _ shares: ClusterShares, _ timing: PreemptionTiming,
+        wall: WallTime, at now: Instant
+    ) {
+        (key, submitted, demand) = (QueueKey(task.spec), task.submitted, task.spec.resources)
+        (rankCount, isGathering) = (task.spec.rankCount, claimCount > 0)
+        held = (0..<claimCount).reduce(shares.usage(of: key.submitter).resources) { held, _ in
+            held.left(after: task.spec.resources)
+        }
+        (self.shares, self.timing, self.wall, self.now) = (shares, timing, wall, now)
+    }
+
+    /// Its submitter's dominant share.
+    var share: Double { held.dominantShare(of: shares.capacity) }
+
+    /// Its priority, with ageing.
+    var level: Int { level(of: key, since: instant(of: submitted)) }
+
+    /// Sorts the tasks that have room, as a queue would; the least goes first.
+    var order: (Int, Int32, Double, Instant) {
+        (isGathering ? 0 : 1, -key.priority, share, lastClaim(of: key))
+    }
+
+    /// Whether a task on one node comes first; `since` is when this node was offered it.
+    func follows(_ other: TaskRecord, since: Instant, countsAgeing: Bool = false) -> Bool {
+        let line = QueueKey(other.spec)
+        // Chunks and further attempts join the queue at its end.
+        let isFresh = other.kind.owner == nil && other.spec.chunk == nil && other.attempts.isEmpty
+        let since = isFresh ? instant(of: other.submitted) : since
+        let priority = countsAgeing ? level(of: line, since: since) : Int(line.priority)
+        return priority >= key.priority
+            && follows(line, shares.share(of: line.submitter), since, lastClaim(of: line))
+    }
+
+    /// Whether another task on several nodes comes first.
+    func follows(_ other: RankPrecedence) -> Bool {
+        let last = other.isGathering ? Instant(nanoseconds: .min) : lastClaim(of: other.key)
+        return other.key.priority >= key.priority
+            && follows(other.key, other.share, instant(of: other.submitted), last)
+    }
+
+    /// Why a task may be stopped for this one, or could be if it were claimed now; `nil` if it may not.
+    func ground(against victim: TaskRecord) -> Preemption.Ground? {
+        let line = QueueKey(victim.spec)
+        guard victim.spec.isPreemptible, line.priority <= key.priority else { return nil }
+        guard line.priority == key.priority else { return .priority }
+        guard let spared, !spared.contains(line.submitter) else { return nil }
+        let row = victim.state == .queued ? nil : victim.latestAttempt
+        let theirs = shares.usage(of: line.submitter).resources
+        let all = (row == nil ? theirs + victim.spec.resources : theirs)
+            .dominantShare(of: shares.capacity)
+        if submitted < row?.claimed ?? wall, line.submitter == key.submitter || share < all {
+            return .keptRoom
+        }
+        guard mayUseShare, line.submitter != key.submitter, wall - submitted >= timing.shareWait,
+            let started = row?.started, wall - started >= timing.runTimeMin
+        else { return nil }
+        // Each node frees at least the demand, and at least one victim.
+        let loss = demand + victim.spec.resources.left(after: demand)
+        let (own, rest) = (0..<rankCount).reduce((held, theirs)) { sums, _ in
+            (sums.0 + demand, sums.1.left(after: loss))
+        }
+        let after = own.dominantShare(of: shares.capacity)
+        return after < all && after <= rest.dominantShare(of: shares.capacity) ? .share : nil
+    }
+
+    private func follows(_ line: QueueKey, _ theirs: Double, _ since: Instant, _ last: Instant)
+        -> Bool
+    {
+        if line.priority > level { return true }
+        let isOlder = since < instant(of: submitted)
+        guard line.submitter != key.submitter else { return isOlder }
+        // Between two tasks that fill the cluster all shares are zero, and submitters take turns.
+        let isTheirTurn = theirs == 0 && max(since, last) < lastClaim(of: key)
+        return 2 * theirs < share || isOlder && theirs <= share || isTheirTurn
+    }
+
+    private func level(of line: QueueKey, since: Instant) -> Int {
+        Int(line.priority)
+            + shares.ageing.age(of: line.submitter, priority: line.priority, waitingSince: since)
+    }
+
+    private func lastClaim(of line: QueueKey) -> Instant {
+        shares.ageing.lastClaim(of: line.submitter) ?? Instant(nanoseconds: .min)
+    }
+
+    private func instant(of time: WallTime) -> Instant {
+        now - min(max(wall - time, .zero - Self.waitMax), Self.waitMax)
+    }
+}

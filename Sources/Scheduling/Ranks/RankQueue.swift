@@ -1,0 +1,57 @@
+import Model
+import Table
+
+/// The tasks on several nodes that could start and have no roster yet, whether or not this node could run them.
+struct RankQueue: Sendable {
+    private struct Place: Comparable, Sendable {
+        let submitted: WallTime
+        let task: TaskID
+
+        static func < (left: Place, right: Place) -> Bool {
+            (left.submitted, left.task) < (right.submitted, right.task)
+        }
+    }
+
+    /// How many of the oldest tasks of each submitter and priority a plan considers.
+    static let windowCount = StealQueue.windowCount
+
+    private var lines: [QueueKey: [Place]] = [:]
+    private var places: [TaskID: (key: QueueKey, place: Place)] = [:]
+
+    /// Adds a task; nothing happens when it is there.
+    mutating func insert(_ task: TaskRecord) {
+        guard places[task.id] == nil else { return }
+        let (key, place) = (QueueKey(task.spec), Place(submitted: task.submitted, task: task.id))
+        places[task.id] = (key, place)
+        let index = lines[key]?.partitionPoint { $0 < place } ?? 0
+        lines[key, default: []].insert(place, at: index)
+    }
+
+    /// Takes a task out; nothing happens when it is not there.
+    mutating func remove(_ task: TaskID) {
+        guard let (key, place) = places.removeValue(forKey: task),
+            let index = lines[key]?.partitionPoint(where: { $0 < place })
+        else { return }
+        lines[key]?.remove(at: index)
+        if lines[key]?.isEmpty == true { lines[key] = nil }
+    }
+
+    var isEmpty: Bool { places.isEmpty }
+
+    /// The first tasks of all lines by priority, submission time and ID, which no node sees differently.
+    func window(_ table: TaskTable) -> [TaskRecord] {
+        lines.flatMap { key, line in line.prefix(Self.windowCount).map { (-key.priority, $0) } }
+            .sorted { $0 < $1 }.compactMap { table.record($1.task) }
+    }
+}
+
+extension TaskRecord {
+    /// Whether a `RankPlan` decides when this task is claimed; with one rank, it waits like any other.
+    var needsPlan: Bool { spec.leadsRanks && spec.rankCount > 1 }
+
+    /// Whether rank 0 is claimed, and the other ranks may still lack nodes.
+    var isGathering: Bool {
+        state == .claimed && !isCancelRequested
+            && (roster?.token != latestAttempt?.token || roster?.stage == .gathering)
+    }
+}

@@ -1,0 +1,52 @@
+package import Model
+
+/// The nodes that keep room for a task on several nodes, and when they will all have it.
+///
+/// Every node works it out from the table, with no announcement to wait for. A keeper is replaced only
+/// by a node that is nearer to having room, so the wait ends however often that happens.
+package struct RoomReservation: Sendable {
+    /// A node that will have room if it takes nothing new.
+    typealias Prospect = (node: NodeID, forecast: RoomForecast)
+
+    /// For each keeper, when a task that uses its room must have ended.
+    package private(set) var backfillEnds: [NodeID: Instant] = [:]
+    /// When timeouts make enough room at the latest, and the node that is the last to have it.
+    package private(set) var promise: (time: WallTime, node: NodeID)?
+    /// Without a promise, the tasks in the way that have no timeout.
+    package private(set) var untimedTasks: [TaskID] = []
+
+    /// Chooses among at least `count` prospects; of equal ones, the earlier goes first.
+    init(
+        count: Int, among prospects: [Prospect], waited: Duration, wall: WallTime, at now: Instant
+    ) {
+        invariant(prospects.count >= count && count > 0, "too few nodes can keep room")
+        func sorted(by key: (RoomForecast) -> (Int, Duration)) -> [Prospect] {
+            prospects.sorted { key($0.forecast) < key($1.forecast) }
+        }
+        // These two are the same nodes if all tasks have a timeout, or none has.
+        let surest = sorted { ($0.unknownCount, $0.timedWait) }.prefix(count)
+        let soonest = sorted { (0, $0.agelessEstimate) }.prefix(count)
+        var keepers = Array(surest + soonest)
+        if soonest.contains(where: { $0.forecast.limit == nil }) {
+            let joined = PassedTask.joinerCount(after: waited)
+            let chosen = Set(keepers.map(\.node))
+            keepers += sorted { (0, $0.estimate) }.filter { !chosen.contains($0.node) }
+                .prefix(min(joined, RoomKeepers.countMax(among: prospects.count)))
+        }
+        var lendingMax: Duration?
+        let limits = surest.compactMap { node, forecast in forecast.limit.map { ($0, node) } }
+        if limits.count == count, let (limit, node) = limits.max(by: <) {
+            // No victim is stopped before all nodes are claimed.
+            let grace = surest.map(\.forecast.victimGrace).max() ?? .zero
+            promise = (wall + limit + grace, node)
+            lendingMax = surest.map(\.forecast.lendingTime).max()
+        } else {
+            untimedTasks = soonest.flatMap(\.forecast.untimedTasks)
+        }
+        let lending = soonest.map(\.forecast.lendingTime).max() ?? .zero
+        for (node, forecast) in keepers {
+            let time = max(lending, forecast.lendingTime)
+            backfillEnds[node] = now + min(time, lendingMax ?? time)
+        }
+    }
+}
