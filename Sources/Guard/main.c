@@ -11,9 +11,10 @@
 //
 //     arm NANOSECONDS    the timer's instant on CLOCK_BOOTTIME      armed
 //     open 1|0 [1|0 [N]] a namespace that dies with this process,   opened PID INODE
-//                        or one that does not; with users of its
+//          [UID GID]     or one that does not; with users of its
 //                        own if there is a second 1; its process
-//                        IDs begin at N / 2^32 of their range
+//                        IDs begin at N / 2^32 of their range;
+//                        its root is UID and GID on the host
 //     watch PID MONITOR  end the namespace when its monitor ends    watching
 //     ping                                                          alive
 //
@@ -55,6 +56,8 @@
 #define USERS_FIRST 0x40000000u
 #define USERS_COUNT 0x10000u
 #define USERS_RANGES 0x4000u
+// In place of a root's ID on the host: it is the first of its range.
+#define NO_ID UINT_MAX
 // The most namespaces at a time; more are refused.
 #define SANDBOXES_MAX 4096
 // Where the kernel goes on when process IDs wrap around.
@@ -176,23 +179,24 @@ static void arm(long long nanoseconds) {
     answer("armed");
 }
 
-// Says which of the host's users those of a namespace are.
-static bool map_users(pid_t init) {
-    unsigned first = USERS_FIRST + (unsigned)init % USERS_RANGES * USERS_COUNT;
+// Says which of the host's users or groups those of a namespace are.
+static bool map_ids(pid_t init, const char *file, unsigned root) {
+    unsigned range = (unsigned)init % USERS_RANGES;
+    // No ID can be mapped twice.
+    if ((root - USERS_FIRST) / USERS_COUNT == range) range = (range + 1) % USERS_RANGES;
+    unsigned first = USERS_FIRST + range * USERS_COUNT;
     char text[64], path[64];
-    int length = snprintf(text, sizeof text, "0 %u %u", first, USERS_COUNT);
-    for (int kind = 0; kind < 2; kind++) {
-        snprintf(path, sizeof path, "/proc/%d/%s", init, kind == 0 ? "uid_map" : "gid_map");
-        int map = open(path, O_WRONLY | O_CLOEXEC);
-        if (map < 0) return false;
-        bool is_written = write(map, text, (size_t)length) == length;
-        close(map);
-        if (!is_written) return false;
-    }
-    return true;
+    int length = root == NO_ID ? snprintf(text, sizeof text, "0 %u %u", first, USERS_COUNT)
+                               : snprintf(text, sizeof text, "0 %u 1\n1 %u %u", root, first + 1, USERS_COUNT - 1);
+    snprintf(path, sizeof path, "/proc/%d/%s", init, file);
+    int map = open(path, O_WRONLY | O_CLOEXEC);
+    if (map < 0) return false;
+    bool is_written = write(map, text, (size_t)length) == length;
+    close(map);
+    return is_written;
 }
 
-static void open_sandbox(bool is_bound, bool has_users, uint32_t pids) {
+static void open_sandbox(bool is_bound, bool has_users, uint32_t pids, unsigned user, unsigned group) {
     if (is_bound && !is_armed) return answer("refused open: no lease");
     if (count == SANDBOXES_MAX) return answer("refused open: too many namespaces");
     int go[2];
@@ -211,7 +215,8 @@ static void open_sandbox(bool is_bound, bool has_users, uint32_t pids) {
     sandboxes[count++] = (struct sandbox){.init = init, .monitor = -1};
     // Before it goes: from then on it can do nothing more than wait.
     char byte;
-    bool is_going = read(go[1], &byte, 1) == 1 && (!has_users || map_users(init)) &&
+    bool is_going = read(go[1], &byte, 1) == 1 &&
+                    (!has_users || (map_ids(init, "uid_map", user) && map_ids(init, "gid_map", group))) &&
                     send(go[1], "", 1, MSG_NOSIGNAL) == 1;
     close(go[1]);
     char path[64], text[128];
@@ -240,9 +245,10 @@ static void watch(pid_t init, pid_t monitor) {
 static void handle(char *text) {
     long long nanoseconds;
     int first, second = 0;
-    unsigned pids = 0;
+    unsigned pids = 0, user = NO_ID, group = NO_ID;
     if (sscanf(text, "arm %lld", &nanoseconds) == 1) arm(nanoseconds);
-    else if (sscanf(text, "open %d %d %u", &first, &second, &pids) >= 1) open_sandbox(first != 0, second != 0, pids);
+    else if (sscanf(text, "open %d %d %u %u %u", &first, &second, &pids, &user, &group) >= 1)
+        open_sandbox(first != 0, second != 0, pids, user, group);
     else if (sscanf(text, "watch %d %d", &first, &second) == 2) watch(first, second);
     else if (strcmp(text, "ping") == 0) answer("alive");
     else answer("refused: unknown request");

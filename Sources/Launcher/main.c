@@ -84,11 +84,11 @@ static int show_as(int users, const char *directory, const char *target) {
 
 // Does what follows as root of a namespace, with all that the host's root may: an overlay makes its own
 // files as whoever mounts it.
-static bool act_as(unsigned root) {
+static bool act_as(unsigned user, unsigned group) {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct sets[2];
-    setfsgid(root);
-    setfsuid(root);
+    setfsgid(group);
+    setfsuid(user);
     if (syscall(SYS_capget, &header, sets) != 0) return false;
     for (int half = 0; half < 2; half++) sets[half].effective = sets[half].permitted;
     return syscall(SYS_capset, &header, sets) == 0;
@@ -103,21 +103,39 @@ static int parent(const char *path, char *result, size_t size) {
     return 0;
 }
 
+// The users or groups of a namespace, as the host sees them.
+struct ids {
+    unsigned root;
+    unsigned offset;  // of all others
+};
+
 struct users {
     int namespace;  // -1 for those of the host
-    unsigned root;  // its root, as the host sees it
+    struct ids user, group;
 };
+
+static unsigned on_host(struct ids ids, unsigned id) { return id == 0 ? ids.root : ids.offset + id; }
+
+// Reads a map that the guard wrote: one range, or root and a range.
+static int read_ids(const char *process, const char *file, struct ids *ids) {
+    char path[64];
+    unsigned next;
+    snprintf(path, sizeof path, "%s/%s", process, file);
+    FILE *map = fopen(path, "re");
+    int count = map == NULL ? 0 : fscanf(map, " 0 %u %*u 1 %u", &ids->root, &next);
+    if (map != NULL) fclose(map);
+    if (count < 1) return fail("read", path);
+    ids->offset = count == 2 ? next - 1 : ids->root;
+    return 0;
+}
 
 static int find_users(const char *process, struct users *users) {
     char path[64];
     snprintf(path, sizeof path, "%s/ns/user", process);
     users->namespace = open(path, O_RDONLY | O_CLOEXEC);
     if (users->namespace < 0) return fail("open", path);
-    snprintf(path, sizeof path, "%s/uid_map", process);
-    FILE *map = fopen(path, "re");
-    bool is_read = map != NULL && fscanf(map, " 0 %u", &users->root) == 1;
-    if (map != NULL) fclose(map);
-    return is_read ? 0 : fail("read", path);
+    int status = read_ids(process, "uid_map", &users->user);
+    return status != 0 ? status : read_ids(process, "gid_map", &users->group);
 }
 
 // Gives each of some folders, separated by colons, the ID mapping of a namespace, in its own place.
@@ -137,7 +155,7 @@ static int show_each_as(int users, const char *folders) {
 // Mounts a writable overlay. Upper and work directory lie in one mount, as overlays want it.
 static int overlay(struct users known, const char *lower, char **paths, const char *more_options) {
     const char *upper = paths[0], *work = paths[1], *target = paths[2];
-    if (known.namespace >= 0 && !act_as(known.root))
+    if (known.namespace >= 0 && !act_as(known.user.root, known.group.root))
         return fail("switch to the namespace's root user for", target);
     char options[16384];
     // The layer goes with its task. Unless it is volatile, unmounting it syncs the whole file system below.
@@ -154,7 +172,7 @@ static int overlay(struct users known, const char *lower, char **paths, const ch
         status = mount("overlay", target, "overlay", 0, options);
     }
     if (status != 0) return fail("mount an overlay at", target);
-    if (known.namespace >= 0 && !act_as(0)) return fail("switch back to root after mounting", target);
+    if (known.namespace >= 0 && !act_as(0, 0)) return fail("switch back to root after mounting", target);
     return 0;
 }
 
@@ -197,7 +215,7 @@ static int make_node(struct users known, const char *path, const char *numbers) 
     errno = EINVAL;
     if (known.namespace < 0 || sscanf(numbers, "%u %u %u %u %u", &mode, &high, &low, &user, &group) != 5 ||
         mknod(path, mode & S_IFMT, makedev(high, low)) != 0 ||
-        chown(path, known.root + user, known.root + group) != 0 || chmod(path, mode & 0777) != 0)
+        chown(path, on_host(known.user, user), on_host(known.group, group)) != 0 || chmod(path, mode & 0777) != 0)
         return fail("create the device node", path);
     return 0;
 }

@@ -91,7 +91,8 @@ package final class ContainerRunner: @unchecked Sendable {
         janitor = ContainerJanitor(runtime: runtime, quota: quota, work: work)
         maker = ContainerMaker(
             planner: ContainerPlanner(
-                bundles: bundles, images: heldImages, hostRoot: hostRoot, devices: devices),
+                bundles: bundles, images: heldImages, hostRoot: hostRoot, devices: devices,
+                rootMapping: RootMapping(configuration, guardian: guardian)),
             work: work, resources: resources,
             launcher: ContainerLauncher(bundles: bundles, runtime: runtime, guardian: guardian),
             watcher: watcher, janitor: janitor)

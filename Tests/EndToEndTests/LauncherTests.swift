@@ -35,6 +35,7 @@ struct LauncherTests {
         try await run { cluster in
             try await check(cluster, "mpi")
             try await check(cluster, "slurm")
+            try await check(cluster, "restricted")
         }
     }
 
@@ -82,10 +83,12 @@ struct LauncherTests {
         let options = [
             "--allow-host-network", "--shared-dir", shared.path, "--cpus", "4", "--profile", "lan",
         ]
+        let socket = ["--user-group", "0", "--user-socket", "\(folder.path)/users.sock"]
         let network = try await TestNetwork.make(of: count)
         do {
             try await TestCluster.run(
-                of: count, options: options, network: network, user: user, body)
+                of: count, options: options, ownOptions: isRootless ? [:] : [0: socket],
+                network: network, user: user, body)
         } catch {
             await network.remove()
             throw error

@@ -129,6 +129,8 @@ enum RankScenarios {
             id=$(as ann run -d --nodes 2 --download . sh -c 'echo up$MAGPIE_RANK | tee f; exec sleep 600')
             await logged $id up1
             [ "$(echo typed | as ann exec -i --rank 1 $id cat)" = typed ]
+            # Root is the Unix user of the token's name, or nobody.
+            [ $(as ann exec --rank 1 $id cat /proc/self/uid_map | awk '$1 == 0 { print $2 }') = $(id -u ann || echo 65534) ]
             exits 125 as bob exec --rank 1 $id true; said ann
             exits 1 as bob logs --rank 1 $id; said ann
             exits 1 as bob stats --rank 1 $id; said ann

@@ -83,6 +83,7 @@ struct ContainerDeviceTests {
             let catalog = DeviceCatalog(folders: [folder.path + "/cdi"]) { Files.text($0) ?? "" }
             $0.devices = DeviceInventory(catalog, counts: [:])
             $0.capabilitiesAllowed = ["CAP_MKNOD"]
+            $0.allowsHostNetwork = true
         }) { try await body($0, folder.path) }
     }
 
@@ -108,7 +109,8 @@ struct ContainerDeviceTests {
             """#
         try await withGPUs { bench, folder in
             let plain = TaskSpec(command: ["sh", "-c", report])
-            var (mknod, user, userns) = (plain, plain, plain)
+            var (mknod, user, userns, mapped) = (plain, plain, plain, plain)
+            (mapped.options.network, mapped.account) = (.host, UnixAccount(user: 71, group: 72))
             mknod.options.capabilitiesAdded = ["CAP_MKNOD"]
             user.options.user = "1234:1234"
             userns.options.hasUserNamespace = true
@@ -122,6 +124,7 @@ struct ContainerDeviceTests {
                 (mknod, [], "-other 0"),
                 (mknod, ["0"], "nvidia0 nvidiactl -other void 0 b driver"),
                 (user, ["1"], "nvidia1 nvidiactl void 1234 44 b driver closed"),
+                (mapped, ["0"], "nvidia0 nvidiactl void 0 b driver"),
                 (userns, ["0"], "nvidia0 nvidiactl void 0 b driver"),
                 (
                     image, ["0", "1"],
@@ -139,9 +142,9 @@ struct ContainerDeviceTests {
                 #expect(bench.notes(of: id).joined().contains("update-ldcache") == isNoted)
                 // It has the task's variables: only a hook in the task's user namespace may read it.
                 let file = try #require(Files.status(bench.paths(id).bundle + "/config.json"))
-                let isShown = spec.options.hasUserNamespace
-                #expect(file.st_uid == 0 && file.st_mode & 0o777 == (isShown ? 0o640 : 0o600))
-                #expect(isShown == (file.st_gid >= 1 << 30))
+                #expect(file.st_uid == 0 && file.st_mode & 0o777 == 0o600)
+                let copies = Files.status(bench.paths(id).bundle + "/hooks")
+                #expect((copies?.st_mode ?? 0) & 0o077 == 0)
             }
             // Before any container was removed.
             #expect(Files.text(folder + "/resets") == "reset\nreset")

@@ -1,12 +1,15 @@
 import Cluster
 import ControlAPI
 import Model
+import Runner
 
 /// What a caller may ask of a new task.
 struct SubmissionRules: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
     private let files: FileAccess
+
+    private static let nobody = UnixAccount(user: 65_534, group: 65_534)
 
     init(_ driver: NodeDriver, _ finder: TaskFinder, _ files: FileAccess) {
         (self.driver, self.finder, self.files) = (driver, finder, files)
@@ -54,7 +57,17 @@ struct SubmissionRules: Sendable {
                     + "container; remove --cap-add, or ask an administrator to run the task")
         }
         try await authorizeInputs(of: spec, for: caller)
-        spec.account = spec.usesHostFiles ? try await account(of: caller, for: spec.options) : nil
+        if spec.usesHostFiles {
+            spec.account = try await account(of: caller, for: spec.options)
+        } else {
+            spec.account = spec.options.network == .host ? try await networkUser(caller) : nil
+        }
+    }
+
+    /// Whom a node's services see in a user's task on the host network.
+    private func networkUser(_ caller: Caller) async throws -> UnixAccount {
+        guard let own = try await caller.unixAccount(), own.user != 0 else { return Self.nobody }
+        return UnixAccount(user: own.user, group: own.group)
     }
 
     /// The ID that a client chose for a new task, if it did.
@@ -105,8 +118,7 @@ struct SubmissionRules: Sendable {
             caller.isRestricted
             ? "a task of the role user with --volume or --rootfs runs as its submitter"
             : "in a cluster with --shared-dir, a task with --volume or --rootfs runs as its submitter"
-        var found = caller.peer
-        if found == nil { found = try await UserDatabase.account(named: caller.name) }
+        let found = try await caller.unixAccount()
         guard let account = found, account.user != 0 else {
             throw AccessDenied.forbidden(
                 "\(subject), but \(caller.name) "
@@ -130,11 +142,12 @@ struct SubmissionRules: Sendable {
     }
 }
 
-extension TaskSpec {
-    fileprivate var usesHostFiles: Bool { !volumes.isEmpty || rootfs.directoryPath != nil }
-}
-
 extension Caller {
+    /// The peer of the socket, or the Unix user after whom the token is named.
+    fileprivate func unixAccount() async throws -> UnixAccount? {
+        if let peer { peer } else { try await UserDatabase.account(named: name) }
+    }
+
     func authorize(priority: Int32) throws(AccessDenied) {
         guard priority <= 0 || role == .admin else {
             throw AccessDenied.forbidden(

@@ -60,7 +60,7 @@ package struct TaskSpec: Hashable, Sendable {
     package var retried: [RetriedArray] = []
     /// Who submitted it: a Unix user or an API token's name; `nil` if an older version took it in.
     package var submitter: String?
-    /// The Unix user that it must run as, whatever its options say; the submitting node sets it.
+    /// The Unix user whose rights it has on its node's files and network; the submitting node sets it.
     package var account: UnixAccount?
     /// Tasks with a higher priority start first; within `priorities`.
     package var priority: Int32 = 0

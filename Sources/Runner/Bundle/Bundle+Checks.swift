@@ -27,8 +27,8 @@ extension BundleWriter {
         let ids = [user.user, user.group] + user.otherGroups
         if spec.options.hasUserNamespace, let highest = ids.max(), highest >= Self.usersCount {
             throw RunnerError(
-                "UID or GID \(highest) is outside the task's user namespace (--userns); use an ID "
-                    + "below \(Self.usersCount)")
+                "UID or GID \(highest) is outside the task's user namespace (--userns, or a user's "
+                    + "task on the host network); use an ID below \(Self.usersCount)")
         }
     }
 
@@ -126,10 +126,6 @@ extension BundleWriter {
             throw RunnerError(
                 "--userns is not available on a rootless node, where root in a task already maps "
                     + "to the daemon's user; remove the option, or use a node that runs as root")
-        }
-        guard !options.hasUserNamespace || options.network != .host else {
-            throw RunnerError(
-                "--userns cannot be combined with host networking; remove one of them")
         }
         for mount in options.tmpfs where !ContainerOptions.isMountTarget(mount.target) {
             throw RunnerError(

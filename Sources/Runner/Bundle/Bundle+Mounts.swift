@@ -74,7 +74,7 @@ extension BundleWriter {
     /// Who is not root may not mount the kernel's view of a network that is not his own.
     private func systemMount(_ spec: TaskSpec) -> OCIConfiguration.Mount {
         let options = ["nosuid", "noexec", "nodev"]
-        return spec.options.network == .host && configuration.rootlessUser != nil
+        return spec.options.network == .host && hasUserNamespace(spec)
             ? mount("/sys", "bind", "/sys", ["rbind", "rro"] + options)
             : mount("/sys", "sysfs", "sysfs", options + ["ro"])
     }

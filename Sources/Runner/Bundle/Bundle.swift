@@ -1,5 +1,4 @@
 import Foundation
-import Glibc
 import Model
 
 /// Writes OCI bundles: what podman's defaults give, hardened as `Docs` says, for one spec.
@@ -83,25 +82,11 @@ struct BundleWriter {
             let encoder = JSONEncoder()
             encoder.outputFormatting = .withoutEscapingSlashes
             let data = try encoder.encode(document(plan, paths, sandbox))
-            let path = "\(paths.bundle)/config.json"
-            try Files.write(Array(data), to: path)
-            try showToHooks(path, of: plan, in: sandbox)
+            try Files.write(Array(data), to: paths.configurationFile)
+            try writeCopyForHooks(Array(data), of: plan, paths)
         } catch {
             throw ContainerFailure(code: 125, message: "\(error)")
         }
-    }
-
-    /// Lets hooks read the file where they run as root of the task's own user namespace.
-    ///
-    /// Only that root's group may, since the file has the task's variables. It must not become the
-    /// owner: exec sessions are built from the file.
-    private func showToHooks(
-        _ path: String, of plan: ContainerPlan, in sandbox: Sandbox
-    ) throws(RunnerError) {
-        guard plan.spec.options.hasUserNamespace, !plan.devices.hooks.isEmpty else { return }
-        guard let group = mappings("gid_map", of: sandbox).first?["hostID"],
-            chown(path, geteuid(), group) == 0, chmod(path, 0o640) == 0
-        else { throw Files.failure("let the devices' hooks read", path) }
     }
 
     // MARK: config.json
@@ -134,8 +119,8 @@ struct BundleWriter {
         }
         // runc 1.1 joins no user namespace without being told what is mapped in it.
         if spec.options.hasUserNamespace, configuration.isRunc {
-            linux.uidMappings = mappings("uid_map", of: sandbox)
-            linux.gidMappings = mappings("gid_map", of: sandbox)
+            linux.uidMappings = sandbox.mappings("uid_map")
+            linux.gidMappings = sandbox.mappings("gid_map")
         }
         var document = OCIConfiguration(
             hostname: plan.hostname,
@@ -228,15 +213,6 @@ struct BundleWriter {
             namespaces.append(.init(type: "user", path: sandbox.usersPath))
         }
         return namespaces
-    }
-
-    private func mappings(_ file: String, of sandbox: Sandbox) -> [[String: UInt32]] {
-        let lines = (Files.text("/proc/\(sandbox.process)/\(file)") ?? "").split(separator: "\n")
-        return lines.map { line in
-            let numbers = line.split(separator: " ").compactMap { UInt32($0) }
-            return Dictionary(
-                uniqueKeysWithValues: zip(["containerID", "hostID", "size"], numbers))
-        }
     }
 
     private func resources(_ spec: TaskSpec) -> OCIConfiguration.Resources {

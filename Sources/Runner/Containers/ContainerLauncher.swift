@@ -28,11 +28,11 @@ struct ContainerLauncher {
     ///
     /// - Returns: It, the guard that it ends with, if any, and how often a guard was lost before.
     func openSandbox(
-        _ spec: TaskSpec, _ paths: ContainerPaths
+        _ spec: TaskSpec, root: UnixAccount? = nil, _ paths: ContainerPaths
     ) throws(RunnerError) -> (sandbox: Sandbox, life: Guard.Life?, lossCount: Int) {
         let isLeaseBound = spec.onPartition == .rerun
         let (sandbox, life, lossCount) = try guardian.open(
-            isLeaseBound: isLeaseBound, hasUsers: spec.options.hasUserNamespace,
+            isLeaseBound: isLeaseBound, hasUsers: spec.options.hasUserNamespace, root: root,
             pids: FirstProcessID(of: paths.id.task, chunk: spec.chunk))
         do {
             try Files.write(text: "\(sandbox) \(isLeaseBound ? 1 : 0)", to: paths.sandboxFile)
@@ -164,7 +164,8 @@ struct ContainerLauncher {
         if let hidden = bundles.cgroups.hidden { arguments += ["--hide", hidden] }
         if spec.options.hasUserNamespace { arguments += ["--users", "/proc/\(sandbox.process)"] }
         if configuration.rootlessUser != nil { arguments += ["--user-attributes"] }
-        arguments += mountArguments(plan, paths) + bundles.nodeArguments(plan, paths) + ["--"]
+        arguments += mountArguments(plan, paths) + bundles.nodeArguments(plan, paths)
+        arguments += bundles.hookArguments(plan, paths) + ["--"]
         arguments += [
             configuration.conmon, "--api-version", "1", "-c", id, "-u", id, "-n", id, "-r",
             runtime.sealed.path, "-b", paths.bundle, "-p", paths.pidFile, "--conmon-pidfile",

@@ -47,7 +47,9 @@ struct ContainerMaker {
         } catch let failure as ContainerFailure {
             throw hindrance(behind: failure, paths) ?? failure
         }
-        let (sandbox, life, lossCount) = try launcher.openSandbox(plan.spec, paths)
+        let root = plan.spec.options.hasUserNamespace ? spec.rootAccount : nil
+        let (sandbox, life, lossCount) = try launcher.openSandbox(plan.spec, root: root, paths)
+        if let root, let note = RootMapping.note(on: sandbox, for: root) { notes.append(note) }
         do {
             let program = try launcher.launch(plan, paths, sandbox)
             watcher.watch(paths.id, log: paths.log, monitor: paths.monitor)

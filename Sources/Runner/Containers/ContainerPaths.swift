@@ -35,6 +35,7 @@ struct ContainerPaths: Sendable {
     var exitFile: String { "\(exits)/\(id)" }
     /// Where the bundle is while it is removed.
     var removedBundle: String { "\(bundle).removed" }
+    var configurationFile: String { "\(bundle)/config.json" }
     var rootfs: String { "\(bundle)/rootfs" }
     /// Where the launcher pins the root file system that a task asked for, below the writable layer.
     var lower: String { "\(bundle)/lower" }

@@ -10,12 +10,14 @@ struct ContainerPlanner {
     let images: ContainerImages
     let hostRoot: HostRootfs
     let devices: DeviceClaims
+    let rootMapping: RootMapping
 
     /// - Throws: `ContainerFailure` when the task is at fault, `RunnerError` when the node is, and `EarlyEnd`.
     func plan(
         _ wanted: TaskSpec, _ chosen: [Device], _ paths: ContainerPaths, _ notes: inout [String]
     ) throws -> ContainerPlan {
-        let settled = try bundles.confined(try bundles.settleRoot(of: wanted))
+        let mapped = try rootMapping.apply(to: wanted, paths, &notes)
+        let settled = try bundles.confined(try bundles.settleRoot(of: mapped))
         var spec = try images.resolve(settled, paths, &notes)
         let edits = try devices.claim(chosen, for: paths)
         spec.environment = edits.environment(between: spec.environment, and: wanted.environment)

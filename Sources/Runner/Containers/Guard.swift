@@ -71,9 +71,12 @@ final class Guard: @unchecked Sendable {
 
     /// Makes a PID namespace for a container; with a user namespace above it, if wanted.
     ///
+    /// Root of that is `root` on the host, or else an unused ID like its other users.
+    ///
     /// - Throws: `RunnerError` when the lease is over, or there is no guard to be had.
     func open(
-        isLeaseBound: Bool, hasUsers: Bool = false, pids: FirstProcessID? = nil
+        isLeaseBound: Bool, hasUsers: Bool = false, root: UnixAccount? = nil,
+        pids: FirstProcessID? = nil
     ) throws(RunnerError) -> (sandbox: Sandbox, life: Life, lossCount: Int) {
         lock.lock()
         defer { lock.unlock() }
@@ -86,7 +89,8 @@ final class Guard: @unchecked Sendable {
             try armAsWanted()
         }
         let settings = "\(isLeaseBound ? 1 : 0) \(hasUsers ? 1 : 0) \(pids?.fraction ?? 0)"
-        let words = try request("open \(settings)").split(separator: " ")
+        let ids = root.map { " \($0.user) \($0.group)" } ?? ""
+        let words = try request("open \(settings)\(ids)").split(separator: " ")
         guard words.count == 3, words[0] == "opened", let process = pid_t(words[1]),
             let namespace = UInt64(words[2])
         else {
@@ -226,6 +230,16 @@ struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
     var path: String { "/proc/\(process)/ns/pid" }
     /// The user namespace that goes with it, if it has one of its own.
     var usersPath: String { "/proc/\(process)/ns/user" }
+
+    /// The lines of that namespace's `uid_map` or `gid_map`, as a runtime wants them.
+    func mappings(_ file: String) -> [[String: UInt32]] {
+        let lines = (Files.text("/proc/\(process)/\(file)") ?? "").split(separator: "\n")
+        return lines.map { line in
+            let numbers = line.split(separator: " ").compactMap { UInt32($0) }
+            return Dictionary(
+                uniqueKeysWithValues: zip(["containerID", "hostID", "size"], numbers))
+        }
+    }
 
     /// Whether the process is still the first one of its namespace.
     var isAlive: Bool { contains(process) }

@@ -11,7 +11,7 @@ extension BundleWriter {
             // What is mounted below it must be read-only too.
             mounts[index].options.append("rro")
         }
-        guard hasUserNamespace(plan) else { return mounts }
+        guard hasUserNamespace(plan.spec) else { return mounts }
         // The runtime would mount them, too, but from the path that they have in the container.
         return mounts
             + plan.devices.nodes.enumerated().map { index, node in
@@ -43,13 +43,34 @@ extension BundleWriter {
         return arguments
     }
 
+    /// Copies `config.json` for hooks that run as root of the task's own user namespace.
+    ///
+    /// The file has the task's variables, and others on the node may have that root's IDs. So the
+    /// copy lies in a closed folder, and only the monitor's mount namespace shows it.
+    func writeCopyForHooks(
+        _ document: [UInt8], of plan: ContainerPlan, _ paths: ContainerPaths
+    ) throws(RunnerError) {
+        guard plan.hasUnprivilegedHooks else { return }
+        try Files.makeDirectory(paths.hookFolder)
+        try Files.write(document, to: paths.copyForHooks)
+        guard chmod(paths.copyForHooks, 0o644) == 0 else {
+            throw Files.failure("let the devices' hooks read", paths.copyForHooks)
+        }
+    }
+
+    /// The launcher's options that show that copy in place of the file.
+    func hookArguments(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [String] {
+        guard plan.hasUnprivilegedHooks else { return [] }
+        return ["--cover", Files.realPath(paths.copyForHooks), paths.configurationFile]
+    }
+
     /// Adds device nodes, their cgroup rules, groups and hooks.
     func addDevices(
         of plan: ContainerPlan, _ paths: ContainerPaths, to document: inout OCIConfiguration
     ) {
         let devices = plan.devices
         guard !devices.nodes.isEmpty else { return }
-        if !hasUserNamespace(plan) {
+        if !hasUserNamespace(plan.spec) {
             document.linux.devices = devices.nodes.map { $0.description(for: plan.account.user) }
         }
         for node in devices.nodes where node.description.type != "p" && !node.permissions.isEmpty {
@@ -149,12 +170,21 @@ extension BundleWriter {
         }
     }
 
-    private func hasUserNamespace(_ plan: ContainerPlan) -> Bool {
-        plan.spec.options.hasUserNamespace || configuration.rootlessUser != nil
+    func hasUserNamespace(_ spec: TaskSpec) -> Bool {
+        spec.options.hasUserNamespace || configuration.rootlessUser != nil
+    }
+}
+
+extension ContainerPlan {
+    fileprivate var hasUnprivilegedHooks: Bool {
+        spec.options.hasUserNamespace && !devices.hooks.isEmpty
     }
 }
 
 extension ContainerPaths {
+    fileprivate var hookFolder: String { "\(bundle)/hooks" }
+    fileprivate var copyForHooks: String { "\(hookFolder)/config.json" }
+
     /// Where the launcher creates device nodes, in a mount that the host does not see.
     fileprivate var deviceNodes: String { "\(bundle)/nodes" }
 

@@ -14,7 +14,7 @@ struct ExecProcessSpec {
         _ program: ExecProgram, in paths: ContainerPaths, beside process: Int32, mark: String,
         on node: RootlessUser?
     ) throws {
-        guard let bytes = Files.read("\(paths.bundle)/config.json"),
+        guard let bytes = Files.read(paths.configurationFile),
             let document = try JSONSerialization.jsonObject(with: Data(bytes)) as? [String: Any],
             var description = document["process"] as? [String: Any],
             var capabilities = description["capabilities"] as? [String: Any],
@@ -33,7 +33,7 @@ struct ExecProcessSpec {
             guard (try? tree.user(wanted))?.user == user.user else {
                 throw RunnerError(
                     "cannot run as \(wanted): everything in this task runs as its submitter, UID "
-                        + "\(user.user), because it uses files of the node; remove --user")
+                        + "\(user.user), as it uses the node's files or network; remove --user")
             }
         } else if let wanted = program.user {
             user = try tree.user(wanted)

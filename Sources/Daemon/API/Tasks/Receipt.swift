@@ -2,6 +2,7 @@ import Cluster
 import ControlAPI
 import Hummingbird
 import Model
+import Runner
 
 /// What a user should know about a task or schedule that was accepted under poor circumstances.
 struct Receipt: Sendable {
@@ -23,6 +24,11 @@ struct Receipt: Sendable {
             ack == "majority" ? members / 2 + 1 : ack.flatMap { Int($0) } ?? min(2, members)
         if copies < wanted {
             notices.append("only \(copies) of \(wanted) disks hold the task so far")
+        }
+        if !node.isOpen(.release4), let account = node.spec(of: task)?.rootAccount {
+            notices.append(
+                "on a node of release 0.3.0 or earlier, the task runs as UID \(account.user) "
+                    + "without capabilities, and not as the container's own user")
         }
         if let text = wait?.text { notices.append(text) }
     }

@@ -1,0 +1,71 @@
+package import Model
+import Synchronization
+
+/// Gives a user's task on the host network a user namespace whose root is that user.
+///
+/// The namespace does not own the network, so the task's capabilities count for nothing there.
+final class RootMapping: Sendable {
+    private let configuration: RunnerConfiguration
+    private let guardian: Guard
+    /// Whether a trial has succeeded; a failed one is repeated, since its cause may pass.
+    private let isPossible = Mutex(false)
+
+    init(_ configuration: RunnerConfiguration, guardian: Guard) {
+        (self.configuration, self.guardian) = (configuration, guardian)
+    }
+
+    /// The spec with a user namespace in place of its account, if its root is to be mapped.
+    ///
+    /// On a node that cannot do that, the account stays, and the task runs as that user.
+    func apply(
+        to spec: TaskSpec, _ paths: ContainerPaths, _ notes: inout [String]
+    ) throws(RunnerError) -> TaskSpec {
+        guard let account = spec.rootAccount, configuration.rootlessUser == nil else { return spec }
+        if !isPossible.withLock({ $0 }), let obstacle = try obstacle(in: paths) {
+            notes.append(
+                "the task runs as UID \(account.user) without capabilities, and not as the "
+                    + "container's own user: \(obstacle)")
+            return spec
+        }
+        isPossible.withLock { $0 = true }
+        var mapped = spec
+        (mapped.account, mapped.options.hasUserNamespace) = (nil, true)
+        return mapped
+    }
+
+    /// Mounts an empty root file system as the container's would be; `nil` if that works.
+    private func obstacle(in paths: ContainerPaths) throws(RunnerError) -> String? {
+        guard Files.number("/proc/sys/user/max_user_namespaces") ?? 0 > 0 else {
+            return "this node has no user namespaces (sysctl user.max_user_namespaces)"
+        }
+        let trial = "\(paths.layer)/trial"
+        defer { Files.remove(trial) }
+        var folders = ["lower", "layer/upper", "layer/work", "root"].map { "\(trial)/\($0)" }
+        for folder in folders { try Files.makeDirectory(folder) }
+        if let rootfs = configuration.rootfs { folders[0] = rootfs }
+        let sandbox = try guardian.open(isLeaseBound: false, hasUsers: true).sandbox
+        defer { sandbox.end() }
+        let options = ["--users", "/proc/\(sandbox.process)", "--overlay"] + folders
+        let result = try Spawner.run(configuration.launcher, options + ["--", "/bin/true"])
+        guard result.code != 0 else { return nil }
+        return "this node needs Linux 5.19, and ID-mapped mounts for its data directory"
+    }
+
+    /// What to note if a guard of release 0.3.0, which outlives its daemon, has made the namespace.
+    static func note(on sandbox: Sandbox, for account: UnixAccount) -> String? {
+        guard let root = sandbox.mappings("uid_map").first?["hostID"], root != account.user
+        else { return nil }
+        return "the node's services see the task as UID \(root), not \(account.user), until its "
+            + "daemon has once stopped while no task ran"
+    }
+}
+
+extension TaskSpec {
+    /// Whether the task mounts files of its node; ask before an image has become a directory.
+    package var usesHostFiles: Bool { !volumes.isEmpty || rootfs.directoryPath != nil }
+
+    /// The account to which root in the container is mapped; with host files, the task runs as it.
+    package var rootAccount: UnixAccount? {
+        options.network == .host && !usesHostFiles ? account : nil
+    }
+}
