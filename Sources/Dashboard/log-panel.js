@@ -20,6 +20,9 @@ let isDrawDue = false;
 
 const box = () => document.querySelector(".log");
 
+/** @param {Attempt} attempt */
+const hasNotRun = ({ started, exit_code: code }) => !started && code === null;
+
 function isHeld() {
   const element = box();
   if (!element) return false;
@@ -71,7 +74,7 @@ function chooseAttempt({ attempts }, { query }) {
  * @param {number} [rank] The only rank to show.
  */
 export function logPanel(task, route, rank) {
-  if (task.state === "queued" && task.attempts.length === 0) {
+  if (["queued", "claimed"].includes(task.state) && task.attempts.every(hasNotRun)) {
     return panel("Log", null, empty("The log appears here when the task starts."));
   }
   const { attempt, chooser } = chooseAttempt(task, route);

@@ -80,7 +80,7 @@ export function nodeView(route) {
       panel("Timeline", rangeChoices(range), loaded(timeline, (data) => timelineChart(data, [node], 280))),
       panel("Running tasks", h("a", { href: link("tasks", { node: node.name }) }, "All tasks of this node"),
         loaded(running, (tasks) =>
-          (tasks.length > 0 ? taskTable(tasks, node.name) : empty("Nothing is running here.")))),
+          (tasks.length > 0 ? taskTable(tasks, { node: node.name }) : empty("Nothing is running here.")))),
     ];
   });
 }

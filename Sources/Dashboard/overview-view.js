@@ -1,11 +1,12 @@
 // The first view: whether all is well, and what the cluster is doing.
 
+import { attentionPanel } from "./attention.js";
 import { h } from "./dom.js";
 import { byAttention, gaugeKey, nodeTable } from "./node-table.js";
 import { poll } from "./poll.js";
 import { queueChart } from "./queue-chart.js";
 import { link } from "./route.js";
-import { badge, icon, isMember, isUp, look, nodeState } from "./states.js";
+import { badge, failedCount, icon, isMember, isUp, look, nodeState } from "./states.js";
 import { bytes, capitalize, number, percent, plural } from "./text.js";
 import { timelineChart } from "./timeline-chart.js";
 import { nodesOfTimeline } from "./timeline-view.js";
@@ -29,6 +30,7 @@ export function overviewView(route) {
     loaded(poll("v1/health"), healthPanel),
     loaded(overview, (data) => [
       tiles(data),
+      attentionPanel(data),
       h("div.columns.even",
         panel("Queue", rangeChoices(range), queueChart(range)),
         panel("Shares", more(link("users"), "All users"),
@@ -79,7 +81,7 @@ const tile = (title, href, figure, ...rest) =>
   h("a.panel.tile", { href }, h("span.muted", title), h("strong", figure), rest);
 
 /** @param {Overview} overview */
-function tiles({ nodes, tasks, queued, running }) {
+function tiles({ nodes, tasks, members: arrayMembers, queued, running }) {
   const members = nodes.filter(isMember);
   const workers = nodes.filter((node) => isUp(node) && (node.eligible || node.running > 0));
   const note = (/** @type {string} */ text) => h("span.note", text);
@@ -92,13 +94,17 @@ function tiles({ nodes, tasks, queued, running }) {
     return tile(title, link("nodes"), total ? percent(reserved / total) : "–",
       meter(reserved / total, used), note(`${format(reserved)} of ${format(total)}`));
   };
-  const failed = (tasks.failed ?? 0) + (tasks.lost ?? 0);
+  const [failed, failedMembers] = [tasks, arrayMembers].map(failedCount);
+  const claimed = (tasks.claimed ?? 0) + (arrayMembers.claimed ?? 0);
   const alive = members.filter((node) => node.state === "alive").length;
   return h("div.tiles",
-    tile("Running", link("tasks", { state: "running" }), number(running), note("tasks and members")),
+    tile("Running", link("tasks", { state: "running" }), number(running),
+      note(claimed > 0 ? `${number(claimed)} of them not started` : "tasks and members")),
     tile("Queued", link("tasks", { state: "queued" }), number(queued), note("tasks and members")),
-    tile("Failed tasks", link("tasks", { state: "failed" }), number(failed),
-      note(`${number(tasks.complete ?? 0)} complete`)),
+    tile("Failed", link("tasks", { state: "failed" }), number(failed + failedMembers),
+      note(failedMembers > 0
+        ? `${plural(failed, "task")} + ${plural(failedMembers, "member")}`
+        : `tasks; ${number(tasks.complete ?? 0)} complete`)),
     tile("Nodes alive", link("nodes"), `${alive} of ${members.length}`,
       note(`${members.filter((node) => node.state === "alive" && node.eligible).length} accepting tasks`)),
     resourceTile("Cores reserved", "cpus", number),

@@ -15,12 +15,15 @@ export const SIGNS = {
   down: "M6 2v7.5M3 6.5l3 3 3-3",
 };
 
+/** In place of the state of an attempt or rank that holds or held a node, but whose program has not run. */
+export const NOT_STARTED = "not started";
+
 /** @typedef {"good" | "busy" | "bad" | "warn" | "idle"} Tone */
 /** @type {Record<string, [Tone, keyof SIGNS] | undefined>} */
 const LOOKS = {
-  queued: ["idle", "ring"], claimed: ["busy", "play"], starting: ["busy", "play"], running: ["busy", "play"],
+  queued: ["idle", "ring"], claimed: ["idle", "ring"], starting: ["idle", "ring"], running: ["busy", "play"],
   complete: ["good", "tick"], failed: ["bad", "cross"], lost: ["warn", "alert"], preempted: ["warn", "pause"],
-  waiting: ["idle", "ring"], ready: ["busy", "play"],
+  waiting: ["idle", "ring"], ready: ["idle", "ring"], [NOT_STARTED]: ["idle", "ring"],
   alive: ["good", "tick"], suspect: ["warn", "alert"], dead: ["bad", "cross"],
   draining: ["warn", "down"], drained: ["idle", "pause"],
   active: ["good", "tick"], paused: ["idle", "pause"],
@@ -32,6 +35,9 @@ export const TASK_STATES = ["complete", "failed", "lost", "canceled", "running",
 
 /** @param {{ state: string }} task */
 export const hasEnded = ({ state }) => ["complete", "failed", "lost", "canceled"].includes(state);
+
+/** @param {Counts} counts */
+export const failedCount = (counts) => (counts.failed ?? 0) + (counts.lost ?? 0);
 
 /** @param {string} state */
 export function look(state) {
@@ -55,7 +61,7 @@ export function badge(state, text = state) {
  * The states that occur, with their counts.
  * @param {Counts} counts
  */
-export const legend = (counts) => h("div.legend", [...TASK_STATES, "preempted"].map((state) =>
+export const legend = (counts) => h("div.legend", [...TASK_STATES, "preempted", NOT_STARTED].map((state) =>
   Boolean(counts[state]) && badge(state, `${number(counts[state] ?? 0)} ${state}`)));
 
 /**

@@ -9,7 +9,7 @@ import { memberMap } from "./member-map.js";
 import { poll } from "./poll.js";
 import { link, linkHere } from "./route.js";
 import { mayRead } from "./session.js";
-import { badge, hasEnded } from "./states.js";
+import { badge, hasEnded, NOT_STARTED } from "./states.js";
 import { taskBadge, userLink } from "./task-table.js";
 import { bytes, capitalize, commandLine, duration, number, plural, shorten, shortID } from "./text.js";
 import { taskUsePanel } from "./use-chart.js";
@@ -20,6 +20,8 @@ import {
 /** How many rows of attempts, parents and the like are shown. */
 const ROWS_MAX = 100;
 const COMMAND_LENGTH_MAX = 20_000;
+/** A rank in one of these states has not run unless it has a start; of a lost one, nobody knows. */
+const UNSTARTED_STATES = ["waiting", "claimed", "ready", "stopped"];
 
 /** @param {import("./route.js").Route} route */
 export function taskView(route) {
@@ -29,7 +31,7 @@ export function taskView(route) {
     const name = shorten(task.name ?? commandLine(task.command), 80) + (task.member ? ` [${task.member.index}]` : "");
     const rank = task.ranks?.find((each) => String(each.rank) === route.query.rank);
     const output = () => (mayRead(task)
-      ? [logPanel(task, route, rank?.rank), taskUsePanel(task, route),
+      ? [taskUsePanel(task, route), logPanel(task, route, rank?.rank),
         task.state !== "queued" && filesPanel(task, route, rank ?? task.ranks?.[0])]
       : panel("Log and files", null, empty("Your role shows the log, use and files of your own tasks only.")));
     return [
@@ -101,8 +103,9 @@ const showLog = () => document.querySelector("[aria-label=Log]")?.scrollIntoView
 function ranksPanel(task) {
   const { ranks = [] } = task;
   const placed = ranks.filter(({ node }) => node).length;
-  const result = (/** @type {Rank} */ { exit_code: code, reason, outputs }) => [
-    [code !== undefined && `exit ${code}`, reason].filter(Boolean).join(": "),
+  const result = (/** @type {Rank} */ { state, started, exit_code: code, reason, outputs }) => [
+    [!started && UNSTARTED_STATES.includes(state) ? NOT_STARTED : code !== undefined && `exit ${code}`, reason]
+      .filter(Boolean).join(": "),
     outputs?.error || outputs?.lost
       ? h("div.bad", outputs.error ? `files not stored: ${outputs.error}` : "no reachable node has its files")
       : outputs?.files && remark(`${bytes(outputs.files.size_bytes)} of files`),
@@ -168,7 +171,7 @@ function attemptsPanel(task) {
     ["State", "state", (attempt) =>
       badge(attempt.abandoned ? "requeued" : attempt.preempted_for ? "preempted" : attempt.state)],
     ["Node", "short wide", (attempt) => attempt.node],
-    ["Started", "short muted wider", (attempt) => when(attempt.started ?? attempt.claimed)],
+    ["Started", "short muted wider", (attempt) => (attempt.started ? when(attempt.started) : "–")],
     ["Run time", "short wide", runTime],
     [attempts.some(({ began }) => began) ? "Start and result" : "Result", "wrap", (attempt) => [
       attempt.began && beginning(attempt.began),

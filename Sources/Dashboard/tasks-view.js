@@ -1,10 +1,12 @@
 // All tasks or all arrays, newest first. The node searches and pages, so the page holds 50 however many there are.
 
+import { failingArraysPanel } from "./attention.js";
 import { h, isInUse } from "./dom.js";
 import { poll } from "./poll.js";
 import { linkHere, withQuery } from "./route.js";
+import { failedCount } from "./states.js";
 import { taskTable } from "./task-table.js";
-import { capitalize, number } from "./text.js";
+import { capitalize, number, plural } from "./text.js";
 import { choices, empty, heading, loaded, searchField, step } from "./widgets.js";
 
 const PAGE_SIZE = 50;
@@ -50,12 +52,15 @@ export function tasksView({ section, query }) {
   });
   const { page, isHeld } = steadyPage(section, path, search ? TYPING_MS : 0);
   const isNarrowed = Boolean(search || submitter || node);
-  /** @type {Counts | undefined} */
-  const counts = isArrays || isNarrowed ? undefined : poll("v1/overview", 2000).data?.tasks;
+  /** @type {Overview | undefined} */
+  const overview = isArrays || isNarrowed ? undefined : poll("v1/overview").data;
+  const counts = overview?.tasks;
+  const failedMembers = failedCount(overview?.members ?? {});
   /** @type {[string, import("./dom.js").Child][]} */
   const options = Object.entries(FILTERS).map(([name, states]) => [name, [
     capitalize(name),
     counts && h("span.count", " ", number(states.reduce((sum, each) => sum + (counts[each] ?? 0), 0))),
+    name === "failed" && failedMembers > 0 && h("span.count.bad", ` + ${plural(failedMembers, "member")}`),
   ]]);
   const chip = (/** @type {string} */ name, /** @type {string} */ title) => query[name] && h("a.button.chip", {
     href: linkHere({ [name]: null, before: null }), "aria-label": `Remove the filter ${title} ${query[name]}`,
@@ -72,6 +77,7 @@ export function tasksView({ section, query }) {
       searchField("Search name, command, label or ID", search),
       choices("State", [["", "All"], ...options], state, (value) => ({ state: value, before: null })),
       chip("submitter", "User"), chip("node", "Node")),
+    state === "failed" && !before && failingArraysPanel({ search: search?.trim(), submitter, node }),
     h("section.panel.task-list", loaded(page, (tasks) => [
       tasks.length > 0 ? taskTable(tasks) : nothing(),
       (tasks.length > 0 || before) && pager(tasks.length, page.headers, before, isHeld),

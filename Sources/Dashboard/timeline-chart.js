@@ -3,7 +3,7 @@
 import { h } from "./dom.js";
 import { paintSign, plot, timeAxis } from "./plot.js";
 import { link } from "./route.js";
-import { legend, look } from "./states.js";
+import { legend, look, NOT_STARTED } from "./states.js";
 import { clock, duration, number, plural, shorten, visible } from "./text.js";
 
 const LANE_HEIGHT_MAX = 18;
@@ -35,7 +35,8 @@ export function timelineChart(timeline, nodes, bandHeightMax) {
   /** @type {Counts} */
   const counts = {};
   for (const attempt of timeline.attempts) {
-    const span = attempt.preempted ? { ...attempt, state: "preempted" } : attempt;
+    const state = attempt.unstarted ? NOT_STARTED : attempt.preempted ? "preempted" : attempt.state;
+    const span = { ...attempt, state };
     if (byNode.get(span.node_id)?.push(span)) counts[span.state] = (counts[span.state] ?? 0) + 1;
   }
   const bands = nodes.map(({ id, name }) => ({ name, spans: byNode.get(id) ?? [] }));
@@ -148,6 +149,7 @@ function paintBar(pen, color, { span, x, y, width, height }) {
   const { tone } = look(span.state);
   pen.fillStyle = color(`${tone}-fill`);
   pen.fillRect(x, y, width, height);
+  if (span.unstarted && width > 2 && height > 2) pen.clearRect(x + 1, y + 1, width - 2, height - 2);
   if (height < 11 || width < 14) return;
   paintSign(pen, color, span.state, { x: x + 2, y: y + (height - 10) / 2, size: 10 });
   if (width < 56) return;

@@ -15,7 +15,9 @@ type ClusterNode = Amount & {
   resources?: Record<string, { used: number; total: number }>;
   reserved?: Amount; used?: Amount; drain?: Drain; problems?: string[];
 };
-type Overview = { node: string; tasks: Counts; queued: number; running: number; nodes: ClusterNode[] };
+type Overview = {
+  node: string; tasks: Counts; members: Counts; queued: number; running: number; nodes: ClusterNode[];
+};
 
 type Sample = { time_ms: number; queued: number; running: number };
 type QueueHistory = { now_ms: number; interval_seconds: number; samples: Sample[] };
@@ -28,7 +30,7 @@ type UseHistory = { now_ms: number; series: UseSeries[]; omitted: number };
 type Span = {
   task: string; name: string; submitter?: string; node: string; node_id: string; attempt: number; state: string;
   start_ms: number; end_ms?: number; end_estimated?: boolean; member?: number; members?: number; preempted?: boolean;
-  rank?: number;
+  rank?: number; unstarted?: boolean;
 };
 type Timeline = {
   now_ms: number; since_ms: number; until_ms: number; attempts: Span[];
@@ -58,6 +60,7 @@ type Spec = {
 };
 type Rank = {
   rank: number; state: string; reason: string; node?: string; exit_code?: number; outputs?: Task["outputs"];
+  started?: string;
 };
 type Task = {
   id: string; state: string; command: string[]; name: string | null; labels: string[] | null; reason: string;

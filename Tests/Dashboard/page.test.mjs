@@ -9,6 +9,7 @@ import { createServer, request } from "node:http";
 import { json } from "node:stream/consumers";
 import { promisify } from "node:util";
 import { Browser, eventually, startDashboard, step } from "./browser.mjs";
+import { isTrueAtAGlance } from "./glance.mjs";
 import { watchesLongJobs } from "./long-jobs.mjs";
 import { showsRanks } from "./ranks.mjs";
 
@@ -49,6 +50,7 @@ try {
   await worksByKeyboard(page, ids);
   await watchesLongJobs(page, ids, { api, submit, reaches, markup: MARKUP });
   await showsRanks(page, { api, submit, reaches });
+  await isTrueAtAGlance(page, { api, submit, reaches, program }, ids);
   await keepsOthersOut(page, ids);
   await acts(page, ids);
   await followsRoles(ids);
@@ -80,7 +82,7 @@ async function showsTheTruth(page, ids) {
     const { node } = await api(`/v1/tasks/${ids.job}`);
     const nodeID = (await api("/v1/nodes")).find(({ name }) => name === node).id;
     const views = [
-      ["", /Running 1 .*Queued 20,052 .*Failed tasks 1 .*2 of 2 .*38% 1.5 of 4/],
+      ["", /Running 1 .*Queued 20,052 .*Failed 1 tasks.*2 of 2 .*38% 1.5 of 4/],
       ["nodes", /node1 alive leader .*node2 node=node2 alive/],
       [`nodes/${nodeID}`, /1.5 of 2 [\d.]+ used .*running sh -c/],
       ["timeline", /1 complete 1 failed 1 running/],

@@ -1,23 +1,51 @@
 // The steps of page.test.mjs about a task that runs on several nodes.
 
-import { step } from "./browser.mjs";
+import assert from "node:assert/strict";
+import { eventually, step } from "./browser.mjs";
+import { showsWhole } from "./glance.mjs";
 import { isSound } from "./long-jobs.mjs";
 
 const RANKS = "[aria-label=Ranks] tbody";
+
+/** Runs in the page, and changes the node's answers: real ranks are between claim and start only for a moment. */
+function holdRanksBack(id) {
+  const { json } = Response.prototype;
+  window.releaseRanks = () => Object.assign(Response.prototype, { json }) && null;
+  Response.prototype.json = async function heldBack() {
+    const answer = await json.call(this);
+    for (const rank of answer.ranks ?? []) {
+      Object.assign(rank, { state: rank.rank ? "claimed" : "ready", started: null });
+    }
+    for (const span of answer.attempts ?? []) if (span.task === id) span.unstarted = true;
+    return answer;
+  };
+}
 
 export async function showsRanks(page, { api, submit, reaches }) {
   const blocker = await submit("blocker", "sleep 600", { cpus: 2, constraints: ["node=node2"] });
   await reaches(blocker, "running");
   const script = "trap 'echo ends; exit 0' USR1; touch f$MAGPIE_RANK; printf 'r%s ' $MAGPIE_RANK; sleep 600 & wait";
   const id = await submit("pair", script, { nodes: 2, files: {} });
-  await step("a task that gathers its nodes says what is missing", async () => {
-    await page.go(`tasks/${id}`);
-    await page.shows(".callout", "has 1 of 2 nodes (node1)");
-    await page.shows(RANKS, /^0 claimed node1 1 waiting/);
-    await page.shows("[aria-label='Why it waits']", "node1 the node has rank 0");
+  await step("a task that waits for its nodes says all of what is missing, in the list too", async () => {
+    await eventually("the task has one node", async () =>
+      (await api(`/v1/tasks/${id}`)).waiting?.reason.includes("1 of 2 nodes"));
+    for (const [route, selector] of [["tasks", ".wait"], [`tasks/${id}`, ".callout"]]) {
+      await page.go(route);
+      await showsWhole(page, selector, "1 of 2 nodes");
+    }
+    await page.shows("[aria-label='Why it waits']", /node1.*node2/);
+    await page.shows("[aria-label=Log]", "The log appears here when the task starts");
     await api(`/v1/tasks/${blocker}/cancel`, {});
     await page.shows(RANKS, /^0 running node1 1 running node2/);
     await isSound(page);
+  });
+  await step("a rank that has not started does not look as if it ran", async () => {
+    await page.run(holdRanksBack, id);
+    await page.shows(RANKS, /^0 ready node1 not started 1 claimed node2 not started$/);
+    assert.equal(await page.text(`${RANKS} .busy`), "");
+    await page.go("timeline");
+    await page.shows(".legend", /\d not started/);
+    await page.run(() => window.releaseRanks());
   });
   await step("a node's page has a rank under its task", async () => {
     await page.go(`nodes/${(await api("/v1/nodes")).find(({ name }) => name === "node2").id}`);

@@ -132,6 +132,19 @@ import Testing
         same(timeline(0, 40, pages: 0, by: "bob"), "failed 30-35, incomplete")
     }
 
+    @Test(arguments: [AttemptRow.Phase.claimed, .starting, .canceled])
+    func `a timeline marks an attempt whose program has not run`(phase: AttemptRow.Phase) throws {
+        var rig = try sample()
+        var row = AttemptRow(
+            token: FencingToken(generation: 1, index: 60), session: SessionID(9),
+            node: TableBench.id(5), phase: phase)
+        row.claimed = Self.time(60)
+        rig.hear(row, of: FileCluster.task(0xabc2))
+        let query = Timeline.Query(period: Self.time(0)...Self.time(99), limit: 9)
+        let attempts = Timeline(query, in: rig.node.tableSnapshot).attempts
+        same(attempts.filter(\.isUnstarted).map(\.task), [FileCluster.task(0xabc2)])
+    }
+
     @Test func `the queue, the shares and the map count an array by its members`() throws {
         let node = try sample().node
         same(node.queueLength, QueueLength(queued: 32, running: 2))

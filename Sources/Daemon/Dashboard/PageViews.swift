@@ -24,10 +24,11 @@ struct TimelineView: Encodable {
         let end: Int64?
         let isEndEstimated: Bool?
         let preempted: Bool?
+        let unstarted: Bool?
 
         enum CodingKeys: String, CodingKey {
             case task, name, submitter, chunk, member, members, rank, node, attempt, state,
-                preempted
+                preempted, unstarted
             case nodeID = "node_id"
             case start = "start_ms"
             case end = "end_ms"
@@ -84,7 +85,8 @@ extension TimelineView.Attempt {
             attempt: attempt.number, state: attempt.state.rawValue,
             start: attempt.start.milliseconds, end: attempt.end?.milliseconds,
             isEndEstimated: attempt.isEndEstimated ? true : nil,
-            preempted: attempt.isPreempted ? true : nil)
+            preempted: attempt.isPreempted ? true : nil,
+            unstarted: attempt.isUnstarted ? true : nil)
     }
 }
 

@@ -44,6 +44,8 @@ package struct Timeline: Sendable {
         package var isPreempted = false
         /// Its rank, if the task runs on several nodes.
         package var rank: Int?
+        /// Whether it only holds its node, or was canceled before its program started.
+        package var isUnstarted = false
 
         /// The task, or the chunk's array.
         package var task: TaskID { record.id }
@@ -140,7 +142,8 @@ package struct Timeline: Sendable {
                     record: owner, chunk: chunk, node: row.node, number: number, state: state,
                     start: start, end: hasEnded ? max(end ?? start, start) : nil,
                     isEndEstimated: hasEnded && row.ended == nil,
-                    isPreempted: row.reason.preempted != nil, rank: rank))
+                    isPreempted: row.reason.preempted != nil, rank: rank,
+                    isUnstarted: state == .claimed || state == .canceled && row.started == nil))
         }
     }
 

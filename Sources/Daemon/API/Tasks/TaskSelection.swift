@@ -19,6 +19,8 @@ struct TaskSelection: Hashable, Sendable {
     /// Leaves out this task and all that were submitted later.
     private var before: TaskID?
     private let isNewestFirst: Bool
+    /// Whether the limit keeps the tasks that were submitted first.
+    private let keepsOldest: Bool
     /// Whether a selection that was made a moment ago will do.
     private let allowsStale: Bool
 
@@ -38,6 +40,7 @@ struct TaskSelection: Hashable, Sendable {
         search.words = try TaskSelection.words(in: request.formParameters.get("search") ?? "")
         window = try TaskWindow(now: NodeDriver.wallTime) { parameters.get($0) }
         isNewestFirst = try parameters.choice("order", "newest", or: "oldest") ?? false
+        keepsOldest = try parameters.choice("keep", "oldest", or: "newest") ?? false
         allowsStale = try parameters.flag("stale")
         guard let text: String = parameters.get("before") else { return }
         before = TaskID(text)
@@ -60,13 +63,14 @@ struct TaskSelection: Hashable, Sendable {
         let matches = search.matches(in: table)
         let earlier = before.map { id in matches.prefix { $0.id < id } } ?? matches[...]
         var page = Page(ids: [], omittedCount: 0)
-        if window.newest == .submitted {
+        if window.newest == .submitted || keepsOldest {
             let recent = window.since.map { since in
                 earlier.filter { $0.ended ?? since >= since }[...]
             }
             let candidates = recent ?? earlier
-            page.ids = candidates.suffix(window.limit ?? .max).map(\.id)
-            page.next = page.ids.count < candidates.count ? page.ids.first : nil
+            let limit = window.limit ?? .max
+            page.ids = (keepsOldest ? candidates.prefix(limit) : candidates.suffix(limit)).map(\.id)
+            page.next = page.ids.first != candidates.first?.id ? page.ids.first : nil
         } else {
             var filter = TaskWindowFilter<TaskID>(window)
             for match in earlier { filter.add(match.id, ended: match.ended) }

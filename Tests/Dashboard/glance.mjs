@@ -1,0 +1,48 @@
+// The steps of page.test.mjs about what one look must tell: headline, counts, waits, and charts beside a long log.
+
+import assert from "node:assert/strict";
+import { step } from "./browser.mjs";
+import { isSound } from "./long-jobs.mjs";
+
+const ATTENTION = "[aria-label='Waiting and failing']";
+
+/** Waits until the window shows all of a text, without scrolling and without an ellipsis. */
+export const showsWhole = (page, selector, text) => page.until(`all of '${text}' is in view`, (all, wanted) => {
+  const element = [...document.querySelectorAll(all)].find((each) => each.textContent.includes(wanted));
+  const range = new Range();
+  range.selectNodeContents(element);
+  const [inner, outer] = [range, element.closest("td") ?? element].map((each) => each.getBoundingClientRect());
+  return inner.height > 0 && inner.right <= outer.right && inner.bottom <= Math.min(outer.bottom, innerHeight);
+}, selector, text);
+
+export async function isTrueAtAGlance(page, { api, submit, reaches, program }, ids) {
+  const before = (await api("/v1/overview")).tasks.failed;
+  const array = await submit("limping", "[ $MAGPIE_ARRAY_INDEX = 3 ] && sleep 600", {
+    array: { indices: "1-3", chunk: 1 },
+  });
+  const talker = await submit("talker", "seq 5000; sleep 600");
+  await step("the headline is that of client health, and waits and failures are beside it", async () => {
+    await page.go("");
+    const [verdict, tolerance] = (await program("client", "health")).split("\n");
+    await page.shows(".verdict", `${verdict.replace(/^healthy:/, "Healthy")} ${tolerance}`);
+    await page.shows(".tiles", new RegExp(`Failed ${before + 2} ${before} tasks? \\+ 2 members`));
+    await page.shows(ATTENTION, /queued filler-0 .*running limping .*2 failed/);
+    await showsWhole(page, `${ATTENTION} .wait`, (await api(`/v1/tasks/${ids.filler}`)).waiting.reason);
+    await isSound(page);
+  });
+  await step("the count of failures has those of a running array, and leads to it", async () => {
+    await page.go("tasks");
+    await page.shows(".task-list", /running limping .*2 failed/);
+    await page.click(".choices a", `Failed ${before} + 2 members`);
+    await page.shows("[aria-label='Unfinished arrays with failed members'] tbody", /^running limping .*2 failed/);
+    await page.shows(".task-list footer", `${before} of ${before}`);
+  });
+  await step("a long log leaves the charts and its own last line in view", async () => {
+    await page.go(`tasks/${talker}`);
+    await showsWhole(page, "[aria-label='CPU and memory'] .caption", "Most memory");
+    await showsWhole(page, ".log .stdout", "5000");
+    assert.equal(await page.run(() => scrollY), 0);
+  });
+  for (const id of [array, talker]) await api(`/v1/tasks/${id}/cancel`, {});
+  await reaches(talker, "canceled");
+}
