@@ -1,13 +1,15 @@
-"""Does one piece of work with one tool, and prints the seconds that it took."""
+"""Times pieces of work with one tool, and prints a line of name and seconds for each."""
 
 import contextlib
+import functools
+import importlib
+import statistics
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ProcessPoolExecutor
 from typing import Any
 
-Map = Callable[[Callable[[int], int], range], list[int]]
 CALLS = 10_000
 
 
@@ -15,59 +17,111 @@ def identity(number: int) -> int:
     return number
 
 
-@contextlib.contextmanager
-def started(tool: str) -> Iterator[Map]:
+def element(array: Any, index: int) -> float:
+    return float(array[index])
+
+
+class Pool:
+    def __init__(self, executor: Any) -> None:
+        self._executor = executor
+
+    def submit(self, function: Callable[..., Any], numbers: Iterable[int], *shared: Any) -> Any:
+        futures = [self._executor.submit(function, *shared, number) for number in numbers]
+        return [future.result() for future in futures]
+
+    def map(self, function: Callable[..., Any], numbers: Iterable[int]) -> Any:
+        return list(self._executor.map(function, numbers))
+
+    def close(self) -> None:
+        self._executor.shutdown()
+
+
+class Ray:
+    def __init__(self) -> None:
+        self._ray = importlib.import_module("ray")
+        self._ray.init(include_dashboard=False, logging_level="ERROR")
+        self._remote = functools.cache(self._ray.remote)
+
+    def submit(self, function: Callable[..., Any], numbers: Iterable[int], *shared: Any) -> Any:
+        remote, stored = self._remote(function), [self._ray.put(value) for value in shared]
+        return self._ray.get([remote.remote(*stored, number) for number in numbers])
+
+    def close(self) -> None:
+        self._ray.shutdown()
+
+
+def start(tool: str, **options: Any) -> Pool | Ray:
     if tool == "ray":
-        import ray
-
-        ray.init(include_dashboard=False, logging_level="ERROR")
-
-        def ray_map(function: Callable[[int], int], numbers: range) -> list[int]:
-            remote = ray.remote(function)
-            return list(ray.get([remote.remote(number) for number in numbers]))
-
-        yield ray_map
-        ray.shutdown()
-        return
-    executor: Any = ProcessPoolExecutor
-    if tool == "magpie":
-        from magpie import Executor as executor
-    with executor() as pool:
-        yield lambda function, numbers: list(pool.map(function, numbers))
+        started: Pool | Ray = Ray()
+    elif tool == "pool":
+        started = Pool(ProcessPoolExecutor(**options))
+    else:
+        started = Pool(importlib.import_module("magpie").Executor(**options))
+    assert started.submit(identity, [0]) == [0]
+    return started
 
 
-def grid_search(tool: str) -> float:
+@contextlib.contextmanager
+def timed(row: str) -> Iterator[None]:
+    begin = time.monotonic()
+    yield
+    print(row, time.monotonic() - begin)
+
+
+def calls(pool: Pool | Ray, prefix: str = "") -> None:
+    with timed(f"{prefix}submit"):
+        assert pool.submit(identity, range(CALLS)) == list(range(CALLS))
+    trips = []
+    for number in range(300):
+        begin = time.monotonic()
+        pool.submit(identity, [number])
+        trips.append(time.monotonic() - begin)
+    print(f"{prefix}trip", 1000 * statistics.median(trips))
+
+
+def shared_array(pool: Pool | Ray) -> None:
+    array = importlib.import_module("numpy").random.default_rng(1).random(100_000_000 // 8)
+    with timed("array"):
+        assert pool.submit(element, range(100), array) == list(array[:100])
+
+
+def grid_search(tool: str) -> None:
     import joblib
     from sklearn.datasets import load_digits
     from sklearn.ensemble import RandomForestClassifier
     from sklearn.model_selection import GridSearchCV
 
     if tool == "ray":
-        import importlib
-
         importlib.import_module("ray.util.joblib").register_ray()
     grid = {"max_features": [4, 8, 16, 32], "min_samples_leaf": [1, 2, 3, 4, 5]}
     search = GridSearchCV(RandomForestClassifier(random_state=1), grid, n_jobs=-1, refit=False)
-    begin = time.monotonic()
-    with joblib.parallel_config(backend="loky" if tool == "pool" else tool):
+    with timed("grid"), joblib.parallel_config(backend="loky" if tool == "pool" else tool):
         search.fit(*load_digits(return_X_y=True))
     print(f"{tool}: best score {search.best_score_:.6f}", file=sys.stderr)
-    return time.monotonic() - begin
 
 
-def main(tool: str, work: str) -> None:
-    with started(tool) as run:
-        assert run(identity, range(1)) == [0]
-        if work == "first":
-            # The caller knows when it began, before Python started.
-            print(time.monotonic() - float(sys.argv[3]))
-        elif work == "calls":
-            begin = time.monotonic()
-            assert run(identity, range(CALLS)) == list(range(CALLS))
-            print(time.monotonic() - begin)
-        else:
-            print(grid_search(tool))
+def main(tool: str, work: str, begin: str) -> None:
+    options = {"initializer": int} if work == "reused" else {}
+    with contextlib.closing(start(tool, **options)) as pool:
+        match work:
+            case "nothing" | "running":
+                # The script knows when it began, before Python started.
+                print(work, time.monotonic() - float(begin))
+            case "submit":
+                calls(pool)
+            case "reused":
+                calls(pool, prefix="reused-")
+            case "map" if isinstance(pool, Pool):
+                with timed("map"):
+                    assert pool.map(identity, range(CALLS)) == list(range(CALLS))
+            case "array":
+                shared_array(pool)
+            case "grid":
+                # joblib has workers of its own, except with Ray.
+                if isinstance(pool, Pool):
+                    pool.close()
+                grid_search(tool)
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], sys.argv[2])
+    main(*sys.argv[1:])

@@ -11,25 +11,42 @@ import pytest
 import magpie
 
 
+class Daemon:
+    def __init__(self, data: str) -> None:
+        self.data = data
+
+    def start(self) -> None:
+        options = ["--data-dir", self.data, "--bind", "127.0.0.1:0", "--cpus", "2"]
+        self._process = subprocess.Popen(["daemon", "start", *options], stdout=subprocess.PIPE)
+        assert self._process.stdout.readline().startswith(b"ready")
+
+    def stop(self) -> None:
+        with self._process:
+            self._process.terminate()
+            self._process.wait()
+
+
 @pytest.fixture(scope="session")
-def node():
+def daemon():
     if os.geteuid() != 0:
         pytest.skip("containers in these tests need root")
     folder = tempfile.mkdtemp(prefix="magpie-python-")
-    data = f"{folder}/node"
-    command = ["daemon", "start", "--data-dir", data, "--bind", "127.0.0.1:0", "--cpus", "2"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as daemon:
-        try:
-            assert daemon.stdout.readline().startswith("ready")
-            with pytest.MonkeyPatch.context() as patch:
-                patch.setenv("MAGPIE_NODE", f"unix:{data}/api.sock")
-                patch.setenv("XDG_CACHE_HOME", f"{folder}/cache")
-                yield data
-        finally:
-            daemon.terminate()
-            daemon.wait()
-            subprocess.run(["daemon", "purge", "--data-dir", data], check=False)
-            shutil.rmtree(folder)
+    daemon = Daemon(f"{folder}/node")
+    try:
+        daemon.start()
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setenv("MAGPIE_NODE", f"unix:{daemon.data}/api.sock")
+            patch.setenv("XDG_CACHE_HOME", f"{folder}/cache")
+            yield daemon
+    finally:
+        daemon.stop()
+        subprocess.run(["daemon", "purge", "--data-dir", daemon.data], check=False)
+        shutil.rmtree(folder)
+
+
+@pytest.fixture
+def node(daemon):
+    return daemon.data
 
 
 @pytest.fixture

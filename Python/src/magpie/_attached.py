@@ -1,15 +1,12 @@
 """A `client run` that stays with its task."""
 
 import codecs
-import contextlib
 import os
 import selectors
-import shutil
-import subprocess
-import sys
 from collections.abc import Sequence
-from pathlib import Path
+from typing import Any
 
+from ._processes import show, spawn
 from .client import Client
 
 # How much of the client's standard error is kept for error messages.
@@ -22,25 +19,18 @@ class AttachedRun:
     The thread that makes it must call `poll` until that returns False.
     """
 
-    def __init__(self, client: Client, arguments: Sequence[str], folder: Path) -> None:
+    def __init__(self, client: Client, arguments: Sequence[str], **options: Any) -> None:
         #: Set when the cluster has accepted the task.
         self.task_id: str | None = None
         #: The end of the standard error.
         self.errors = ""
-        # If Python is killed, the client gets SIGHUP and passes it on.
-        setpriv = shutil.which("setpriv")
-        prefix = [setpriv, "--pdeathsig", "HUP"] if setpriv else []
+        self.exit_code: int | None = None
         id_reader, id_writer = os.pipe()
         try:
-            self._process = subprocess.Popen(
-                prefix + client.command_line("run", f"--id-file=/dev/fd/{id_writer}", *arguments),
-                cwd=folder,
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.PIPE,
+            self._process = spawn(
+                client.command_line("run", f"--id-file=/dev/fd/{id_writer}", *arguments),
                 pass_fds=[id_writer],
-                # Ctrl-C reaches Python alone, which decides what is canceled.
-                start_new_session=True,
+                **options,
             )
         except BaseException:
             os.close(id_reader)
@@ -70,7 +60,7 @@ class AttachedRun:
                 self._pipes[name].close()
         if self._selector.get_map():
             return True
-        self._process.wait()
+        self.exit_code = self._process.wait()
         return False
 
     def terminate(self) -> None:
@@ -83,8 +73,4 @@ class AttachedRun:
             return
         if name == "stderr":
             self.errors = (self.errors + text)[-_ERRORS_CHARACTERS_MAX:]
-        # A closed stream must not lose the results.
-        with contextlib.suppress(OSError, ValueError, AttributeError):
-            stream = getattr(sys, name)
-            stream.write(text)
-            stream.flush()
+        show(text, name)

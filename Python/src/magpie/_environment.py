@@ -2,7 +2,6 @@
 
 import json
 import os
-import shutil
 import site
 import sys
 import warnings
@@ -10,11 +9,10 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from . import _worker
-from ._options import Option, flags
+from ._options import Option, flags, texts
+from ._worker.protocol import CALLS, WORK
 
-# Where a job's calls and the worker are, relative to /work.
-CALLS = ".magpie-calls"
-_WORK = Path("/work")
+_WORK = Path(WORK)
 _SYSTEM = Path("/usr")
 
 
@@ -32,35 +30,95 @@ class Environment:
                 "work in your project's folder, or pass here=True",
                 stacklevel=3,
             )
+        self.prefix = os.path.realpath(sys.prefix)
+        self._uploads = [self._source(text) for text in texts(options.get("upload"))]
+        self._uploads += [self._source(text) for text in texts(options.get("with_"))]
+        self._sites = [str(folder) for folder in _site_folders()]
+        self._signs: object = None
+        self._state: object = None
+        self._modules: list[Path] = []
 
-    def prepare(self, calls: Path) -> list[str]:
-        """Writes the worker into a job's folder, and returns the options that send everything."""
+    def refresh(self) -> bool:
+        """Whether the path, the imported modules or the installed packages have changed."""
+        installed = [_modified(folder) for folder in self._sites]
+        if (signs := (len(sys.modules), sys.path.copy(), installed)) == self._signs:
+            return False
+        path, self._modules = self._imports()
+        before, self._state, self._signs = self._state, (path, set(self._modules), installed), signs
+        return before != self._state
+
+    def sources(self) -> list[Path]:
+        """The local files that a task gets, but for Python's own; the folder first."""
+        modules = [module.resolve() for module in self._modules]
+        return [self.folder] * self.sends_folder + self._uploads + modules
+
+    def variables(self) -> dict[str, str]:
+        """For the client, which sends ignored modules only from folders that are on the path."""
+        entries = (Path(name or self.folder).resolve() for name in sys.path)
+        inner = [
+            str(entry)
+            for entry in entries
+            if self.folder in entry.parents and not any(map(entry.is_relative_to, _python_roots()))
+        ]
+        if not inner or not self.sends_folder:
+            return dict(os.environ)
+        path = filter(None, [os.environ.get("PYTHONPATH"), *inner])
+        return {**os.environ, "PYTHONPATH": os.pathsep.join(path)}
+
+    def prepare(self, inputs: Path) -> list[str]:
+        """Adds the worker to a task's inputs, and returns the options that send everything."""
+        path, modules = self._imports()
+        settings = {"version": "{}.{}".format(*sys.version_info), "path": path}
+        (inputs / "python.json").write_text(json.dumps(settings), encoding="utf-8")
+        # An executor in a task must not send its own worker's folder along.
+        (inputs / ".gitignore").write_text("*\n")
+        places = {
+            "start.py": f"{_worker.__path__[0]}/start.py",
+            "worker/_magpie_worker": _worker.__path__[0],
+            "worker/cloudpickle": sys.modules["cloudpickle"].__path__[0],
+            **{f"modules/{module.name}": module for module in reversed(modules)},
+        }
+        uploads = [f"{source}:{CALLS}/{place}" for place, source in places.items()]
         installed = [] if self._has_image else _installed_folders()
-        path, modules = [], []
+        return flags(
+            {
+                "here": self.sends_folder,
+                "with": installed,
+                "upload": [f"{inputs}:{CALLS}", *uploads],
+            }
+        )
+
+    def command(self) -> list[str]:
+        """The beginning of a task's command."""
+        python = "python3" if self._has_image else sys.executable
+        # Without -B, the bytecode of the sent modules would come back as outputs.
+        return [python, "-Bu", str(_WORK / CALLS / "start.py")]
+
+    def _imports(self) -> tuple[list[str], list[Path]]:
+        """The task's `sys.path`, and the modules that go along by themselves."""
+        path, modules, roots = [], [], _python_roots()
         for entry in (Path(name or self.folder).resolve() for name in sys.path):
             if self.sends_folder and entry.is_relative_to(self.folder):
                 path.append(str(_WORK / entry.relative_to(self.folder)))
-            elif not any(entry.is_relative_to(root) for root in _python_roots()):
+            elif not any(map(entry.is_relative_to, roots)):
                 modules += _imported_from(entry)
             elif not self._has_image:
                 path.append(str(entry))
         # Last, so that the environment's own copies come first.
-        path.append(str(_WORK / CALLS / "modules"))
-        modules.append(Path(sys.modules["cloudpickle"].__path__[0]))
-        settings = {"version": "{}.{}".format(*sys.version_info), "path": path}
-        (calls / "python.json").write_text(json.dumps(settings), encoding="utf-8")
-        shutil.copyfile(_worker.__file__, calls / "worker.py")
-        by_name = {module.name: module for module in reversed(modules)}
-        uploads = [f"{module}:{CALLS}/modules/{name}" for name, module in by_name.items()]
-        return flags(
-            {"here": self.sends_folder, "with": installed, "upload": [f"{calls}:{CALLS}", *uploads]}
-        )
+        return [*path, str(_WORK / CALLS / "modules"), str(_WORK / CALLS / "worker")], modules
 
-    def command(self, results: str) -> list[str]:
-        """The task's command, which writes its records into the folder `results`."""
-        python = "python3" if self._has_image else sys.executable
-        # Without -B, the bytecode of the sent modules would come back as outputs.
-        return [python, "-Bu", str(_WORK / CALLS / "worker.py"), str(_WORK / results)]
+    def _source(self, upload: str) -> Path:
+        """As in the client, SRC of `SRC:DEST` is the longest that exists."""
+        while ":" in upload and not os.path.exists(self.folder / upload):
+            upload = upload.rpartition(":")[0]
+        return (self.folder / upload).resolve()
+
+
+def _modified(folder: str) -> int | None:
+    try:
+        return os.stat(folder).st_mtime_ns
+    except OSError:
+        return None
 
 
 def _site_folders() -> list[Path]:

@@ -1,173 +1,194 @@
-"""One task or array: runs it, and gives its calls' futures their results."""
+"""Calls that have a task of their own, or a member of an array each."""
 
 import contextlib
 import os
 import pickle
 import shutil
-import sys
-import threading
+import time
 from collections.abc import Iterator, Sequence
-from concurrent.futures import InvalidStateError
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from ._attached import AttachedRun
+from ._cluster import Abandoned, Cluster
+from ._outcomes import fail, settle, task_error
+from ._packing import Packed
+from ._processes import show
+from ._worker.outputs import stamp
+from ._worker.protocol import Outcome
+from ._workspace import Workspace
 from .client import Client
-from .errors import ClientError, RemoteError, RemoteTraceback, TaskError
+from .errors import ClientError, TaskError
 from .future import Future
 
 _POLL_SECONDS = 0.05
+_LOOK_SECONDS = 1.0
+# The exit code of a client that has failed itself, as after a minute without its node.
+_CLIENT_FAILED = 125
 
 
 @dataclass(frozen=True)
-class Plan:
-    """What a job runs, and where."""
+class _Member:
+    """Where a future's call runs."""
 
-    #: The options and the command of `client run`, and the folder in which it runs.
-    arguments: Sequence[str]
-    folder: Path
-    #: The local folders of the packed calls and of the members' records. The job deletes them.
-    calls: Path
-    results: Path
+    client: Client
+    job: "Job"
+    suffix: str
+
+    def task_id(self, isolates: bool) -> str | None:
+        return self.job.task_id and self.job.task_id + self.suffix
+
+    def is_running(self) -> bool:
+        task_id = self.task_id(isolates=False)
+        return task_id is not None and self.client.status(task_id).state == "running"
+
+    def cancel(self) -> None:
+        self.job.is_canceled = True
 
 
 class Job:
-    """Stops its task when one of its futures is canceled."""
+    """The calls are inputs, so the task's own options restart them. One cancel stops them all."""
 
     def __init__(
-        self, client: Client, plan: Plan, members: Sequence[Sequence[Future[Any]]]
+        self,
+        cluster: Cluster,
+        workspace: Workspace,
+        calls: Sequence[Packed],
+        futures: Sequence[Future[Any]],
+        size: int,
     ) -> None:
-        self._client = client
-        self._plan = plan
-        self._is_array = len(members) > 1
-        self._futures = [future for futures in members for future in futures]
-        self._open = {str(index): futures for index, futures in enumerate(members)}
-        self._is_canceled = False
-        for future in self._futures:
-            future.add_done_callback(self._notice_cancel)
+        self.task_id: str | None = None
+        self.is_canceled = False
+        self._cluster = cluster
+        self._workspace = workspace
+        parts = [slice(first, first + size) for first in range(0, len(calls), size)]
+        self._members = [calls[part] for part in parts]
+        self._open = {str(index): futures[part] for index, part in enumerate(parts)}
+        self._is_array = len(parts) > 1
+        for member, own in self._open.items():
+            for future in own:
+                future.attach(_Member(cluster.client, self, self._suffix(member)))
 
-    def cancel(self) -> None:
-        for future in self._futures:
+    def futures(self) -> list[Future[Any]]:
+        return [future for futures in list(self._open.values()) for future in futures]
+
+    def fail(self, error: Exception) -> None:
+        for future in self.futures():
+            fail(future, error)
+
+    def run(self) -> None:
+        """Returns when every future is done."""
+        try:
+            with contextlib.suppress(Abandoned), contextlib.ExitStack() as stack:
+                inputs = self._workspace.new_folder()
+                results = self._workspace.results_of(inputs)
+                for folder in (inputs, results):
+                    stack.callback(shutil.rmtree, folder, ignore_errors=True)
+                arguments = self._workspace.job_arguments(inputs, self._members)
+                with self._workspace.uploading:
+                    run = self._cluster.patiently(lambda: self._submit(arguments), self._is_wanted)
+                self._follow(run, results)
+        except Exception as error:
+            self.fail(error)
+        for future in self.futures():
             future.cancel()
 
-    def run(self, upload: threading.Lock) -> None:
-        """Returns when every future is done. Holds `upload` until the task is accepted."""
-        try:
-            with upload:
-                run = None if self._is_canceled else self._submit()
-            if run:
-                self._follow(run)
-        except Exception as error:
-            for future in self._futures:
-                _fail(future, error)
-        finally:
-            if self._is_canceled:
-                self.cancel()
-            shutil.rmtree(self._plan.calls, ignore_errors=True)
-            shutil.rmtree(self._plan.results, ignore_errors=True)
+    def _is_wanted(self) -> bool:
+        return not self.is_canceled
 
-    def _notice_cancel(self, future: Any) -> None:
-        if future.cancelled():
-            self._is_canceled = True
-
-    def _submit(self) -> AttachedRun | None:
-        run = AttachedRun(self._client, self._plan.arguments, self._plan.folder)
+    def _submit(self, arguments: Sequence[str]) -> AttachedRun:
+        if self.is_canceled:
+            raise Abandoned
+        run = AttachedRun(self._cluster.client, arguments, **self._workspace.process_options())
         is_stopping = False
         while run.poll(_POLL_SECONDS) and not run.task_id:
-            if self._is_canceled and not is_stopping:
+            if self.is_canceled and not is_stopping:
                 is_stopping = True
                 run.terminate()
         if not run.task_id:
             raise ClientError(run.errors.strip() or "the client ended before it submitted the task")
-        for member, futures in self._open.items():
-            for future in futures:
-                future.attach(self._member_id(run, member), self._is_running)
+        self.task_id = run.task_id
         return run
 
-    def _follow(self, run: AttachedRun) -> None:
+    def _follow(self, run: AttachedRun, results: Path) -> None:
         is_stopping = False
         while run.poll(_POLL_SECONDS):
-            if self._is_canceled and not is_stopping:
+            if self.is_canceled and not is_stopping:
                 is_stopping = True
                 self._stop(run)
-            self._collect(run, self._arrived())
-        self._collect(run, list(self._open))
+            self._collect(run, results, self._arrived(results))
+        if run.exit_code == _CLIENT_FAILED and not self.is_canceled:
+            try:
+                self._fetch_later(str(self.task_id))
+            finally:
+                if not self._is_wanted():
+                    self._stop(run)
+        self._collect(run, results, list(self._open))
+
+    def _fetch_later(self, task_id: str) -> None:
+        while not (task := self._cluster.status(task_id, self._is_wanted)).ended:
+            if self.is_canceled:
+                return
+            time.sleep(_LOOK_SECONDS)
+        if self._is_array or task.json.get("outputs", {}).get("files"):
+            folder = self._workspace.folder
+            self._cluster.ask("cp", f"{task_id}:", ".", wanted=self._is_wanted, cwd=folder)
 
     def _stop(self, run: AttachedRun) -> None:
         assert run.task_id
         try:
-            self._client.cancel(run.task_id)
+            self._cluster.client.cancel(run.task_id)
         except ClientError as error:
             # The task may have ended just now.
             with contextlib.suppress(ClientError):
-                if self._client.status(run.task_id).ended:
+                if self._cluster.client.status(run.task_id).ended:
                     return
-            print(f"magpie: could not cancel task {run.task_id}: {error}", file=sys.stderr)
+            show(f"magpie: could not cancel task {run.task_id}: {error}\n")
             run.terminate()
 
-    def _arrived(self) -> list[str]:
-        # A single task is done when all its files are back. A member's come when it has ended.
-        if not self._is_array or not self._plan.results.exists():
+    def _arrived(self, results: Path) -> list[str]:
+        """The members whose files are at home. Any others are done when the client has exited."""
+        if not self._is_array or not results.exists():
             return []
-        return [name for name in os.listdir(self._plan.results) if name in self._open]
+        return [
+            member
+            for member in os.listdir(results)
+            if member in self._open
+            and all(
+                (found := stamp(f"{self._workspace.folder}/{path}")) is not None
+                and expected in (found, None)
+                for _, files in _records(results / member)
+                for path, expected in files.items()
+            )
+        ]
 
-    def _collect(self, run: AttachedRun, members: Sequence[str]) -> None:
-        if self._is_canceled:
-            return
-        for member in members:
-            futures, count = self._open.pop(member), 0
-            for future, record in zip(futures, _records(self._plan.results / member), strict=False):
-                _resolve(future, *record)
-                count += 1
-            if count < len(futures):
-                error = self._explain(run, member)
-                for future in futures[count:]:
-                    _fail(future, error)
+    def _collect(self, run: AttachedRun, results: Path, members: Sequence[str]) -> None:
+        for member in () if self.is_canceled else members:
+            futures, records = self._open[member], list(_records(results / member))
+            task_id = f"{self.task_id}{self._suffix(member)}"
+            for future, (outcome, _) in zip(futures, records, strict=False):
+                settle(future, outcome, results, task_id)
+            if len(records) < len(futures):
+                error = self._explain(task_id, run.errors)
+                for future in futures[len(records) :]:
+                    fail(future, error)
+            del self._open[member]
+            (results / member).unlink(missing_ok=True)
 
-    def _explain(self, run: AttachedRun, member: str) -> TaskError:
-        task_id = self._member_id(run, member)
+    def _explain(self, task_id: str, errors: str) -> TaskError:
         try:
-            task = self._client.status(task_id)
+            return task_error(self._cluster.status(task_id, self._is_wanted), errors)
         except ClientError as error:
             return TaskError(f"task {task_id} gave no result: {error}", task_id)
-        cause = task.reason or ("" if task.exit_code is None else f"exit code {task.exit_code}")
-        message = f"task {task_id} gave no result ({task.state}{cause and ': '}{cause})"
-        if not task.reason and run.errors.strip():
-            message += f"; the errors end with:\n{run.errors.strip()}"
-        return TaskError(message, task_id, task.exit_code)
 
-    def _member_id(self, run: AttachedRun, member: str) -> str:
-        return f"{run.task_id}_{member}" if self._is_array else f"{run.task_id}"
-
-    def _is_running(self, task_id: str) -> bool:
-        return self._client.status(task_id).state == "running"
+    def _suffix(self, member: str) -> str:
+        return f"_{member}" if self._is_array else ""
 
 
-def _records(path: Path) -> Iterator[tuple[bytes, str | None]]:
+def _records(path: Path) -> Iterator[tuple[Outcome, dict[str, object]]]:
     """The whole records of a member. One that was killed has left fewer, or no file."""
     ends = (FileNotFoundError, EOFError, pickle.UnpicklingError)
     with contextlib.suppress(*ends), path.open("rb") as file:
-        path.unlink()
         while True:
             yield pickle.load(file)
-
-
-def _resolve(future: Future[Any], data: bytes, traceback: str | None) -> None:
-    try:
-        value = pickle.loads(data)
-    except Exception as error:
-        if traceback is None:
-            return _fail(future, error)
-        value = RemoteError(traceback.strip().splitlines()[-1])
-    if traceback is not None:
-        value.__cause__ = RemoteTraceback(f"in task {future.task_id}\n{traceback.rstrip()}")
-        return _fail(future, value)
-    with contextlib.suppress(InvalidStateError):
-        future.set_result(value)
-
-
-def _fail(future: Future[Any], error: BaseException) -> None:
-    # The user may cancel a future at any moment.
-    with contextlib.suppress(InvalidStateError):
-        future.set_exception(error)

@@ -1,119 +1,119 @@
-"""The joblib backend "magpie": the calls of a `Parallel` become one array."""
+"""The joblib backend "magpie"."""
 
 import contextlib
-import math
+import os
 import threading
 from collections.abc import Callable, Iterator
-from concurrent.futures import Future as BaseFuture
 from typing import Any
 
+from joblib._parallel_backends import AutoBatchingMixin
 from joblib.parallel import ParallelBackendBase
 
-from ._options import Option
-from ._packing import Call
+from ._cluster import Cluster
+from ._loop import Loop
+from ._options import flags
+from ._packing import Call, name_of
 from .executor import Executor
 from .future import Future
 
-# The most calls in one array. More follow when it has ended.
-ARRAY_CALLS_MAX = 100_000
-# Fewer than for `map`: joblib's callers are often short beside their imports.
-_MEMBERS_PER_SLOT = 2
-
-# The futures of the calls in one of joblib's batches.
-Batch = list[Future[Any]]
+# The executor of the last `Parallel`, by what it was made for. The next may find its workers warm.
+_spare: dict[object, Executor] = {}
 
 
-class Backend(ParallelBackendBase):  # type: ignore[misc]
-    """Takes the options of `Executor`. A positive `n_jobs` is its `max_workers`."""
+class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
+    """Takes the keywords of `Executor`. A positive `n_jobs` is its `max_workers`."""
 
     supports_retrieve_callback = True
     default_n_jobs = -1
 
-    def __init__(self, nesting_level: int | None = None, **options: Option) -> None:
+    def __init__(self, nesting_level: int | None = None, **options: Any) -> None:
         super().__init__(nesting_level=nesting_level)
-        self._options: dict[str, Any] = options
-        self._n_jobs: int | None = None
-        self._executor: Executor | None = None
+        self._options = self._keywords = options
         self._lock = threading.RLock()
-        self._waiting: list[tuple[Call, Future[Any]]] = []
-        self._unfinished = 0
+        self._executor: Executor | None = None
+        self._purpose: object = None
+        self._loop: Loop | None = None
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         if n_jobs == 0:
             raise ValueError("n_jobs == 0 in Parallel has no meaning")
         if n_jobs is not None and n_jobs > 0:
             return n_jobs
-        with Executor(**self._options) as executor:
-            # With 1, joblib would make the calls itself.
-            return max(2, executor.slots + 1 + (n_jobs or -1))
+        slots = Cluster(self._options.get("node"), {"cpus": 1, **self._options}).slots()
+        # With 1, joblib would make the calls itself.
+        return max(2, slots + 1 + (n_jobs or -1))
 
-    def configure(self, n_jobs: int | None = 1, parallel: Any = None, **_: object) -> int:
+    def configure(self, n_jobs: int | None = 1, parallel: Any = None, **given: Any) -> int:
         self.parallel = parallel
-        self._n_jobs = n_jobs if n_jobs is not None and n_jobs > 0 else None
-        if parallel is not None:
-            # joblib holds calls back to save memory, but shared arguments are pickled once here.
-            parallel.pre_dispatch = ARRAY_CALLS_MAX
-        return self.effective_n_jobs(n_jobs)
+        count = self.effective_n_jobs(n_jobs)
+        own: dict[str, Any] = {
+            name: given[name] for name in ("initializer", "initargs") if name in given
+        }
+        limit = None if n_jobs in (None, -1) else count
+        self._keywords = {"max_workers": limit, **self._options, **own}
+        if count > 1 and self._current_loop().is_array and parallel is not None:
+            parallel.pre_dispatch = "all"
+        return count
 
-    def submit(self, func: Any, callback: Callable[[Batch], None]) -> Batch:
-        batch: Batch = [Future() for _ in func.items]
+    def start_call(self) -> None:
+        self._loop = None
 
-        def report(future: BaseFuture[Any]) -> None:
-            if not future.cancelled():
-                # The calls of a batch can be in different members.
-                if next(countdown) == 0:
-                    callback(batch)
-                self._call_ended()
+    def compute_batch_size(self) -> int:
+        return 1 if self._current_loop().is_array else int(super().compute_batch_size())
 
-        countdown = reversed(range(len(batch)))
-        with self._lock:
-            for item, future in zip(func.items, batch, strict=True):
-                future.add_done_callback(report)
-                self._waiting.append((Call(*item), future))
-        return batch
+    def submit(self, func: Any, callback: Callable[[Any], None]) -> Future[Any]:
+        call = Call(_run_batch, (func.items,), {}, name_of(func.items[0][0]))
+        if not (self._keywords.get("image") or self._keywords.get("rootfs")):
+            # The batch itself also sets the backend for nested loops, but an image may lack joblib.
+            call = call._replace(function=func, arguments=())
+        try:
+            (future,) = self._current_loop().add([call])
+        except Exception as error:
+            # Later batches are submitted by callbacks, where nobody would see it.
+            if threading.current_thread().name != "magpie":
+                raise
+            future = Future()
+            future.set_exception(error)
+        future.add_done_callback(callback)
+        return future
 
     # Its name before joblib 1.5.
     apply_async = submit
 
-    def retrieve_result_callback(self, out: Batch) -> list[Any]:
-        return [future.result() for future in out]
+    def retrieve_result_callback(self, out: Future[Any]) -> Any:
+        return out.result()
 
     @contextlib.contextmanager
     def retrieval_context(self) -> Iterator[None]:
-        self._start_waiting()
+        self._current_loop().flush()
         yield
 
     def abort_everything(self, ensure_ready: bool = True) -> None:
-        self.terminate()
-
-    def terminate(self) -> None:
-        with self._lock:
-            executor, self._executor = self._executor, None
-            self._waiting, self._unfinished = [], 0
-        if executor:
+        if executor := self._release():
             executor.shutdown(cancel_futures=True)
 
-    def _call_ended(self) -> None:
-        with self._lock:
-            self._unfinished -= 1
-            if self._unfinished != 0:
-                return
-            waiting = self._waiting
-        try:
-            self._start_waiting()
-        except Exception as error:
-            for _, future in waiting:
-                future.set_exception(error)
+    def terminate(self) -> None:
+        self.reset_batch_stats()
+        # An initializer's arguments cannot be compared. An executor that is dropped shuts down.
+        if (executor := self._release()) and not self._keywords.get("initializer"):
+            _spare.clear()
+            _spare[self._purpose] = executor
 
-    def _start_waiting(self) -> None:
+    def _release(self) -> Executor | None:
         with self._lock:
-            waiting, self._waiting = self._waiting, []
-            if not waiting:
-                return
-            self._executor = self._executor or Executor(self._n_jobs, **self._options)
-            self._unfinished += len(waiting)
-            size = self._executor.chunksize(len(waiting), _MEMBERS_PER_SLOT)
-            # Neighbours in a grid cost about the same, so they are dealt out among the members.
-            count = math.ceil(len(waiting) / size)
-            dealt = [item for first in range(count) for item in waiting[first::count]]
-            self._executor.start([call for call, _ in dealt], [future for _, future in dealt], size)
+            executor, self._executor, self._loop = self._executor, None, None
+        return executor
+
+    def _current_loop(self) -> Loop:
+        with self._lock:
+            if not self._executor:
+                words = flags({**self._keywords, "initargs": None})
+                self._purpose = (os.getpid(), os.getcwd(), *words, *os.environ.items())
+                self._executor = _spare.pop(self._purpose, None) or Executor(**self._keywords)
+                _spare.clear()
+            self._loop = self._loop or self._executor._loop(chunksize=1)
+            return self._loop
+
+
+# A lambda is pickled by value, so that the task needs no `magpie`.
+_run_batch = lambda items: [f(*args, **kwargs) for f, args, kwargs in items]  # noqa: E731

@@ -13,19 +13,28 @@ def flags(options: Mapping[str, Option]) -> list[str]:
     """`True` is a flag, a list repeats the option, and a mapping gives KEY=VALUE pairs."""
     words = []
     for name, value in options.items():
-        # A trailing underscore lets a keyword such as `with` be a name.
-        flag = "--" + name.rstrip("_").replace("_", "-")
+        word = flag(name)
         if value is True:
-            words.append(flag)
+            words.append(word)
         elif value is None or value is False:
             continue
         elif isinstance(value, Mapping):
-            words += [f"{flag}={key}={_text(item)}" for key, item in value.items()]
+            words += [f"{word}={key}={_text(item)}" for key, item in value.items()]
         elif isinstance(value, Iterable) and not isinstance(value, str):
-            words += [f"{flag}={_text(item)}" for item in value]
+            words += [f"{word}={_text(item)}" for item in value]
         else:
-            words += [f"{flag}={text}"] if (text := _text(value)) else [flag, ""]
+            words += [f"{word}={text}"] if (text := _text(value)) else [word, ""]
     return words
+
+
+def flag(name: str) -> str:
+    # A trailing underscore lets a keyword such as `with` be a name.
+    return "--" + name.rstrip("_").replace("_", "-")
+
+
+def texts(option: Option) -> list[str]:
+    """The values of an option that can be repeated."""
+    return [text for word in flags({"": option}) if (text := word.partition("=")[2])]
 
 
 def _text(value: Value) -> str:

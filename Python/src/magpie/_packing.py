@@ -2,10 +2,13 @@
 
 import hashlib
 import io
+import itertools
 import marshal
 import os
 import pickle
+import shutil
 import threading
+import weakref
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from types import CodeType
@@ -13,105 +16,141 @@ from typing import Any, NamedTuple
 
 import cloudpickle
 
-from ._worker import TRAILER, PackedCall, Reference
+from ._worker.loading import TRAILER
+from ._worker.protocol import LARGE_BYTES, PackedCall, Reference
 
-# An object of at least this size gets a file of its own.
-LARGE_BYTES = 64 << 10
 # Buffers are aligned for vector instructions.
 _ALIGNMENT = 64
 _ATOMS = frozenset({int, float, bool, str, bytes, type(None)})
+_NUMBERS = _ATOMS - {str, bytes}
 
 
 class Call(NamedTuple):
     function: Callable[..., Any]
     arguments: Sequence[Any]
     keywords: Mapping[str, Any]
+    #: Names the task, if the function's own name would say nothing.
+    name: str | None = None
+
+
+class StoredObject:
+    """A file that is named by its content. It is deleted when nothing refers to this."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.name = path.name
+        self.size = path.stat().st_size
+        weakref.finalize(self, _remove, path, os.getpid()).atexit = False
+
+
+def _remove(path: Path, owner: int) -> None:
+    if os.getpid() == owner:
+        shutil.rmtree(path.parent, ignore_errors=True)
+
+
+class Packed(NamedTuple):
+    call: PackedCall
+    objects: tuple[StoredObject, ...]
+    name: str
 
 
 class ObjectStore:
-    """Large objects in files that are named by their content. Jobs hold hard links to them."""
+    """The large objects of the calls that are under way."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._lock = threading.Lock()
+        self._numbers = itertools.count()
+        self._objects = weakref.WeakValueDictionary[str, StoredObject]()
 
-    def link(self, parts: Sequence[memoryview], into: Path) -> str:
-        """Puts a pickle and its buffers into a job's folder, and returns the file's name."""
+    def put(self, parts: Sequence[memoryview]) -> StoredObject:
+        """Stores a pickle and its buffers."""
         digest = hashlib.sha256()
         for part in parts:
             digest.update(TRAILER.pack(part.nbytes))
             digest.update(part)
         name = digest.hexdigest()
         with self._lock:
-            if not (self._folder / name).exists():
-                self._write(parts, self._folder / name)
-            if not (into / name).exists():
-                os.link(self._folder / name, into / name)
-        return name
-
-    def sweep(self) -> None:
-        """Deletes the objects that no job has."""
-        with self._lock:
-            for path in self._folder.iterdir():
-                if path.stat().st_nlink == 1:
-                    path.unlink()
+            if not (stored := self._objects.get(name)):
+                # Another thread may just be deleting an earlier copy.
+                path = self._folder / str(next(self._numbers)) / name
+                path.parent.mkdir()
+                self._write(parts, path)
+                stored = self._objects[name] = StoredObject(path)
+        return stored
 
     def _write(self, parts: Sequence[memoryview], path: Path) -> None:
-        draft, index = self._folder / "draft", []
-        with draft.open("wb") as file:
+        index = []
+        with path.open("wb") as file:
             for part in parts:
                 file.write(bytes(-file.tell() % _ALIGNMENT))
                 index.append((file.tell(), file.tell() + part.nbytes))
                 file.write(part)
             file.write(TRAILER.pack(file.write(pickle.dumps(index))))
-        # With the same time, a node sees the same file in every job, and unpacks it once.
-        os.utime(draft, (0, 0))
-        draft.rename(path)
+        # With the same time, a node sees the same file in every task, and unpacks it once.
+        os.utime(path, (0, 0))
 
 
 class Packer:
-    """Packs the calls of one job, whose objects must not change meanwhile."""
+    """Packs calls, whose objects must not change meanwhile."""
 
-    def __init__(self, store: ObjectStore, folder: Path) -> None:
+    def __init__(self, store: ObjectStore) -> None:
         self._store = store
-        self._folder = folder
         # By `id`. Each entry keeps its object, so that the ID is not reused.
-        self._parts: dict[int, tuple[object, Reference]] = {}
-        self._leaves: dict[int, tuple[object, tuple[int, str] | None]] = {}
+        self._parts: dict[int, tuple[object, Reference, set[StoredObject]]] = {}
+        self._leaves: dict[int, tuple[object, int, StoredObject | None]] = {}
 
-    def pack(self, call: Call) -> PackedCall:
-        return (
-            self._part(call.function),
-            [self._part(value) for value in call.arguments],
-            {name: self._part(value) for name, value in call.keywords.items()},
+    def pack(self, call: Call) -> Packed:
+        objects: set[StoredObject] = set()
+        packed = (
+            self._part(call.function, objects),
+            [self._part(value, objects) for value in call.arguments],
+            {
+                str.__str__(name): self._part(value, objects)
+                for name, value in call.keywords.items()
+            },
         )
+        return Packed(packed, tuple(objects), call.name or name_of(call.function))
 
-    def _part(self, value: object) -> Reference:
+    def _part(self, value: object, objects: set[StoredObject]) -> Reference:
+        if type(value) in _NUMBERS:
+            return pickle.dumps(value)
         if id(value) not in self._parts:
-            file = io.BytesIO()
+            file, own = io.BytesIO(), set[StoredObject]()
             pickler = _Pickler(file, protocol=5)
-            pickler.persistent_id = self._leaf
+            pickler.persistent_id = lambda inner: self._leaf(inner, own)
             pickler.dump(value)
-            is_large = file.tell() >= LARGE_BYTES
-            self._parts[id(value)] = (
-                value,
-                self._store.link([file.getbuffer()], self._folder) if is_large else file.getvalue(),
-            )
-        return self._parts[id(value)][1]
+            reference: Reference = file.getvalue()
+            if file.tell() >= LARGE_BYTES:
+                own.add(stored := self._store.put([memoryview(file.getvalue())]))
+                # A string of its own: the worker takes the same reference for the same object.
+                reference = f"./{stored.name}"
+            self._parts[id(value)] = (value, reference, own)
+        _, reference, own = self._parts[id(value)]
+        objects |= own
+        return reference
 
-    def _leaf(self, value: Any) -> tuple[int, str] | None:
+    def _leaf(self, value: Any, objects: set[StoredObject]) -> tuple[int, str] | None:
         """Stores a large object inside an argument apart, if it cannot refer to other objects."""
         if not _is_large(value):
             return None
         if id(value) not in self._leaves:
-            reference = (len(self._leaves), self._put(value)) if _is_flat(value) else None
-            self._leaves[id(value)] = (value, reference)
-        return self._leaves[id(value)][1]
+            stored = self._put(value) if _is_flat(value) else None
+            self._leaves[id(value)] = (value, len(self._leaves), stored)
+        _, number, stored = self._leaves[id(value)]
+        if not stored:
+            return None
+        objects.add(stored)
+        return number, stored.name
 
-    def _put(self, value: object) -> str:
+    def _put(self, value: object) -> StoredObject:
         buffers: list[pickle.PickleBuffer] = []
         data = cloudpickle.dumps(value, protocol=5, buffer_callback=buffers.append)
-        return self._store.link([memoryview(data), *(b.raw() for b in buffers)], self._folder)
+        return self._store.put([memoryview(data), *(b.raw() for b in buffers)])
+
+
+def name_of(function: object) -> str:
+    return str(getattr(function, "__name__", type(function).__name__))
 
 
 class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]

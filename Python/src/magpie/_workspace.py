@@ -1,67 +1,120 @@
-"""The local folders of an executor, and the plan of each job in them."""
+"""The local folders of an executor, and the arguments of `client run` for its tasks."""
 
+import contextlib
 import itertools
+import os
 import pickle
 import shutil
 import tempfile
-from collections.abc import Mapping, Sequence
+import threading
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
+from typing import Any
 
 from ._environment import Environment
-from ._job import Plan
-from ._options import Option, flags
-from ._packing import Call, ObjectStore, Packer
+from ._home import Home
+from ._options import Option, flags, texts
+from ._packing import Call, ObjectStore, Packed, Packer, StoredObject
+from ._worker.protocol import BATCHES, CALLS, RESULTS, WORK, Settings
 
 
 class Workspace:
-    """Calls wait in a temporary folder. Results come back as outputs do, so into the caller's."""
+    """All is in a temporary folder, but a job's results: outputs come back into the caller's."""
 
-    def __init__(self, environment: Environment, options: Mapping[str, Option]) -> None:
+    def __init__(
+        self,
+        environment: Environment,
+        options: Mapping[str, Option],
+        initializer: Call | None,
+        calls_per_process: int | None,
+        parallel_max: int | None,
+    ) -> None:
+        self.folder = environment.folder
+        self.home = Home(environment)
         self._environment = environment
         self._options = {name: value for name, value in options.items() if name != "here"}
+        self._parallel_max = parallel_max
         self._numbers = itertools.count()
-        self._results = Path(tempfile.mkdtemp(prefix=".magpie-results-", dir=environment.folder))
-        (self._results / ".gitignore").write_text("*\n")
-        self._calls = Path(tempfile.mkdtemp(prefix="magpie-calls-"))
-        (self._calls / "objects").mkdir()
-        self._store = ObjectStore(self._calls / "objects")
-
-    def plan(self, members: Sequence[Sequence[Call]], parallel_max: int | None) -> Plan:
-        """Packs the calls: a task for one member, and an array for several."""
-        number = str(next(self._numbers))
-        calls, results = self._calls / number, self._results / number
-        calls.mkdir()
+        #: One upload at a time, so that the next finds the environment and the data on the node.
+        self.uploading = threading.Lock()
+        self._has_started = False
+        self._temporary = Path(tempfile.mkdtemp(prefix="magpie-calls-"))
+        self._results = self.folder / f".magpie-results-{os.urandom(4).hex()}"
+        self.store = ObjectStore(self.new_folder())
         try:
-            packer = Packer(self._store, calls)
-            for index, member in enumerate(members):
-                packed = [packer.pack(call) for call in member]
-                (calls / f"calls-{index}").write_bytes(pickle.dumps(packed))
-            arguments = flags(self._options) + self._environment.prepare(calls)
+            packed = Packer(self.store).pack(initializer) if initializer else None
         except BaseException:
-            shutil.rmtree(calls)
+            self.remove()
             raise
-        if not self._options.get("name"):
-            arguments += flags({"name": _name(members[0][0])})
-        if len(members) > 1:
-            arguments += flags({"array": f"0-{len(members) - 1}", "max_parallel": parallel_max})
-        relative = str(results.relative_to(self._environment.folder))
-        if self._options.get("download") or not self._environment.sends_folder:
-            arguments += flags({"download": relative})
-        arguments += ["--", *self._environment.command(relative)]
-        return Plan(arguments, self._environment.folder, calls, results)
+        #: The large arguments of the initializer.
+        self.objects = set(packed.objects if packed else ())
+        self._settings = Settings(
+            initializer=packed.call if packed else None,
+            calls_per_process=calls_per_process,
+            downloads=texts(options.get("download")) or (["."] if environment.sends_folder else []),
+        )
 
-    def sweep(self) -> None:
-        """Deletes the large objects of jobs that have ended."""
-        self._store.sweep()
+    def new_folder(self) -> Path:
+        folder = self._temporary / str(next(self._numbers))
+        folder.mkdir()
+        return folder
+
+    def results_of(self, folder: Path) -> Path:
+        """Where the records of the job with this folder arrive."""
+        self._results.mkdir(mode=0o700, exist_ok=True)
+        with contextlib.suppress(FileExistsError), (self._results / ".gitignore").open("x") as file:
+            file.write("*\n")
+        return self._results / folder.name
+
+    def note_start(self) -> None:
+        """Later workers do not wait for `at` again."""
+        self._has_started = True
+
+    def process_options(self) -> dict[str, Any]:
+        """How `client run` is started."""
+        return {"cwd": self.folder, "env": self._environment.variables()}
+
+    def worker_arguments(
+        self, inputs: Path, name: str, objects: Iterable[StoredObject], secret: bytes
+    ) -> list[str]:
+        """Writes a standing worker's inputs. Its port must follow the arguments."""
+        inputs.mkdir()
+        (inputs / "secret").write_bytes(pickle.dumps(secret))
+        options = {"at": None} if self._has_started else {}
+        outputs = [f"{CALLS}/{RESULTS}", f"{CALLS}/{BATCHES}"]
+        return [*self._arguments(inputs, name, objects, outputs, options), "serve"]
+
+    def job_arguments(self, inputs: Path, members: Sequence[Sequence[Packed]]) -> list[str]:
+        """Writes a job's inputs: a task for one member, and an array for several."""
+        for index, member in enumerate(members):
+            (inputs / f"calls-{index}").write_bytes(pickle.dumps([each.call for each in member]))
+        objects = (stored for member in members for each in member for stored in each.objects)
+        results = str(self.results_of(inputs).relative_to(self.folder))
+        options: dict[str, Option] = {}
+        if len(members) > 1:
+            options = {"array": f"0-{len(members) - 1}", "max_parallel": self._parallel_max}
+        arguments = self._arguments(inputs, members[0][0].name, objects, [results], options)
+        return [*arguments, "call", f"{WORK}/{results}"]
 
     def remove(self) -> None:
-        shutil.rmtree(self._calls, ignore_errors=True)
+        self.home.close()
+        shutil.rmtree(self._temporary, ignore_errors=True)
         shutil.rmtree(self._results, ignore_errors=True)
 
-
-def _name(call: Call) -> str:
-    name = str(getattr(call.function, "__name__", type(call.function).__name__))
-    return (
-        "".join(c for c in name if c.isascii() and (c.isalnum() or c == "_")).strip("_")[:60]
-        or "python"
-    )
+    def _arguments(
+        self,
+        inputs: Path,
+        name: str,
+        objects: Iterable[StoredObject],
+        outputs: list[str],
+        options: Mapping[str, Option],
+    ) -> list[str]:
+        (inputs / "settings").write_bytes(pickle.dumps(self._settings))
+        for stored in self.objects.union(objects):
+            os.link(stored.path, inputs / stored.name)
+        name = "".join(c for c in name if c.isascii() and (c.isalnum() or c == "_")).strip("_")
+        named = {"name": self._options.get("name") or name[:60] or "python"}
+        arguments = flags({**self._options, **options, **named}) + self._environment.prepare(inputs)
+        if self._options.get("download") or not self._environment.sends_folder:
+            arguments += flags({"download": outputs})
+        return [*arguments, "--", *self._environment.command()]

@@ -2,71 +2,96 @@
 
 import concurrent.futures
 import functools
-import math
+import itertools
+import re
+import subprocess
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+import weakref
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from types import TracebackType
 from typing import Any, ParamSpec, TypeVar
 
+from ._cluster import Cluster
 from ._environment import Environment
-from ._job import Job
-from ._options import Option
-from ._packing import Call
-from ._queue import JobQueue
+from ._loop import Loop
+from ._options import Option, flag, flags
+from ._packing import Call, Packer
+from ._pool import Pool
 from ._workspace import Workspace
-from .client import Client
 from .future import Future
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
-# Each task or array that is under way has a `client` process and three pipes.
-JOBS_MAX = 256
-# As in `multiprocessing.Pool.map`.
-_MEMBERS_PER_SLOT = 4
 # Options that the executor sets, or that would take the results away from it.
 _RESERVED = ("array", "chunk", "detach", "each_line", "id_file", "max_parallel", "stdin", "tty")
-# Options that mean one call, so that calls must not share a task.
-_PER_CALL = ("checkpoint", "timeout")
+# Options that mean one call, or that need an attached task or an array.
+_PER_CALL = (
+    *("checkpoint", "timeout", "restart", "max_attempts", "on_partition", "stop_signal"),
+    *("delete", "publish", "dry_run", "after_member", "keep_order", "max_failures", "tag"),
+)
 
 
 class Executor(concurrent.futures.Executor):
-    """Runs functions as tasks, with the current folder and this Python's environment.
+    """Runs functions in workers, which are tasks with the current folder and this Python.
 
     `options` are those of `client run`, such as `cpus=2`, `memory="4G"` or `env={"A": "1"}`.
-    `max_workers` bounds the members that one `map` runs at once, and the `submit` calls under way.
+    The other arguments are those of `ProcessPoolExecutor`. With `max_tasks_per_child=1`, each call
+    has a task of its own.
     """
 
     def __init__(
-        self, max_workers: int | None = None, *, node: str | None = None, **options: Option
+        self,
+        max_workers: int | None = None,
+        *,
+        node: str | None = None,
+        initializer: Callable[..., object] | None = None,
+        initargs: Iterable[Any] = (),
+        max_tasks_per_child: int | None = None,
+        **options: Option,
     ) -> None:
-        if max_workers is not None and max_workers < 1:
-            raise ValueError("max_workers must be greater than 0")
-        for name in _RESERVED:
-            if name in options:
-                raise TypeError(f"an Executor takes no {name!r}; see max_workers and chunksize")
-        if options.get("nodes") is not None or options.get("launcher"):
-            raise TypeError(
-                "an Executor takes no 'nodes' or 'launcher', since each call runs on one node; "
-                "use Client.submit for a command on several nodes"
+        _require_positive(max_workers=max_workers, max_tasks_per_child=max_tasks_per_child)
+        if initializer is not None and not callable(initializer):
+            raise TypeError("initializer must be a callable")
+        options = {"cpus": 1, **options}
+        self._cluster = Cluster(node, options)
+        _check(options, self._cluster)
+        per_call = [name for name in _PER_CALL if options.get(name)]
+        if per_call and max_tasks_per_child not in (None, 1):
+            raise ValueError(
+                f"{per_call[0]!r} needs a task for each call; omit max_tasks_per_child"
             )
-        self._client = Client(node)
-        self._max_workers = max_workers
-        self._options: dict[str, Option] = {"cpus": 1, **options}
-        self._workspace = Workspace(Environment(options), self._options)
-        self._queue = JobQueue(self._workspace.sweep, self._workspace.remove)
+        self._has_own_tasks = bool(per_call) or max_tasks_per_child == 1
+        self._reuses_process = initializer is not None or max_tasks_per_child is not None
+        self._workers_max = max_workers
+        first = None if initializer is None else Call(initializer, tuple(initargs), {})
+        self._workspace = Workspace(
+            Environment(options), options, first, max_tasks_per_child, max_workers
+        )
+        self._pool = Pool(self._cluster, self._workspace, max_workers)
+        weakref.finalize(self, self._pool.close, wait=False, cancel=False).atexit = False
 
     @functools.cached_property
     def slots(self) -> int:
         """An estimate of how many calls can run at once."""
-        nodes = [node for node in self._client.nodes() if node["state"] == "alive"]
-        count = max(1, sum(_slots(node, self._options) for node in nodes))
-        return min(count, self._max_workers or count)
+        count = self._cluster.slots()
+        return min(count, self._workers_max or count)
+
+    @property
+    def _max_workers(self) -> int:
+        # dask keeps this many calls under way.
+        return self._workers_max or self.slots
 
     def submit(self, fn: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Future[T]:
-        """Runs one call as a task. The function and its arguments are pickled now."""
+        """Runs one call. The function and its arguments are pickled now."""
+        self._pool.refuse_if_closed()
+        packed = Packer(self._workspace.store).pack(Call(fn, args, kwargs))
         future: Future[T] = Future()
-        self.start([Call(fn, args, kwargs)], [future], chunksize=1)
+        if self._has_own_tasks:
+            self._pool.add_job([packed], [future], 1)
+        else:
+            self._pool.add(packed, future, self._workspace.home.now(), not self._reuses_process)
         return future
 
     def map(
@@ -75,37 +100,30 @@ class Executor(concurrent.futures.Executor):
         *iterables: Iterable[Any],
         timeout: float | None = None,
         chunksize: int | None = None,
+        buffersize: int | None = None,
     ) -> Iterator[T]:
-        """Runs all calls as one array, `chunksize` in each member, and yields results in order.
+        """Yields the results in order. With `buffersize`, it reads only that far ahead.
 
-        An exception, a timeout, or closing the iterator cancels the array.
+        An exception, a timeout, or closing the iterator cancels the other calls.
         """
-        if chunksize is not None and chunksize < 1:
-            raise ValueError("chunksize must be greater than 0")
+        _require_positive(chunksize=chunksize, buffersize=buffersize)
         deadline = None if timeout is None else time.monotonic() + timeout
-        calls = [Call(fn, arguments, {}) for arguments in zip(*iterables, strict=False)]
-        futures: list[Future[T]] = [Future() for _ in calls]
-        if calls:
-            self.start(calls, futures, chunksize or self.chunksize(len(calls), _MEMBERS_PER_SLOT))
-        return _in_order(futures, deadline)
+        calls = (Call(fn, arguments, {}) for arguments in zip(*iterables, strict=False))
+        loop = self._loop(chunksize or 1)
 
-    def chunksize(self, calls: int, members_per_slot: int) -> int:
-        """How many calls share a member, so that few pay for starting Python and its imports."""
-        if any(self._options.get(name) for name in _PER_CALL):
-            return 1
-        return math.ceil(calls / (members_per_slot * self.slots))
+        def start(count: int | None) -> list[Future[T]]:
+            futures = loop.add(list(itertools.islice(calls, count)))
+            loop.flush()
+            return futures
 
-    def start(self, calls: Sequence[Call], futures: Sequence[Future[Any]], chunksize: int) -> None:
-        """For backends: runs calls as one job, which settles these futures."""
-        self._queue.refuse_if_closed()
-        jobs_max = min(self._max_workers or 2 * self.slots, JOBS_MAX)
-        parts = [slice(first, first + chunksize) for first in range(0, len(calls), chunksize)]
-        plan = self._workspace.plan([calls[part] for part in parts], self._max_workers)
-        self._queue.add(Job(self._client, plan, [futures[part] for part in parts]), jobs_max)
+        # An array is submitted whole.
+        if buffersize is None or self._has_own_tasks:
+            return _in_order(deque(start(None)), list, deadline)
+        return _in_order(deque(start(buffersize)), lambda: start(1), deadline)
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
         """Takes no more calls. `cancel_futures` also stops those that run."""
-        self._queue.close(wait, cancel_futures)
+        self._pool.close(wait, cancel_futures)
 
     def __exit__(
         self,
@@ -115,24 +133,47 @@ class Executor(concurrent.futures.Executor):
     ) -> None:
         self.shutdown(cancel_futures=isinstance(exc_val, KeyboardInterrupt))
 
-
-def _slots(node: Mapping[str, Any], options: Mapping[str, Option]) -> int:
-    cpus, gpus = str(options["cpus"] or 1), int(str(options.get("gpus") or 0))
-    cores = float(cpus[:-1]) / 1000 if cpus.endswith("m") else float(cpus)
-    if not cores > 0:
-        raise ValueError("cpus must be greater than 0")
-    count = int((node.get("cpus") or 0) / cores)
-    offered = int(node.get("resources", {}).get("gpu", {}).get("total", 0))
-    return min(count, offered // gpus) if gpus else count
+    def _loop(self, chunksize: int) -> Loop:
+        return Loop(self, self._pool, self._workspace, self._has_own_tasks, chunksize)
 
 
-def _in_order(futures: list[Future[T]], deadline: float | None) -> Iterator[T]:
-    futures.reverse()
+def _require_positive(**counts: int | None) -> None:
+    for name, count in counts.items():
+        if count is not None and count < 1:
+            raise ValueError(f"{name} must be greater than 0")
+
+
+def _check(options: Mapping[str, Option], cluster: Cluster) -> None:
+    for name in _RESERVED:
+        if name in options:
+            raise TypeError(f"an Executor takes no {name!r}; see max_workers and chunksize")
+    if options.get("nodes") is not None or options.get("launcher"):
+        raise TypeError(
+            "an Executor takes no 'nodes' or 'launcher', since each call runs on one node; "
+            "use Client.submit for a command on several nodes"
+        )
+    program = cluster.client.command_line("run")[0]
+    for name, value in options.items():
+        if name != "cpus" and flag(name) not in _listed_flags(program):
+            # The client knows its unlisted options, and what may have been meant.
+            cluster.run("run", "--dry-run", *flags({name: value}), "--", "true")
+
+
+@functools.cache
+def _listed_flags(program: str) -> set[str]:
+    text = subprocess.run([program, "run", "--help"], capture_output=True, check=False).stdout
+    return set(re.findall(r"^  (?:-\w, )?(--[\w-]+)", text.decode(), re.MULTILINE))
+
+
+def _in_order(
+    futures: deque[Future[T]], more: Callable[[], list[Future[T]]], deadline: float | None
+) -> Iterator[T]:
     try:
         while futures:
-            result = futures[-1].result(None if deadline is None else deadline - time.monotonic())
-            futures.pop()
-            yield result
+            futures[0].exception(None if deadline is None else deadline - time.monotonic())
+            futures.extend(more())
+            # No variable keeps the result.
+            yield futures.popleft().result()
     finally:
-        for future in futures:
+        for future in reversed(futures):
             future.cancel()

@@ -1,50 +1,68 @@
 """The future of a call on the cluster."""
 
 import concurrent.futures
-import contextlib
-from collections.abc import Callable, Iterator
-from typing import TypeVar
+from typing import Any, Protocol, TypeVar
 
 T = TypeVar("T")
 
 
+class _Place(Protocol):
+    """Where a call waits or runs."""
+
+    def task_id(self, isolates: bool) -> str | None: ...
+    def is_running(self) -> bool: ...
+    def cancel(self) -> None: ...
+
+
 class Future(concurrent.futures.Future[T]):
-    """Unlike a thread's future, it can be canceled while its call runs. That stops the task."""
+    """Unlike a thread's future, it can be canceled while its call runs. That stops the call."""
 
     def __init__(self) -> None:
         super().__init__()
-        #: The ID for `client status` and `client logs`, once the cluster has accepted the task.
-        self.task_id: str | None = None
-        self._is_running: Callable[[str], bool] = lambda _: False
-        self.add_done_callback(_wake_waiters)
+        self._task_id: str | None = None
+        self._place: _Place | None = None
+        self.add_done_callback(_detach)
+
+    @property
+    def task_id(self) -> str | None:
+        """The ID for `client status` and `client logs`, once the call has a task.
+
+        Asking while no worker has the call gives it a task of its own.
+        """
+        return place.task_id(isolates=True) if (place := self._place) else self._task_id
+
+    @task_id.setter
+    def task_id(self, value: str | None) -> None:
+        self._task_id = value
 
     def running(self) -> bool:
-        """Asks the cluster whether the task runs."""
-        return not self.done() and self.task_id is not None and self._is_running(self.task_id)
+        return (place := self._place) is not None and not self.done() and place.is_running()
 
     def result(self, timeout: float | None = None) -> T:
-        with self._canceled_by_interrupt():
-            return super().result(timeout)
-
-    def exception(self, timeout: float | None = None) -> BaseException | None:
-        with self._canceled_by_interrupt():
-            return super().exception(timeout)
-
-    def attach(self, task_id: str, is_running: Callable[[str], bool]) -> None:
-        """For executors: names the task that makes the call."""
-        self._is_running = is_running
-        self.task_id = task_id
-
-    @contextlib.contextmanager
-    def _canceled_by_interrupt(self) -> Iterator[None]:
         try:
-            yield
+            return super().result(timeout)
         except KeyboardInterrupt:
             self.cancel()
             raise
 
+    def exception(self, timeout: float | None = None) -> BaseException | None:
+        try:
+            return super().exception(timeout)
+        except KeyboardInterrupt:
+            self.cancel()
+            raise
 
-def _wake_waiters(future: concurrent.futures.Future[T]) -> None:
-    # `wait` and `as_completed` see a cancellation only after this call.
+    def attach(self, place: _Place) -> None:
+        """For executors: says where the call is."""
+        self._place = place
+
+
+def _detach(future: Any) -> None:
+    if place := future._place:
+        future._task_id = place.task_id(isolates=False)
+        future._place = None
     if future.cancelled():
+        # `wait` and `as_completed` see a cancellation only after this call.
         future.set_running_or_notify_cancel()
+        if place:
+            place.cancel()

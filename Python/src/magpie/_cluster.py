@@ -1,0 +1,159 @@
+"""What an executor asks of the cluster, through any outage of its node."""
+
+import contextlib
+import json
+import os
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar
+
+from ._options import Option
+from ._processes import show, spawn
+from .client import Client, Task
+from .errors import ClientError
+
+T = TypeVar("T")
+Wanted = Callable[[], bool]
+
+_POLL_SECONDS = 0.05
+_RETRY_SECONDS = 0.5
+# How long the lists of nodes and of waiting tasks are good for.
+_FRESH_SECONDS = 4.0
+# With more waiting tasks than this, one is taken to wait for room without asking.
+_ASKED_TASKS_MAX = 8
+_WAITS_FOR_ROOM = ("no_room", "kept_room", "ranks", "user_limit")
+
+# The members that each address has last reported, and when. Any other address may be mistyped.
+_reached: dict[str | None, tuple[float, list[dict[str, Any]]]] = {}
+
+
+class Abandoned(Exception):
+    """Nobody needs the answer any more."""
+
+
+class Cluster:
+    """Blocks while a node that has answered before is away, for as long as `wanted` holds."""
+
+    def __init__(self, node: str | None, options: Mapping[str, Option]) -> None:
+        self._address = node or os.environ.get("MAGPIE_NODE") or None
+        self.client = Client(self._address)
+        #: The key of a label that all workers of this executor have.
+        self.label = f"executor-{os.urandom(6).hex()}"
+        self._options = options
+        self._said: set[str] = set()
+        self._is_away = False
+        self._looking = threading.Lock()
+        self._others_wait = (-_FRESH_SECONDS, False)
+
+    def run(self, *words: str, wanted: Wanted = lambda: True, **options: Any) -> str:
+        """Runs a command of `client` once, shows its notices, and returns its output."""
+        with spawn(self.client.command_line(*words), **options) as process:
+            while True:
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    output, errors = process.communicate(timeout=_POLL_SECONDS)
+                    break
+                if not wanted():
+                    process.terminate()
+                    raise Abandoned
+        notices = (errors or b"").decode(errors="replace").strip()
+        if process.returncode:
+            raise ClientError(notices or f"client {words[0]} exited with {process.returncode}")
+        for line in notices.splitlines():
+            self.say_once(line)
+        return output.decode(errors="replace")
+
+    def ask(self, *words: str, wanted: Wanted, **options: Any) -> str:
+        return self.patiently(lambda: self.run(*words, wanted=wanted, **options), wanted)
+
+    def patiently(self, action: Callable[[], T], wanted: Wanted) -> T:
+        """A failure counts only if the node answers both before and after it."""
+        has_answered = False
+        while True:
+            try:
+                return action()
+            except ClientError:
+                if not self._await_node(wanted) and has_answered:
+                    raise
+                has_answered = True
+
+    def status(self, task: str, wanted: Wanted) -> Task:
+        return Task.from_json(json.loads(self.ask("status", "-o", "json", task, wanted=wanted)))
+
+    def slots(self) -> int:
+        """An estimate of how many calls the nodes can run at once."""
+        nodes = [node for node in self._nodes() if node["state"] == "alive"]
+        return max(1, sum(_slots(node, self._options) for node in nodes))
+
+    def needs_room(self, node_name: str) -> bool:
+        """Whether a worker on this node is in the way of a drain or of other tasks."""
+        with self._looking:
+            if time.monotonic() - self._others_wait[0] > _FRESH_SECONDS:
+                with contextlib.suppress(ClientError):
+                    self._others_wait = (time.monotonic(), self._do_others_wait())
+            draining = [node["name"] for node in self._nodes() if node.get("drain")]
+            return self._others_wait[1] or node_name in draining
+
+    def say_once(self, line: str, topic: str | None = None) -> None:
+        """Every worker would say the same."""
+        if (topic or line) not in self._said:
+            self._said.add(topic or line)
+            show(f"{line}\n")
+
+    def _do_others_wait(self) -> bool:
+        views = json.loads(self.run("list", "-o", "json", "--state=queued", "--state=running"))
+        waiting = [
+            view
+            for view in views
+            if (view["state"] == "queued" or view.get("array", {}).get("counts", {}).get("queued"))
+            and view["priority"] >= int(str(self._options.get("priority") or 0))
+            and not any(label.startswith(self.label) for label in view["labels"])
+        ]
+        if len(waiting) > _ASKED_TASKS_MAX:
+            return True
+        for view in waiting:
+            wait = json.loads(self.run("status", "-o", "json", view["id"])).get("waiting")
+            if not wait or wait["kind"] in _WAITS_FOR_ROOM:
+                return True
+        return False
+
+    def _nodes(self) -> list[dict[str, Any]]:
+        known = _reached.get(self._address)
+        if not known or time.monotonic() - known[0] > _FRESH_SECONDS:
+            self._read_nodes()
+        return _reached[self._address][1]
+
+    def _read_nodes(self) -> ClientError | None:
+        try:
+            nodes = json.loads(self.run("nodes", "-o", "json"))
+        except ClientError as error:
+            if self._address not in _reached:
+                raise
+            return error
+        _reached[self._address] = (time.monotonic(), nodes)
+        return None
+
+    def _await_node(self, wanted: Wanted) -> bool:
+        """Returns whether it was away."""
+        was_away = False
+        while error := self._read_nodes():
+            if not wanted():
+                raise Abandoned
+            if not self._is_away:
+                self._is_away = True
+                show(f"magpie: calls wait until the node answers again ({error})\n")
+            was_away = True
+            time.sleep(_RETRY_SECONDS)
+        self._is_away = False
+        return was_away
+
+
+def _slots(node: Mapping[str, Any], options: Mapping[str, Option]) -> int:
+    cpus, gpus = str(options["cpus"] or 1), int(str(options.get("gpus") or 0))
+    cores = float(cpus[:-1]) / 1000 if cpus.endswith("m") else float(cpus)
+    if not cores > 0:
+        raise ValueError("cpus must be greater than 0")
+    count = int((node.get("cpus") or 0) / cores)
+    offered = int(node.get("resources", {}).get("gpu", {}).get("total", 0))
+    return min(count, offered // gpus) if gpus else count

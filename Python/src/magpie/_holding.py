@@ -1,0 +1,80 @@
+"""The calls and large arguments that one worker holds."""
+
+import marshal
+from collections.abc import Iterable
+
+from ._calls import LOAD_MAX, Pending
+from ._packing import StoredObject
+from ._worker.channel import Channel
+from ._worker.protocol import Order, Outcome
+
+# How much a worker keeps of the large arguments of earlier calls.
+_KEPT_BYTES_MAX = 256 << 20
+
+
+class Holding:
+    """A call is `sent` until its outcome arrives, and then `ended` until its files are at home."""
+
+    def __init__(self) -> None:
+        self.sent: dict[int, Pending] = {}
+        #: By the batch with their files; 0 for none.
+        self.ended: dict[int, list[tuple[Pending, Outcome]]] = {}
+        self.load = 0
+        #: The names of the large arguments among the task's inputs.
+        self.inputs: set[str] = set()
+        # Those sent on this connection, the one used last at the end.
+        self._objects: dict[str, StoredObject] = {}
+
+    def __bool__(self) -> bool:
+        return bool(self.sent or self.ended)
+
+    def calls(self) -> list[Pending]:
+        """Any thread may ask."""
+        sent = list(self.sent.values())
+        return [call for calls in list(self.ended.values()) for call, _ in calls] + sent
+
+    def send(self, call: Pending, channel: Channel) -> None:
+        self.sent[call.number] = call
+        self.load += call.cost
+        for stored in call.packed.objects:
+            if stored.name not in self.inputs:
+                if not self._objects.pop(stored.name, None):
+                    self._trim(channel)
+                    channel.send_file(str(stored.path))
+                self._objects[stored.name] = stored
+        data = marshal.dumps((call.packed.call, call.index))
+        channel.send((Order.CALL, call.number, call.is_fresh, call.moment.version, data))
+
+    def remove(self, numbers: Iterable[int]) -> list[Pending]:
+        calls = [self.sent.pop(number) for number in numbers]
+        self.load -= sum(call.cost for call in calls)
+        return calls
+
+    def end(self, number: int, batch: int, outcome: Outcome) -> Pending:
+        call = self.sent.pop(number)
+        self.load -= call.cost
+        self.ended.setdefault(batch, []).append((call, outcome))
+        return call
+
+    def clear(self) -> list[Pending]:
+        calls, self.sent, self.ended, self.load = self.calls(), {}, {}, 0
+        return calls
+
+    def note_slow(self) -> None:
+        """The running call takes longer than was thought, so no other is to wait behind it."""
+        if running := next(iter(self.sent.values()), None):
+            self.load += LOAD_MAX - running.cost
+            running.cost = LOAD_MAX
+
+    def note_new_connection(self, held: Iterable[int]) -> list[Pending]:
+        """Returns the calls that were lost on the way."""
+        self._objects.clear()
+        return self.remove(self.sent.keys() - held)
+
+    def _trim(self, channel: Channel) -> None:
+        used = {stored for call in self.sent.values() for stored in call.packed.objects}
+        size = 0
+        for stored in reversed(list(self._objects.values())):
+            if stored not in used and (size := size + stored.size) > _KEPT_BYTES_MAX:
+                del self._objects[stored.name]
+                channel.send((Order.FORGET, stored.name))

@@ -1,0 +1,134 @@
+"""Notices when the caller's files are no longer those that a worker was sent."""
+
+import contextlib
+import os
+import re
+import subprocess
+import threading
+from collections import Counter
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from ._environment import Environment
+from ._worker.watching import Watch
+
+_UNSENT = (".git", ".magpie", "__pycache__", ".ipynb_checkpoints")
+# The ending of a task's file that was saved beside a local one.
+_BESIDE = re.compile(r"\.task(\.\d+)?$")
+
+
+class Moment(NamedTuple):
+    """The caller's files when a call is submitted."""
+
+    #: Rises with each edit, and whenever calls' files come home.
+    version: int
+    #: The oldest version that a worker may have.
+    needed: int
+
+
+class Home:
+    """Counts the versions of the folder, the uploads and the modules."""
+
+    def __init__(self, environment: Environment) -> None:
+        self._environment = environment
+        self._lock = threading.RLock()
+        self._watch: Watch | None = None
+        self._ignored: set[str] = set()
+        self._arriving: Counter[str] = Counter()
+        self._version = self._last_change = self._last_edit = 0
+
+    def now(self) -> Moment:
+        with self._lock:
+            self._look()
+            return Moment(self._version, self._last_change)
+
+    def since(self, start: Moment) -> Moment:
+        """For a later call of one loop, which does not depend on the files of the others."""
+        with self._lock:
+            self._look()
+            return Moment(start.version, max(start.needed, self._last_edit))
+
+    def receive(self, paths: Sequence[str], copy: Callable[[], None], version: int) -> Moment:
+        """Has `copy` fetch files from a worker at `version`; `needed` is its version afterwards."""
+        names = {name for path in map(Path, paths) for name in (path, *path.parents)}
+        arriving = Counter(str(self._environment.folder / name) for name in names)
+        with self._lock:
+            self._look()
+            self._arriving += arriving
+        try:
+            copy()
+        finally:
+            with self._lock:
+                self._look()
+                self._arriving -= arriving
+        with self._lock:
+            is_current = version >= self._last_change
+            self._version += 1
+            if any(self._is_sent(self._environment.folder / path) for path in paths):
+                self._last_change = self._version
+            return Moment(self._version, self._version if is_current else version)
+
+    def close(self) -> None:
+        with self._lock:
+            if self._watch:
+                self._watch.close()
+            self._watch = None
+
+    def _look(self) -> None:
+        if not self._environment.refresh() and self._watch:
+            changes = self._watch.changes()
+            if not changes or all(_BESIDE.sub("", path) in self._arriving for path in changes):
+                return
+            if any(path.endswith(("/.gitignore", "/.magpieignore")) for path in changes):
+                self._begin_watch()
+        else:
+            self._begin_watch()
+        self._version += 1
+        self._last_change = self._last_edit = self._version
+
+    def _begin_watch(self) -> None:
+        self.close()
+        sources = self._environment.sources()
+        if self._environment.sends_folder:
+            self._ignored = _ignored(self._environment.folder, sources)
+        self._watch = Watch(map(str, sources), self._skips, _is_log)
+
+    def _is_sent(self, path: Path) -> bool:
+        sources = self._environment.sources()
+        for place in (path, *path.parents):
+            if place in sources or self._skips(str(place)):
+                return place in sources
+        return False
+
+    def _skips(self, path: str) -> bool:
+        name = path.rpartition("/")[2]
+        is_unsent = name in _UNSENT or name.startswith(".magpie-") or path in self._ignored
+        return is_unsent or path == self._environment.prefix
+
+
+def _is_log(path: str) -> bool:
+    for descriptor in (1, 2):
+        with contextlib.suppress(OSError):
+            if os.path.samestat(os.fstat(descriptor), os.stat(path)):
+                return True
+    return path.endswith((".log", ".out", ".err", "/log"))
+
+
+def _ignored(folder: Path, sources: Sequence[Path]) -> set[str]:
+    """What the client surely does not send. To watch too much only costs time."""
+    words = ["git", "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"]
+    try:
+        listed = subprocess.run(words, cwd=folder, capture_output=True, check=True).stdout
+    except (OSError, subprocess.CalledProcessError):
+        return set()
+    paths = (folder / os.fsdecode(name) for name in listed.split(b"\0") if name)
+    uploads = sources[1:]
+    return {
+        str(path)
+        for path in paths
+        if path.suffix not in (".py", ".so")
+        and not os.path.exists(path / "__init__.py")
+        and not any(map(path.is_relative_to, uploads))
+        and not any(os.path.exists(place / ".magpieignore") for place in (path, *path.parents))
+    }

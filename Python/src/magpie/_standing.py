@@ -1,0 +1,274 @@
+"""The life of one standing worker, as its caller leads it."""
+
+import contextlib
+import os
+import select
+import time
+import weakref
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from ._cluster import Abandoned, Cluster
+from ._outcomes import fail, task_error
+from ._session import Session
+from ._task import WorkerTask
+from ._worker.channel import Channel
+from ._worker.protocol import HEARTBEAT_SECONDS, PORT_TAKEN, TOKEN_BYTES, Order
+from ._workspace import Workspace
+from .client import Task
+from .errors import ClientError
+from .future import Future
+
+if TYPE_CHECKING:
+    from ._pool import Pool
+
+IDLE_SECONDS = 5.0
+# From this age on, a worker gives way to others. With the time to notice them, it is a minute.
+TURN_SECONDS = 50.0
+# The time between two questions to the cluster.
+_LOOK_SECONDS = 1.0
+_SILENCE_SECONDS_MAX = 3 * HEARTBEAT_SECONDS
+# The first pause before another try; each is longer, up to `_LOOK_SECONDS`.
+_PAUSE_SECONDS = 0.02
+# How long the end of a task is awaited when no call depends on it.
+_END_SECONDS_MAX = 30.0
+# These waits end by themselves in a moment.
+_SHORT_WAITS = ("turn", "fetch")
+
+
+class _Lost(Exception):
+    """The attempt that had the calls is gone, through no fault of theirs."""
+
+
+class _Ended(Exception):
+    """The task has ended."""
+
+
+class StandingWorker:
+    """Submits a task, connects to it as often as it takes, feeds it calls, and ends it."""
+
+    def __init__(self, pool: "Pool", cluster: Cluster, workspace: Workspace, name: str) -> None:
+        self.task_id: str | None = None
+        self._pool = pool
+        self._cluster = cluster
+        self._workspace = workspace
+        self._name = name
+        self._task = WorkerTask(cluster, workspace)
+        self._session = Session(pool, self._task, workspace)
+        self._holding = self._session.holding
+        self._alarm = os.eventfd(0, os.EFD_CLOEXEC)
+        weakref.finalize(self, os.close, self._alarm).atexit = False
+        self._is_woken = False
+        self._is_retired = False
+        # Known once it has answered.
+        self._instance: bytes | None = None
+        self._begun_at = self._look_at = 0.0
+
+    # For any thread
+
+    def wake(self) -> None:
+        if not self._is_woken:
+            self._is_woken = True
+            os.eventfd_write(self._alarm, 1)
+
+    def retire(self) -> None:
+        """It takes no new call."""
+        self._is_retired = True
+        self.wake()
+
+    def cancel(self, number: int) -> None:
+        self._session.order(Order.CANCEL, number)
+        self.wake()
+
+    def is_running(self, number: int) -> bool:
+        return number not in list(self._holding.sent)[1:]
+
+    def futures(self) -> list[Future[Any]]:
+        return [call.future for call in self._holding.calls()]
+
+    # For its own thread
+
+    def run(self) -> None:
+        try:
+            self._submit()
+            try:
+                self._lead()
+            except _Ended:
+                self._conclude(self._task.status(self._is_wanted))
+        except (Abandoned, _Lost):
+            self._give_up()
+        except Exception as error:
+            self.fail(error)
+            self._give_up()
+        finally:
+            self._release()
+            self._task.close()
+
+    def fail(self, error: Exception) -> None:
+        if not self._instance:
+            self._pool.note_false_start(error, is_final=True)
+        for future in self.futures():
+            fail(future, error)
+
+    def _is_wanted(self) -> bool:
+        if self._instance:
+            return not all(future.done() for future in self.futures())
+        return not self._is_retired and self._pool.wants_workers()
+
+    def _submit(self) -> None:
+        with self._workspace.uploading:
+            if not self._is_wanted() or not self._pool.has_calls():
+                raise Abandoned
+            self._session.version = self._workspace.home.now().version
+            objects = self._pool.shared_objects()
+            self._holding.inputs = {stored.name for stored in objects | self._workspace.objects}
+            self._task.submit(self._name, objects, self._is_wanted)
+        self.task_id = self._task.id
+        self._look_at = time.monotonic() + _LOOK_SECONDS
+
+    def _lead(self) -> None:
+        pause = _PAUSE_SECONDS
+        while True:
+            with contextlib.suppress(ConnectionError):
+                nonce = os.urandom(TOKEN_BYTES)
+                connection, instance = self._task.connect(nonce, self._watch)
+                with connection:
+                    if self._instance not in (None, instance):
+                        raise _Lost
+                    self._instance, pause = instance, _PAUSE_SECONDS
+                    self._begun_at = self._begun_at or time.monotonic()
+                    self._workspace.note_start()
+                    self._session.begin(nonce)
+                    self._serve(Channel(connection, str(self._task.folder)))
+                    return self._await_end()
+            self._pool.note_absent(self)
+            self._watch()
+            time.sleep(pause)
+            pause = min(1.5 * pause, _LOOK_SECONDS)
+
+    def _serve(self, channel: Channel) -> None:
+        poll = select.poll()
+        poll.register(self._alarm, select.POLLIN)
+        heard_at = busy_at = time.monotonic()
+        while not self._session.is_stuck:
+            if self._is_retired:
+                self._pool.note_absent(self)
+            elif self._session.is_ready:
+                self._pool.take(self, self._session.version, self._holding, channel)
+            self._session.flush(channel)
+            if self._holding.ended:
+                self._deliver(self._is_wanted)
+                self._session.flush(channel)
+                busy_at = time.monotonic()
+            if self._is_retired and self._session.is_ready and not self._holding:
+                self._session.order(Order.END)
+                return self._session.flush(channel)
+            poll.register(channel.socket, channel.events)
+            for descriptor, events in poll.poll(_LOOK_SECONDS * 1000):
+                if descriptor == self._alarm:
+                    os.eventfd_read(self._alarm)
+                    self._is_woken = False
+                elif events != select.POLLOUT:
+                    self._session.read(channel.receive())
+                    heard_at = time.monotonic()
+            if (now := time.monotonic()) - heard_at > _SILENCE_SECONDS_MAX:
+                self._watch()
+            elif now >= self._look_at:
+                self._review(is_idle=not self._holding and now - busy_at > IDLE_SECONDS)
+        self._pool.note_absent(self)
+        self._task.cancel()
+        self._await_end()
+
+    def _review(self, is_idle: bool) -> None:
+        self._look_at = time.monotonic() + _LOOK_SECONDS
+        if is_idle:
+            self.retire()
+        elif not self._is_retired and time.monotonic() - self._begun_at > TURN_SECONDS:
+            if self._cluster.needs_room(self._session.node):
+                self.retire()
+            self._pool.measure()
+
+    def _watch(self) -> None:
+        """While the worker does not answer: raises if it never will, or need not."""
+        if not self._is_wanted():
+            raise Abandoned
+        if time.monotonic() < self._look_at:
+            return
+        task = self._task.status(self._is_wanted)
+        self._look_at = time.monotonic() + _LOOK_SECONDS
+        if self._is_lost(task):
+            raise _Lost
+        if task.ended:
+            raise _Ended
+        wait = task.json.get("waiting")
+        if not self._instance and wait and wait["kind"] not in _SHORT_WAITS:
+            cause = "; ".join(filter(None, [wait["reason"], wait["remedy"]]))
+            self._pool.note_queued(self, f"magpie: no worker can start yet: {cause}", wait["kind"])
+
+    def _is_lost(self, task: Task) -> bool:
+        if not self._session.token or task.state == "canceled":
+            return False
+        return task.state in ("queued", "lost") or task.json["token"] != self._session.token
+
+    def _deliver(self, wanted: Callable[[], bool]) -> None:
+        while True:
+            try:
+                return self._session.deliver(wanted)
+            except ClientError as error:
+                task = self._task.status(wanted)
+                if self._is_lost(task) or task.json.get("outputs", {}).get("lost"):
+                    raise _Lost from error
+                if task.ended or not task.json.get("waiting"):
+                    raise ClientError(f"a call's files did not come back: {error}") from None
+            # Its node is unreachable, and will return or lose the task.
+            time.sleep(_LOOK_SECONDS)
+
+    def _conclude(self, task: Task) -> None:
+        """The task has ended by itself, or by someone else's hand."""
+        if not self._instance:
+            is_chance = task.state != "canceled" and task.exit_code in (0, PORT_TAKEN)
+            error = task_error(task, self._task.errors())
+            return self._pool.note_false_start(error, is_final=not is_chance)
+        self._collect(task, self._is_wanted)
+        calls = self._holding.calls()
+        if task.state == "complete" or not calls:
+            return
+        if task.state == "canceled":
+            calls = [call for call in calls if call.is_named] or calls[:1]
+        for call in calls:
+            call.is_suspect = True
+            if task.state == "canceled" or len(calls) == 1:
+                fail(call.future, task_error(task, self._task.errors()))
+
+    def _collect(self, task: Task, wanted: Callable[[], bool]) -> None:
+        outputs = task.json.get("outputs", {})
+        if outputs.get("files"):
+            # It may have left none. Calls whose results are missing run again.
+            with contextlib.suppress(ClientError):
+                self._session.read_unsent(wanted)
+        self._deliver(wanted)
+        for remark in outputs.get("remarks", ()):
+            if remark["cause"] != "no_result":
+                self._cluster.say_once(f"magpie: {remark['message']}", remark["cause"])
+
+    def _await_end(self) -> None:
+        """A process may write files as it exits."""
+        deadline, pause = time.monotonic() + _END_SECONDS_MAX, _PAUSE_SECONDS
+        with contextlib.suppress(ClientError):
+            while time.monotonic() < deadline:
+                if (task := self._task.peek()).ended:
+                    return self._collect(task, lambda: True) if self._instance else None
+                if task.json.get("waiting") and task.state == "running":
+                    return
+                time.sleep(pause := min(1.5 * pause, _LOOK_SECONDS))
+
+    def _give_up(self) -> None:
+        self._release()
+        self._instance = None
+        if self.task_id and self._task.cancel():
+            self._await_end()
+
+    def _release(self) -> None:
+        """The calls that have no result run again."""
+        self._pool.note_absent(self)
+        self._pool.give_back(self._holding.clear())

@@ -1,0 +1,123 @@
+"""The task of a standing worker, and the way to it."""
+
+import contextlib
+import hmac
+import json
+import os
+import secrets
+import shutil
+import socket
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+from ._cluster import Abandoned, Cluster, Wanted
+from ._packing import StoredObject
+from ._processes import spawn
+from ._worker.protocol import CALLS, TOKEN_BYTES, proof
+from ._workspace import Workspace
+from .client import Task
+from .errors import ClientError
+
+# Below the ports that the kernel hands out, for a task on the host network.
+_PORTS = range(20000, 32768)
+_POLL_SECONDS = 0.05
+
+
+class WorkerTask:
+    """Runs `client` for one worker, on that worker's thread."""
+
+    def __init__(self, cluster: Cluster, workspace: Workspace) -> None:
+        self.id = ""
+        #: Its large results arrive here.
+        self.folder = workspace.new_folder()
+        self._cluster = cluster
+        self._workspace = workspace
+        self._label = f"--label={cluster.label}={self.folder.name}"
+        self._secret = os.urandom(TOKEN_BYTES)
+        self._port = secrets.choice(_PORTS)
+        self._forward: subprocess.Popen[bytes] | None = None
+        self._local_port = 0
+
+    def submit(self, name: str, objects: set[StoredObject], wanted: Wanted) -> None:
+        def attempt() -> str:
+            try:
+                return self._cluster.run(*words, wanted=wanted, **self._workspace.process_options())
+            except (ClientError, Abandoned):
+                # The node may have taken it all the same.
+                self.cancel()
+                raise
+
+        inputs = self.folder / "inputs"
+        arguments = self._workspace.worker_arguments(inputs, name, objects, self._secret)
+        words = ["run", "--detach", self._label, *arguments, str(self._port)]
+        self.id = self._cluster.patiently(attempt, wanted).strip()
+        shutil.rmtree(inputs)
+
+    def connect(self, nonce: bytes, waiting: Callable[[], None]) -> tuple[socket.socket, bytes]:
+        """Returns a connection whose ends have proved the secret, and the worker's instance.
+
+        Raises `ConnectionError`, or what `waiting` raises. That is called while there is no answer.
+        """
+        with contextlib.ExitStack() as stack:
+            connection = stack.enter_context(socket.create_connection(self._address()))
+            connection.settimeout(_POLL_SECONDS)
+            connection.sendall(nonce)
+            answer = b""
+            while len(answer) < 2 * TOKEN_BYTES:
+                try:
+                    answer += (data := connection.recv(2 * TOKEN_BYTES - len(answer)))
+                except TimeoutError:
+                    waiting()
+                    continue
+                if not data:
+                    raise ConnectionResetError
+            other, given = answer[:TOKEN_BYTES], answer[TOKEN_BYTES:]
+            if not hmac.compare_digest(given, proof(self._secret, b"worker", nonce + other)):
+                raise ConnectionRefusedError
+            connection.sendall(proof(self._secret, b"caller", nonce + other))
+            stack.pop_all()
+        return connection, other[: TOKEN_BYTES // 2]
+
+    def status(self, wanted: Wanted) -> Task:
+        return self._cluster.status(self.id, wanted)
+
+    def peek(self) -> Task:
+        """The status, without waiting for a node that is away."""
+        return Task.from_json(json.loads(self._cluster.run("status", "-o", "json", self.id)))
+
+    def copy(self, path: str, into: Path, wanted: Wanted) -> None:
+        """Fetches the content of one of the worker's own folders."""
+        self._cluster.ask("cp", f"{self.id}:{CALLS}/{path}/.", ".", wanted=wanted, cwd=into)
+
+    def errors(self) -> str:
+        """The end of its log, or else of what `client forward` has said."""
+        with contextlib.suppress(ClientError, OSError):
+            log = self._cluster.run("logs", "--tail=20", self.id, stderr=subprocess.STDOUT)
+            return log or "".join((self.folder / "forward").read_text().splitlines(True)[-2:])
+        return ""
+
+    def cancel(self) -> bool:
+        try:
+            self._cluster.run("cancel", self._label, stderr=subprocess.DEVNULL)
+        except ClientError:
+            return False
+        return True
+
+    def close(self) -> None:
+        if self._forward:
+            self._forward.kill()
+            self._forward.wait()
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+    def _address(self) -> tuple[str, int]:
+        if not self._forward or self._forward.poll() is not None:
+            words = self._cluster.client.command_line("forward", self.id, f"0:{self._port}")
+            with (self.folder / "forward").open("ab") as errors:
+                self._forward = spawn(words, stderr=errors)
+            assert self._forward.stdout
+            with self._forward.stdout as urls:
+                self._local_port = int(urls.readline().rpartition(b":")[2] or 0)
+        if not self._local_port:
+            raise ConnectionRefusedError
+        return "127.0.0.1", self._local_port

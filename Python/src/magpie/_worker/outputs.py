@@ -1,0 +1,150 @@
+"""The files that calls write, on their way home."""
+
+import contextlib
+import fnmatch
+import hashlib
+import os
+import re
+import shutil
+import stat
+from collections.abc import Callable
+from typing import NamedTuple
+
+from .protocol import CALLS, WORK
+from .watching import Watch
+
+# How many files get a line when two calls have written them.
+_CLASH_LINES_MAX = 20
+
+
+class WrittenFiles:
+    """Names what has been written in /work and matches a pattern of `--download`."""
+
+    def __init__(self, patterns: list[str]) -> None:
+        plain = (re.sub(r"\\(.)", r"[\1]", pattern).replace("[^", "[!") for pattern in patterns)
+        relative = (os.path.relpath(os.path.join(WORK, pattern), WORK) for pattern in plain)
+        self._patterns = [[] if pattern == "." else pattern.split("/") for pattern in relative]
+        with open("/proc/self/mounts", "rb") as mounts:
+            points = (line.split()[1].replace(rb"\040", b" ") for line in mounts)
+            skipped = {f"{WORK}/{CALLS}", f"{WORK}/.git", *map(os.fsdecode, points)}
+        self._watch = Watch(
+            [WORK] if patterns else [],
+            lambda path: path in skipped or path.endswith("/__pycache__"),
+        )
+
+    def take(self) -> list[str]:
+        """The paths since the last time, relative to /work, each folder before its content."""
+        if not (changes := self._watch.changes()):
+            return []
+        paths = [path for path in changes if path != WORK and os.path.lexists(path)]
+        wanted = {path for path in paths if self._is_wanted(path)}
+        targets = tuple(f"{os.path.realpath(path)}/" for path in wanted if os.path.islink(path))
+        wanted.update(path for path in paths if f"{path}/".startswith(targets))
+        return sorted(os.path.relpath(path, WORK) for path in wanted)
+
+    def _is_wanted(self, path: str) -> bool:
+        return any(_matches(path.split("/")[2:], pattern) for pattern in self._patterns)
+
+
+def _matches(names: list[str], pattern: list[str]) -> bool:
+    if not pattern or not names:
+        return not pattern
+    if pattern[0] == "**":
+        return _matches(names, pattern[1:]) or _matches(names[1:], pattern)
+    return fnmatch.fnmatchcase(names[0], pattern[0]) and _matches(names[1:], pattern[1:])
+
+
+class _Copy(NamedTuple):
+    name: str
+    batch: int
+    size: int
+    digest: bytes
+
+
+class Batches:
+    """Copies each call's files aside, so that the next call can run while they are fetched.
+
+    One batch is on offer at a time, and the next one fills meanwhile.
+    """
+
+    def __init__(self, folder: str, say: Callable[[str], None]) -> None:
+        self._folder = folder
+        self._say = say
+        self._filling = 1
+        self._paths: set[str] = set()
+        self._copies: dict[str, _Copy] = {}
+        self._clashes: set[str] = set()
+        # The version of the caller's folder that first had each batch.
+        self._fetched = {0: 0}
+
+    def add(self, paths: list[str], call: int, version: int) -> int:
+        """Returns the batch. The call was submitted at this version of the caller's folder."""
+        for path in paths:
+            # A process in the background may remove it.
+            with contextlib.suppress(FileNotFoundError):
+                self._add(path, call, version)
+        return self._filling if self._paths else 0
+
+    def offer(self, is_last: bool = False) -> tuple[int, list[str]] | None:
+        """Closes the batch, if it is its turn."""
+        if not self._paths or not (is_last or self._filling - 1 in self._fetched):
+            return None
+        paths, self._paths = list(self._paths), set()
+        self._filling += 1
+        return self._filling - 1, paths
+
+    def note_fetched(self, batch: int, version: int) -> None:
+        self._fetched[batch] = version
+        shutil.rmtree(f"{self._folder}/{batch}", ignore_errors=True)
+
+    def _add(self, path: str, call: int, version: int) -> None:
+        source = f"{WORK}/{path}"
+        is_link, is_folder = os.path.islink(source), os.path.isdir(source)
+        if not is_link and not is_folder:
+            if not os.path.isfile(source):
+                return
+            path = self._name(path, call, version)
+        copy = f"{self._folder}/{self._filling}/{path}"
+        os.makedirs(os.path.dirname(copy), exist_ok=True)
+        if os.path.islink(copy) or os.path.isfile(copy):
+            os.unlink(copy)
+        if is_link:
+            target = os.readlink(source)
+            is_inside = f"{target}/".startswith(f"{WORK}/")
+            os.symlink(os.path.relpath(target, f"{source}/..") if is_inside else target, copy)
+        elif is_folder:
+            os.makedirs(copy, os.stat(source).st_mode | 0o700, exist_ok=True)
+        else:
+            shutil.copy2(source, copy)
+        self._paths.add(path)
+
+    def _name(self, path: str, call: int, version: int) -> str:
+        """A file replaces a version that it extends, or that was at home at the submission."""
+        source, name = f"{WORK}/{path}", path
+        earlier = self._copies.get(path)
+        if earlier and self._fetched.get(earlier.batch, version + 1) > version:
+            is_extended = _digest(source, earlier.size) == earlier.digest
+            name = earlier.name if is_extended else f"{path}.task-{call}"
+            if name != path and path not in self._clashes and len(self._clashes) < _CLASH_LINES_MAX:
+                self._clashes.add(path)
+                self._say(f"several calls wrote {path}; later versions are beside it, as {name}")
+        size = os.path.getsize(source)
+        self._copies[path] = _Copy(name, self._filling, size, _digest(source, size))
+        return name
+
+
+def _digest(path: str, size: int) -> bytes:
+    digest = hashlib.sha256()
+    with open(path, "rb") as file:
+        while data := file.read(min(size - file.tell(), 1 << 20)):
+            digest.update(data)
+    return digest.digest()
+
+
+def stamp(path: str) -> tuple[int, ...] | None:
+    """What is the same for a file in the task and its copy at home; `None` if it is missing."""
+    try:
+        status = os.lstat(path)
+    except OSError:
+        return None
+    return (status.st_size, status.st_mtime_ns) if stat.S_ISREG(status.st_mode) else ()

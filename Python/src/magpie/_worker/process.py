@@ -1,0 +1,136 @@
+"""A fork of the worker that makes calls, so that a crash costs only one."""
+
+import atexit
+import contextlib
+import marshal
+import os
+import pickle
+import sys
+import threading
+import traceback
+from collections.abc import Callable
+from typing import Any
+
+from .calling import CallMaker
+from .preloading import Preloader
+from .protocol import RESULTS, Ending, Outcome, PackedCall
+
+_SIZE_BYTES = 8
+
+
+class Process:
+    """Makes `calls_max` calls, one at a time, and exits. The fork begins with `prepare`."""
+
+    def __init__(
+        self,
+        folder: str,
+        initializer: PackedCall | None,
+        calls_max: int,
+        preloader: Preloader,
+        prepare: Callable[[], None],
+    ) -> None:
+        self.calls_left = calls_max
+        self._status: int | None = None
+        calls, self._calls = os.pipe()
+        #: Readable when the call has ended.
+        self.outcomes, outcomes = os.pipe()
+        maker = CallMaker(folder, initializer)
+        self._pid = os.fork()
+        if self._pid == 0:
+            try:
+                self.close()
+                prepare()
+                atexit._clear()
+                preloader.reseed()
+                self._serve(calls, outcomes, f"{folder}/{RESULTS}", maker, preloader)
+                os._exit(0)
+            except BaseException:
+                traceback.print_exc()
+            finally:
+                os._exit(1)
+        os.close(calls)
+        os.close(outcomes)
+
+    def begin(self, number: int, call: bytes) -> None:
+        self.calls_left -= 1
+        # `outcome` reports a process that has died.
+        with contextlib.suppress(BrokenPipeError):
+            _write(self._calls, (number, call))
+
+    def outcome(self) -> tuple[Outcome, list[str]]:
+        """How the call ended, and the modules to preload."""
+        if self._status is not None:
+            # Its children may hold the pipe open.
+            os.set_blocking(self.outcomes, False)
+        try:
+            outcome, modules = _read(self.outcomes)
+        except (EOFError, BlockingIOError):
+            self.calls_left = 0
+            return (Ending.CRASHED, pickle.dumps(self.wait()), ""), []
+        return outcome, modules
+
+    def has_exited(self) -> bool:
+        if self._status is None and (found := os.waitpid(self._pid, os.WNOHANG))[0]:
+            self._status = found[1]
+        return self._status is not None
+
+    def wait(self) -> int:
+        """The exit code, or minus the signal."""
+        if self._status is None:
+            self._status = os.waitpid(self._pid, 0)[1]
+        return os.waitstatus_to_exitcode(self._status)
+
+    def signal(self, number: int) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(self._pid, number)
+
+    def close(self) -> None:
+        """A process that waits for a call then exits."""
+        os.close(self._calls)
+        os.close(self.outcomes)
+
+    def _serve(
+        self, calls: int, outcomes: int, results: str, maker: CallMaker, preloader: Preloader
+    ) -> None:
+        while self.calls_left:
+            try:
+                number, data = _read(calls)
+            except EOFError:
+                return _finalize()
+            self.calls_left -= 1
+            call, index = marshal.loads(data)
+            if index is not None:
+                os.environ["MAGPIE_ARRAY_INDEX"] = str(index)
+            outcome = maker.make(call, f"{results}/{number}")
+            if not self.calls_left:
+                _finalize()
+            _write(outcomes, (outcome, [] if self.calls_left else preloader.imported()))
+
+
+def _finalize() -> None:
+    """What Python does at its exit, as far as it can write files."""
+    if threading.active_count() > 1:
+        threading._shutdown()  # type: ignore[attr-defined]
+    atexit._run_exitfuncs()
+    if sys.stdout is not sys.__stdout__ or sys.stderr is not sys.__stderr__:
+        for stream in (sys.stdout, sys.stderr):
+            with contextlib.suppress(OSError, ValueError, AttributeError):
+                stream.flush()
+
+
+def _write(pipe: int, message: Any) -> None:
+    data = marshal.dumps(message)
+    data = len(data).to_bytes(_SIZE_BYTES, "little") + data
+    while data:
+        data = data[os.write(pipe, data) :]
+
+
+def _read(pipe: int) -> Any:
+    # A pipe holds one message at a time, and its first bytes are written atomically.
+    data = os.read(pipe, 448)
+    size = _SIZE_BYTES + int.from_bytes(data[:_SIZE_BYTES], "little")
+    while len(data) < size:
+        if not (more := os.read(pipe, size - len(data))):
+            raise EOFError
+        data += more
+    return marshal.loads(data[_SIZE_BYTES:])

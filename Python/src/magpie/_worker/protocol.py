@@ -1,0 +1,78 @@
+"""What a caller and its worker agree on: files, messages, and the proof of their secret."""
+
+import hmac
+from typing import Final, TypedDict
+
+WORK = "/work"
+# The folder in /work that holds this package, its settings, and large arguments.
+CALLS = ".magpie-calls"
+# In there: large results, and in `UNSENT` the messages that the caller has not confirmed.
+RESULTS = "results"
+UNSENT = "unsent"
+# In there: numbered batches of the files that calls have written.
+BATCHES = "batches"
+
+# An argument or a result of at least this size gets a file of its own.
+LARGE_BYTES = 64 << 10
+# How much work a worker holds in advance.
+ADVANCE_SECONDS = 0.1
+HEARTBEAT_SECONDS = 2.0
+# The exit code of a worker whose port is taken, as can happen on the host network.
+PORT_TAKEN = 98
+# The size of a secret, a nonce and a proof.
+TOKEN_BYTES = 32
+
+# A function, an argument or a result: its pickle, or the name of the file that holds it.
+Reference = bytes | str
+# A function, its arguments and its keyword arguments.
+PackedCall = tuple[Reference, list[Reference], dict[str, Reference]]
+
+
+class Settings(TypedDict):
+    """The same for all tasks of an executor."""
+
+    initializer: PackedCall | None
+    calls_per_process: int | None
+    #: The patterns of the files that go home.
+    downloads: list[str]
+
+
+class Order:
+    """The caller's messages are tuples that begin with one of these."""
+
+    CALL: Final = 1  # number, whether it needs a fresh process, version of the folder, pickle
+    CANCEL: Final = 2  # number
+    CONFIRM: Final = 3  # how many reports have arrived
+    FETCHED: Final = 4  # batch, the version of the caller's folder that has it
+    FORGET: Final = 5  # the name of a large argument
+    END: Final = 6
+
+
+class Report:
+    """The worker's messages have a serial number, and then one of these."""
+
+    READY: Final = 1  # the caller's nonce, the calls that it holds, its node, its fencing token
+    RESULT: Final = 2  # number, seconds, the batch with its files or 0, `Outcome`
+    OUTPUT: Final = 3  # "stdout" or "stderr", bytes
+    FILES: Final = 4  # batch, paths
+    RETURNED: Final = 5  # the numbers of calls that it will not make
+    STUCK: Final = 6  # a canceled call runs on, and only the task's end stops it
+    ALIVE: Final = 7
+
+
+class Ending:
+    """How a call ended."""
+
+    RETURNED: Final = 0
+    RAISED: Final = 1
+    INITIALIZER_RAISED: Final = 2
+    CRASHED: Final = 3
+
+
+# An `Ending`; the result, the exception or the exit code; and the traceback.
+Outcome = tuple[int, Reference, str]
+
+
+def proof(secret: bytes, role: bytes, nonces: bytes) -> bytes:
+    """Nothing from a connection is unpickled before its other end has sent this."""
+    return hmac.digest(secret, role + nonces, "sha256")

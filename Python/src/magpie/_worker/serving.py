@@ -1,0 +1,244 @@
+"""A standing worker: takes calls from its caller, and has forks of itself make them."""
+
+import gc
+import os
+import pickle
+import select
+import signal
+import socket
+import sys
+import time
+from collections import deque
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from .caller import Caller
+from .outputs import Batches, WrittenFiles
+from .preloading import Preloader
+from .printing import Stream
+from .process import Process
+from .protocol import ADVANCE_SECONDS, BATCHES, HEARTBEAT_SECONDS, Ending, Order, Report, Settings
+
+# A worker with nothing to do ends when its caller has been silent for this long.
+_ALONE_SECONDS_MAX = 15.0
+# A call that has waited this long goes back, since another worker may be free.
+_HELD_SECONDS_MAX = 3 * ADVANCE_SECONDS
+# While more calls wait, the results of this long share a packet.
+_GATHER_SECONDS = 0.005
+_TICK_SECONDS = 0.05
+# How long a process may take to exit at the worker's end.
+_EXIT_SECONDS_MAX = 10.0
+# What `client kill` sends is meant for the call.
+_PASSED_SIGNALS = {signal.SIGHUP, signal.SIGINT, signal.SIGTERM, signal.SIGUSR1, signal.SIGUSR2}
+
+
+class _Call(NamedTuple):
+    number: int
+    is_fresh: bool
+    version: int
+    data: bytes
+    arrived_at: float
+
+
+@dataclass
+class _Running:
+    call: _Call
+    process: Process
+    begun_at: float
+    is_canceled: bool = False
+
+
+class Server:
+    """One thread, so that it can fork."""
+
+    def __init__(self, folder: str, settings: Settings, listener: socket.socket, secret: bytes):
+        self._folder = folder
+        self._settings = settings
+        self._caller = Caller(listener, secret, folder, self._held)
+        self._written = WrittenFiles(settings["downloads"])
+        self._batches = Batches(f"{folder}/{BATCHES}", self._say)
+        self._streams = {s.reader: s for s in (Stream(1, self._print), Stream(2, self._print))}
+        self._printed = select.poll()
+        for reader in self._streams:
+            self._printed.register(reader, select.POLLIN)
+            self._caller.poll.register(reader, select.POLLIN)
+        self._is_dropping_output = False
+        self._preloader = Preloader()
+        self._waiting: deque[_Call] = deque()
+        self._running: _Running | None = None
+        # By whether they are for a fresh call.
+        self._processes: dict[bool, Process] = {}
+        self._is_stuck = False
+        self._exit_code: int | None = None
+
+    def run(self) -> int:
+        # They are collected at each tick.
+        signal.pthread_sigmask(signal.SIG_BLOCK, _PASSED_SIGNALS)
+        gc.freeze()
+        flush_at = tick_at = beat_at = 0.0
+        while self._exit_code is None or self._running:
+            self._begin_call()
+            now, channel = time.monotonic(), self._caller.channel
+            if channel and now >= beat_at:
+                beat_at = now + HEARTBEAT_SECONDS
+                self._caller.report(Report.ALIVE)
+            if channel and channel.has_queued and (now >= flush_at or not self._waiting):
+                flush_at = now + _GATHER_SECONDS
+                self._caller.flush()
+            self._wait(_GATHER_SECONDS if now < flush_at else _TICK_SECONDS)
+            if now >= tick_at:
+                tick_at = now + _TICK_SECONDS
+                self._tick(now)
+        self._end()
+        return self._exit_code
+
+    def _wait(self, seconds: float) -> None:
+        has_ended = False
+        for descriptor, events in self._caller.poll.poll(seconds * 1000):
+            if self._running and descriptor == self._running.process.outcomes:
+                has_ended = True
+            elif descriptor not in self._streams:
+                for order in self._caller.handle(descriptor, events):
+                    self._obey(*order)
+            elif self._caller.channel and self._caller.is_behind:
+                time.sleep(_GATHER_SECONDS)
+            else:
+                self._streams[descriptor].read()
+        if has_ended and self._running:
+            self._end_call(self._running)
+
+    def _obey(self, order: int, *fields: Any) -> None:
+        match order:
+            case Order.CALL:
+                self._waiting.append(_Call._make((*fields, time.monotonic())))
+            case Order.CANCEL if self._running and self._running.call.number == fields[0]:
+                self._running.is_canceled = True
+            case Order.CANCEL:
+                # Cancels come in crowds, and the caller sorts them out.
+                self._return_waiting()
+            case Order.FETCHED:
+                self._batches.note_fetched(*fields)
+                self._offer_files()
+            case Order.FORGET:
+                os.unlink(f"{self._folder}/{fields[0]}")
+            case Order.END:
+                self._exit_code = 0
+
+    def _tick(self, now: float) -> None:
+        while received := signal.sigtimedwait(_PASSED_SIGNALS, 0):
+            if received.si_signo == signal.SIGTERM:
+                self._exit_code = 128 + signal.SIGTERM
+            if self._running:
+                self._running.process.signal(received.si_signo)
+        for stream in self._streams.values():
+            stream.flush_if_stale()
+        is_late = self._waiting and now - self._waiting[0].arrived_at > _HELD_SECONDS_MAX
+        if is_late and self._caller.channel:
+            self._return_waiting()
+        if not (running := self._running):
+            if not self._waiting and now - self._caller.heard_at > _ALONE_SECONDS_MAX:
+                self._exit_code = self._exit_code or 0
+        elif running.process.has_exited():
+            self._end_call(running)
+        elif running.is_canceled and now - running.begun_at > ADVANCE_SECONDS:
+            running.is_canceled, self._is_stuck = False, True
+            self._caller.report(Report.STUCK)
+
+    def _held(self) -> list[int]:
+        running = [self._running.call] if self._running else []
+        return [call.number for call in (*running, *self._waiting)]
+
+    def _return_waiting(self) -> None:
+        if self._waiting:
+            self._caller.report(Report.RETURNED, [call.number for call in self._waiting])
+            self._waiting.clear()
+
+    def _begin_call(self) -> None:
+        if self._running or not self._waiting or self._is_stuck:
+            return
+        if self._caller.channel and self._caller.is_behind:
+            return
+        call = self._waiting.popleft()
+        process = self._processes.get(call.is_fresh)
+        if process and process.has_exited():
+            self._processes.pop(call.is_fresh).close()
+            process = None
+        process = process or self._fork(call.is_fresh)
+        self._running = _Running(call, process, time.monotonic())
+        self._caller.poll.register(process.outcomes, select.POLLIN)
+        process.begin(call.number, call.data)
+
+    def _end_call(self, running: _Running) -> None:
+        call, process, self._running = running.call, running.process, None
+        self._caller.poll.unregister(process.outcomes)
+        outcome, modules = process.outcome()
+        self._finish_lines()
+        # What a call does after the stop signal is no result: it may run again elsewhere.
+        if self._exit_code is None:
+            batch = 0
+            try:
+                if paths := self._written.take():
+                    batch = self._batches.add(paths, call.number, call.version)
+            except OSError as error:
+                outcome = (Ending.RAISED, pickle.dumps(error), "while copying the call's files")
+            seconds = time.monotonic() - running.begun_at
+            fields = (call.number, seconds, batch, outcome)
+            self._caller.report(Report.RESULT, *fields, content=outcome[1])
+            self._offer_files()
+        if not process.calls_left:
+            if modules or not self._waiting:
+                self._caller.flush()
+            self._processes.pop(call.is_fresh).close()
+            self._preloader.load(modules)
+            self._fork(call.is_fresh)
+            # The next call may need its memory or its GPU.
+            process.wait()
+
+    def _fork(self, is_fresh: bool) -> Process:
+        calls_max = 1 if is_fresh else self._settings["calls_per_process"] or sys.maxsize
+        self._processes[is_fresh] = Process(
+            self._folder, self._settings["initializer"], calls_max, self._preloader, self._leave
+        )
+        return self._processes[is_fresh]
+
+    def _leave(self) -> None:
+        """In a fork: gives up what is the worker's."""
+        self._caller.close_in_fork()
+        for process in self._processes.values():
+            process.close()
+        for stream in self._streams.values():
+            stream.redirect()
+        signal.pthread_sigmask(signal.SIG_SETMASK, ())
+
+    def _offer_files(self, is_last: bool = False) -> None:
+        if offer := self._batches.offer(is_last):
+            self._caller.report(Report.FILES, *offer)
+
+    def _finish_lines(self) -> None:
+        for reader, _ in self._printed.poll(0):
+            self._streams[reader].read()
+        for stream in self._streams.values():
+            stream.flush()
+
+    def _print(self, stream: str, data: bytes) -> None:
+        was_dropping = self._is_dropping_output
+        self._is_dropping_output = self._caller.is_behind and not self._caller.channel
+        if not self._is_dropping_output:
+            self._caller.report(Report.OUTPUT, stream, data, content=data)
+        elif not was_dropping:
+            self._say(f"output is missing here; see: client logs {os.environ['MAGPIE_TASK_ID']}")
+
+    def _say(self, line: str) -> None:
+        self._caller.report(Report.OUTPUT, "stderr", os.fsencode(f"magpie: {line}\n"))
+
+    def _end(self) -> None:
+        deadline = time.monotonic() + _EXIT_SECONDS_MAX
+        for process in self._processes.values():
+            process.close()
+            while not process.has_exited() and time.monotonic() < deadline:
+                self._printed.poll(_GATHER_SECONDS * 1000)
+                self._finish_lines()
+        self._finish_lines()
+        self._batches.add(self._written.take(), call=0, version=0)
+        self._offer_files(is_last=True)
+        self._caller.save()

@@ -1,0 +1,195 @@
+"""What standing workers must do as a local pool does."""
+
+import concurrent.futures
+import os
+import random
+import socket
+import subprocess
+import sys
+import time
+import weakref
+from concurrent.futures.process import BrokenProcessPool
+from pathlib import Path
+
+import joblib
+import numpy
+import pytest
+
+import magpie
+
+model = None
+
+
+@pytest.fixture
+def single(project, label):
+    executor = magpie.Executor(1, label=label, grace=0)
+    yield executor
+    executor.shutdown(cancel_futures=True)
+
+
+def task_of(executor):
+    return executor.submit(os.getenv, "MAGPIE_TASK_ID").result()
+
+
+def test_submit_forks_afresh_map_reuses_its_process_and_a_crash_fails_one_call(single):
+    def draw():
+        import numpy.random
+
+        sys.calls = getattr(sys, "calls", 0) + 1
+        return sys.calls, random.random(), numpy.random.rand()
+
+    first = task_of(single)
+    futures = [single.submit(draw) for _ in range(20)]
+    crash = single.submit(os._exit, 3)
+    futures += [single.submit(draw) for _ in range(20)]
+    assert [len({future.result()[n] for future in futures}) for n in range(3)] == [1, 40, 40]
+    assert isinstance(crash.exception(), BrokenProcessPool)
+    assert (crash.exception().exit_code, crash.task_id, futures[-1].task_id) == (3, first, first)
+    assert list(single.map(lambda _: draw()[0], range(3))) == [1, 2, 3]
+
+
+def test_an_initializer_sets_globals_once_in_each_process(project):
+    def load(first):
+        global model
+        model = [first]
+
+    def score(n):
+        model.append(n)
+        return model
+
+    with magpie.Executor(1, initializer=load, initargs=["m"], max_tasks_per_child=2) as cluster:
+        scores = [cluster.submit(score, n).result() for n in range(3)]
+    assert scores == [["m", 0], ["m", 0, 1], ["m", 2]]
+    with magpie.Executor(initializer=lambda: 1 / 0) as cluster:
+        with pytest.raises(BrokenProcessPool, match="ZeroDivisionError"):
+            cluster.submit(abs, 1).result()
+        with pytest.raises(BrokenProcessPool):
+            cluster.submit(abs, 1)
+
+
+@pytest.mark.parametrize("options", [{}, {"max_tasks_per_child": 1}, {"download": "out/*.bin"}])
+def test_a_file_is_at_home_before_its_name(project, options):
+    def write(n):
+        os.makedirs("out", exist_ok=True)
+        Path(f"out/{n}.bin").write_bytes(os.urandom(4 << 20))
+        Path("other").touch()
+        return f"out/{n}.bin"
+
+    with magpie.Executor(**options) as cluster:
+        assert [os.path.getsize(name) for name in cluster.map(write, range(3))] == [4 << 20] * 3
+    assert os.path.exists("other") == ("download" not in options)
+
+
+def test_calls_that_write_one_path_keep_all_versions(single, project, capsys):
+    def write(text):
+        Path("same").write_text(text)
+        with open("rows", "a") as rows:
+            rows.write(text)
+
+    list(single.map(write, "abc"))
+    assert sorted(path.read_text() for path in project.glob("same*")) == ["a", "b", "c"]
+    assert [path.read_text() for path in project.glob("rows*")] == ["abc"]
+    assert "several calls wrote same" in capsys.readouterr().err
+    single.submit(write, "d").result()
+    assert Path("same").read_text() == "d"
+
+
+def test_only_a_change_at_home_takes_a_new_worker(single):
+    with open("run.log", "w") as log:
+        first = task_of(single)
+        single.submit(Path("data").write_text, "old").result()
+        print("a line", file=log, flush=True)
+        assert task_of(single) == first
+    Path("data").write_text("new")
+    assert single.submit(Path("data").read_text).result() == "new"
+
+
+def test_an_error_and_a_line_come_at_once_and_results_are_freed(single, capsys, until):
+    for result in single.map(numpy.zeros, [100_000] * 3):
+        kept = weakref.ref(result)
+        del result
+        until(lambda kept=kept: kept() is None)
+    with pytest.raises(ValueError):
+        next(single.map(time.sleep, [-1] + [600] * 79))
+    single.submit(lambda: (print("begun"), time.sleep(600)))
+    until(lambda: "begun" in capsys.readouterr().out)
+
+
+def test_calls_behind_a_slow_one_go_to_another_worker(cluster):
+    cluster.submit(time.sleep, 0).result()
+    futures = [cluster.submit(time.sleep, seconds) for seconds in [600] + [0] * 20]
+    assert not concurrent.futures.wait(futures[1:], timeout=300).not_done
+    assert cluster._max_workers == 2
+
+
+def test_input_is_read_lazily(project):
+    numbers = iter(range(100))
+    with magpie.Executor() as cluster:
+        assert next(cluster.map(abs, numbers, buffersize=2)) == 0
+    assert next(numbers) == 3
+    parallel = joblib.Parallel(2, backend="magpie", return_as="generator", pre_dispatch=4)
+    results = parallel(joblib.delayed(time.sleep)(0 if n == 4 else 600) for n in numbers)
+    next(results)
+    with pytest.warns(match="cancelled"):
+        results.close()
+    assert next(numbers) <= 10
+
+
+def test_modules_on_pythonpath_and_ignored_ones_are_found(project, monkeypatch):
+    subprocess.run(["git", "init", "-q"], check=True)
+    Path(".gitignore").write_text("made*.py\n")
+    for path in map(Path, ["made.py", "src/made_too.py", "../library/far.py"]):
+        path.parent.mkdir(exist_ok=True)
+        path.write_text("n = 1")
+        monkeypatch.syspath_prepend(path.parent.resolve())
+    monkeypatch.setenv("PYTHONPATH", str(project.parent / "library"))
+    with magpie.Executor(1) as cluster:
+        assert sum(cluster.map(lambda name: __import__(name).n, ["made", "made_too", "far"])) == 3
+
+
+def test_asking_for_the_id_gives_a_call_its_own_task(cluster, client, until):
+    alone, other = cluster.submit(time.sleep, 600), cluster.submit(abs, -1)
+    client.cancel(until(lambda: alone.task_id))
+    assert isinstance(alone.exception(), magpie.TaskError)
+    assert other.result() == 1 and other.task_id != alone.task_id
+
+
+def test_a_line_says_why_no_worker_starts(project, capsys, until):
+    with magpie.Executor(gpus=1) as cluster:
+        future = cluster.submit(abs, 1)
+        assert "gpu" in until(lambda: capsys.readouterr().err).lower()
+        future.cancel()
+
+
+def test_a_busy_worker_gives_way(client, monkeypatch):
+    monkeypatch.setattr("magpie._standing.TURN_SECONDS", 0)
+    monkeypatch.setattr("magpie._cluster._FRESH_SECONDS", 0)
+    with magpie.Executor(cpus=2) as cluster:
+        results = cluster.map(time.sleep, [0.1] * 6000)
+        next(results)
+        assert client.wait(client.submit(["true"], cpus=1), timeout=300).state == "complete"
+        results.close()
+
+
+def test_a_worker_serves_nobody_without_the_secret(single, client):
+    task = client.status(task_of(single))
+    words = client.command_line("forward", task.id, f"0:{task.command[-1]}")
+    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as forward:
+        try:
+            port = int(forward.stdout.readline().rpartition(":")[2])
+            with socket.create_connection(("127.0.0.1", port)) as connection:
+                connection.sendall(bytes(64))
+                assert len(connection.makefile("rb").read(65)) == 64
+        finally:
+            forward.kill()
+
+
+def test_a_restart_of_the_daemon_repeats_and_loses_nothing(single, daemon, capsys):
+    results = single.map(lambda n: print(n) or time.sleep(0.02) or bytes([n]) * 70_000, range(50))
+    first = next(results)
+    daemon.stop()
+    late = single.submit(abs, -1)
+    daemon.start()
+    assert [first, *results] == [bytes([n]) * 70_000 for n in range(50)]
+    assert late.result() == 1
+    assert capsys.readouterr().out.split() == [str(n) for n in range(50)]
