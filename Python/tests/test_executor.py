@@ -41,12 +41,11 @@ def test_a_call_runs_in_a_container_with_the_environment_and_local_classes(clust
     assert capsys.readouterr().out == "moving\n"
 
 
-def test_map_is_one_array(cluster, client, label):
+def test_map_shares_a_worker_for_each_slot(cluster, client, label):
     squares = cluster.map(lambda a, b: a * b, range(1000), range(2000))
     assert list(squares) == [n * n for n in range(1000)]
     assert list(cluster.map(abs, [])) == []
-    (task,) = client.list(label=label)
-    assert sum(task.json["array"]["counts"].values()) == 8
+    assert len(client.list(label=label)) in (1, 2)
 
 
 def test_a_timeout_is_for_each_call(project):
@@ -55,9 +54,13 @@ def test_a_timeout_is_for_each_call(project):
         assert list(members) == list("012345678")
 
 
-def test_results_of_map_come_before_the_array_ends(cluster, client, label):
-    results = cluster.map(time.sleep, [0, 600])
+@pytest.mark.parametrize("own", [None, 1])
+def test_results_of_map_come_before_its_task_ends(client, until, own):
+    label = f"own={own}"
+    cluster = magpie.Executor(1, max_tasks_per_child=own, label=label, grace=0)
+    results = cluster.map(lambda n: print(n) or time.sleep(n), [0, 600])
     assert next(results) is None
+    until(lambda: own or "600" in client.logs(client.list(label=label)[0].id))
     results.close()
     cluster.shutdown()
     assert [task.state for task in client.list(label=label)] == ["canceled"]
@@ -185,17 +188,19 @@ def test_a_cancel_from_outside_is_an_error(cluster, client, until):
 @pytest.mark.parametrize(
     ("program", "number"),
     [
-        ("with cluster: list(cluster.map(time.sleep, [600] * 3))", signal.SIGINT),
-        ("concurrent.futures.wait([cluster.submit(time.sleep, 600)])", signal.SIGINT),
-        ("list(cluster.map(time.sleep, [600] * 3))", signal.SIGKILL),
+        ("with cluster: list(cluster.map(sleep, [600] * 3))", signal.SIGINT),
+        ("concurrent.futures.wait([cluster.submit(sleep, 600)])", signal.SIGINT),
+        ("list(cluster.map(sleep, [600] * 3))", signal.SIGKILL),
     ],
 )
 def test_tasks_end_with_python(client, until, program, number):
     label = f"program={os.urandom(4).hex()}"
-    prelude = f"import concurrent.futures, magpie, time; cluster = magpie.Executor({label=})\n"
+    prelude = f"import concurrent.futures, magpie, time; cluster = magpie.Executor(1, {label=})\n"
+    prelude += "def sleep(seconds): print('begun'); time.sleep(seconds)\n"
     with subprocess.Popen([sys.executable, "-c", prelude + program]) as python:
         try:
             (task,) = until(lambda: client.list(label=label, state="running"))
+            until(lambda: "begun" in client.logs(task.id))
         finally:
             python.send_signal(number)
     assert client.wait(task.id, timeout=300).state == "canceled"
@@ -206,25 +211,26 @@ def test_a_wrong_option_is_named(project):
         magpie.Executor(detach=True)
     with pytest.raises(TypeError, match="each call runs on one node"):
         magpie.Executor(nodes=2)
-    with magpie.Executor(memroy="1G") as cluster, pytest.raises(magpie.ClientError, match="memroy"):
+    with pytest.raises(magpie.ClientError, match="memroy"):
+        magpie.Executor(memroy="1G")
+    with magpie.Executor(memory="x") as cluster, pytest.raises(magpie.ClientError, match="memory"):
         cluster.submit(abs, 1).result()
 
 
 @pytest.mark.parametrize("batch_size", ["auto", 3])
-def test_joblib_makes_one_array(client, batch_size):
+def test_joblib_shares_a_worker_for_each_slot(client, batch_size):
     label = f"batch={batch_size}"
     with joblib.parallel_config(backend="magpie", label=label):
         parallel = joblib.Parallel(n_jobs=-1, batch_size=batch_size)
         results = parallel(joblib.delayed(lambda n: (n, os.getcwd()))(n) for n in range(100))
     assert results == [(n, "/work") for n in range(100)]
-    assert len(client.list(label=label)) == 1
+    assert len(client.list(label=label)) in (1, 2)
 
 
-def test_joblib_goes_on_past_a_full_array(client, label, monkeypatch):
-    monkeypatch.setattr("magpie._joblib.ARRAY_CALLS_MAX", 4)
-    with joblib.parallel_config(backend="magpie", label=label):
+def test_joblib_makes_one_array_of_calls_that_need_their_own_task(client, label):
+    with joblib.parallel_config(backend="magpie", label=label, timeout="1h"):
         assert joblib.Parallel(-1)(joblib.delayed(abs)(-n) for n in range(10)) == list(range(10))
-    assert len(client.list(label=label)) > 1
+    assert [task.json["array"]["members"] for task in client.list(label=label)] == [10]
 
 
 def test_an_exception_in_joblib_cancels_the_rest(client, label):

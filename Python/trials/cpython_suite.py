@@ -1,6 +1,8 @@
 """CPython's tests of `ProcessPoolExecutor`, with Magpie's executor in its place."""
 
 import multiprocessing
+from functools import partial
+from types import SimpleNamespace
 from typing import Any
 
 from test import test_concurrent_futures as suite
@@ -9,10 +11,13 @@ import magpie
 
 
 class Executor(magpie.Executor):
-    """Has the two things of a local pool that the tests' own set-up uses."""
+    """Shows its own parts under the private names by which the tests look into a local pool."""
 
     def __init__(self, *arguments: Any, mp_context: object = None, **options: Any) -> None:
         super().__init__(*arguments, **options)
+        self._processes = self._pool._threads
+        self._executor_manager_thread = SimpleNamespace(join=self._pool._wait)
+        self._call_queue = SimpleNamespace(join_thread=self._pool._wait)
 
     @property
     def _broken(self) -> object:
@@ -31,6 +36,7 @@ def run_python(flag: str, program: str, run: Any = suite.assert_python_ok) -> An
 
 
 suite.assert_python_ok = run_python
+suite.futures = SimpleNamespace(**{**vars(suite.futures), "ProcessPoolExecutor": partial(Executor)})
 for name in (
     "InitializerMixin",
     "FailingInitializerMixin",

@@ -1,6 +1,6 @@
 """Run Python functions and commands on a Magpie cluster, through the `client` program."""
 
-from typing import Any
+import importlib
 
 from ._imports import when_imported
 from .client import Client, Task
@@ -19,18 +19,5 @@ __all__ = [
     "TaskError",
 ]
 
-
-def _joblib_backend(**options: Any) -> Any:
-    from ._joblib import Backend
-
-    return Backend(**options)
-
-
-def _register_backend() -> None:
-    import joblib
-
-    joblib.register_parallel_backend("magpie", _joblib_backend)
-
-
 # joblib imports NumPy, which takes several times as long as this package.
-when_imported("joblib", _register_backend)
+when_imported("joblib", lambda: importlib.import_module("._joblib", __name__))

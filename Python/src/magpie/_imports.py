@@ -7,7 +7,7 @@ from types import ModuleType
 from typing import Any
 
 
-def when_imported(name: str, action: Callable[[], None]) -> None:
+def when_imported(name: str, action: Callable[[], object]) -> None:
     """Calls `action` now if the module is loaded, and otherwise at the end of its import."""
     if sys.modules.get(name):
         action()
@@ -16,7 +16,7 @@ def when_imported(name: str, action: Callable[[], None]) -> None:
 
 
 class _Finder:
-    def __init__(self, name: str, action: Callable[[], None]) -> None:
+    def __init__(self, name: str, action: Callable[[], object]) -> None:
         self._name = name
         self._action = action
 
@@ -36,7 +36,7 @@ class _Finder:
 class _Loader:
     """Stands in for a module's loader until the module runs."""
 
-    def __init__(self, spec: ModuleSpec, action: Callable[[], None]) -> None:
+    def __init__(self, spec: ModuleSpec, action: Callable[[], object]) -> None:
         self._spec = spec
         self._loader: Any = spec.loader
         self._action = action

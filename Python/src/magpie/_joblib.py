@@ -2,12 +2,13 @@
 
 import contextlib
 import os
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from joblib._parallel_backends import AutoBatchingMixin
-from joblib.parallel import ParallelBackendBase
+from joblib._parallel_backends import AutoBatchingMixin, FallbackToBackend, SequentialBackend
+from joblib.parallel import ParallelBackendBase, register_parallel_backend
 
 from ._cluster import Cluster
 from ._loop import Loop
@@ -30,13 +31,17 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         super().__init__(nesting_level=nesting_level)
         self._options = self._keywords = options
         self._lock = threading.RLock()
-        self._executor: Executor | None = None
+        # joblib's own backends have their pool under this name.
+        self._workers: Executor | None = None
         self._purpose: object = None
         self._loop: Loop | None = None
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         if n_jobs == 0:
             raise ValueError("n_jobs == 0 in Parallel has no meaning")
+        # The outer loop may hold all the room for which an inner one would wait.
+        if "_magpie_worker" in sys.modules:
+            return 1
         if n_jobs is not None and n_jobs > 0:
             return n_jobs
         slots = Cluster(self._options.get("node"), {"cpus": 1, **self._options}).slots()
@@ -46,12 +51,14 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
     def configure(self, n_jobs: int | None = 1, parallel: Any = None, **given: Any) -> int:
         self.parallel = parallel
         count = self.effective_n_jobs(n_jobs)
+        if count == 1:
+            raise FallbackToBackend(SequentialBackend(nesting_level=self.nesting_level))
         own: dict[str, Any] = {
             name: given[name] for name in ("initializer", "initargs") if name in given
         }
         limit = None if n_jobs in (None, -1) else count
         self._keywords = {"max_workers": limit, **self._options, **own}
-        if count > 1 and self._current_loop().is_array and parallel is not None:
+        if self._current_loop().is_array and parallel is not None:
             parallel.pre_dispatch = "all"
         return count
 
@@ -62,10 +69,13 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         return 1 if self._current_loop().is_array else int(super().compute_batch_size())
 
     def submit(self, func: Any, callback: Callable[[Any], None]) -> Future[Any]:
-        call = Call(_run_batch, (func.items,), {}, name_of(func.items[0][0]))
-        if not (self._keywords.get("image") or self._keywords.get("rootfs")):
-            # The batch itself also sets the backend for nested loops, but an image may lack joblib.
-            call = call._replace(function=func, arguments=())
+        call = Call(_run_batch, (func,), {}, name_of(func.items[0][0]))
+        if self._keywords.get("image") or self._keywords.get("rootfs"):
+            # An image may lack joblib and this package, and a lambda is pickled by value.
+            call = call._replace(
+                function=lambda items: [f(*args, **kwargs) for f, args, kwargs in items],
+                arguments=(func.items,),
+            )
         try:
             (future,) = self._current_loop().add([call])
         except Exception as error:
@@ -91,6 +101,8 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
     def abort_everything(self, ensure_ready: bool = True) -> None:
         if executor := self._release():
             executor.shutdown(cancel_futures=True)
+        if ensure_ready:
+            self._current_loop()
 
     def terminate(self) -> None:
         self.reset_batch_stats()
@@ -101,19 +113,23 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
 
     def _release(self) -> Executor | None:
         with self._lock:
-            executor, self._executor, self._loop = self._executor, None, None
+            executor, self._workers, self._loop = self._workers, None, None
         return executor
 
     def _current_loop(self) -> Loop:
         with self._lock:
-            if not self._executor:
+            if not self._workers:
                 words = flags({**self._keywords, "initargs": None})
                 self._purpose = (os.getpid(), os.getcwd(), *words, *os.environ.items())
-                self._executor = _spare.pop(self._purpose, None) or Executor(**self._keywords)
+                self._workers = _spare.pop(self._purpose, None) or Executor(**self._keywords)
                 _spare.clear()
-            self._loop = self._loop or self._executor._loop(chunksize=1)
+            self._loop = self._loop or self._workers._loop(chunksize=1)
             return self._loop
 
 
-# A lambda is pickled by value, so that the task needs no `magpie`.
-_run_batch = lambda items: [f(*args, **kwargs) for f, args, kwargs in items]  # noqa: E731
+def _run_batch(batch: Callable[[], object]) -> object:
+    """To find this function, a worker imports this module, and so knows the backend's name."""
+    return batch()
+
+
+register_parallel_backend("magpie", Backend)

@@ -2,6 +2,7 @@
 
 import atexit
 import itertools
+import logging
 import math
 import os
 import sys
@@ -188,6 +189,10 @@ class Pool:
             self._cluster.say_once(f"magpie: no more workers are started: {error}", "false start")
 
     def note_broken(self, error: BaseException) -> None:
+        if not self.breakage:
+            # As in a local pool, since the program may never ask for a result.
+            logger = logging.getLogger("concurrent.futures")
+            logger.critical("Exception in initializer:", exc_info=error)
         self.breakage = error
         self._fail_waiting(error)
 

@@ -1,5 +1,7 @@
 """The errors that this package raises."""
 
+from concurrent.futures.process import _RemoteTraceback
+
 
 class MagpieError(Exception):
     """The base of all errors of this package."""
@@ -22,5 +24,5 @@ class RemoteError(MagpieError):
     """Stands in for an exception that could not be pickled or unpickled."""
 
 
-class RemoteTraceback(Exception):
-    """The cause of every exception from a task. Its text is the traceback there."""
+#: The cause of every exception from a task, as in a local pool. Its text is the traceback there.
+RemoteTraceback = _RemoteTraceback

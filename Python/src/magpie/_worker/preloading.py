@@ -24,10 +24,10 @@ class Preloader:
         self._has_set_variables = False
         self._putenv, os.putenv = os.putenv, self._note_variable
 
-    def load(self, names: list[str]) -> None:
-        """In the worker: imports what a fork has reported."""
+    def load(self, names: list[str]) -> bool:
+        """In the worker: imports what a fork has reported. Returns whether any was new."""
         if not (names := [name for name in names if name not in self._tried]):
-            return
+            return False
         self._tried.update(names)
         for name in names:
             # The next fork that needs the module meets the error itself.
@@ -42,6 +42,7 @@ class Preloader:
         warnings.filterwarnings("ignore", category=DeprecationWarning, module=__package__ or "")
         self._count = len(sys.modules)
         gc.freeze()
+        return True
 
     def reseed(self) -> None:
         """In a fork: keeps it from drawing the same numbers as all others."""

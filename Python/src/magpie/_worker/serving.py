@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from .caller import Caller
+from .forks import Forks
 from .outputs import Batches, WrittenFiles
-from .preloading import Preloader
 from .printing import Stream
 from .process import Process
 from .protocol import ADVANCE_SECONDS, BATCHES, HEARTBEAT_SECONDS, Ending, Order, Report, Settings
@@ -30,6 +30,8 @@ _TICK_SECONDS = 0.05
 _EXIT_SECONDS_MAX = 10.0
 # What `client kill` sends is meant for the call.
 _PASSED_SIGNALS = {signal.SIGHUP, signal.SIGINT, signal.SIGTERM, signal.SIGUSR1, signal.SIGUSR2}
+# Without the wrapper that makes enums, which costs a fork many pages.
+_set_mask = sys.modules["_signal"].pthread_sigmask
 
 
 class _Call(NamedTuple):
@@ -53,7 +55,6 @@ class Server:
 
     def __init__(self, folder: str, settings: Settings, listener: socket.socket, secret: bytes):
         self._folder = folder
-        self._settings = settings
         self._caller = Caller(listener, secret, folder, self._held)
         self._written = WrittenFiles(settings["downloads"])
         self._batches = Batches(f"{folder}/{BATCHES}", self._say)
@@ -63,11 +64,9 @@ class Server:
             self._printed.register(reader, select.POLLIN)
             self._caller.poll.register(reader, select.POLLIN)
         self._is_dropping_output = False
-        self._preloader = Preloader()
+        self._forks = Forks(folder, settings, self._leave)
         self._waiting: deque[_Call] = deque()
         self._running: _Running | None = None
-        # By whether they are for a fresh call.
-        self._processes: dict[bool, Process] = {}
         self._is_stuck = False
         self._exit_code: int | None = None
 
@@ -159,11 +158,7 @@ class Server:
         if self._caller.channel and self._caller.is_behind:
             return
         call = self._waiting.popleft()
-        process = self._processes.get(call.is_fresh)
-        if process and process.has_exited():
-            self._processes.pop(call.is_fresh).close()
-            process = None
-        process = process or self._fork(call.is_fresh)
+        process = self._forks.next(call.is_fresh)
         self._running = _Running(call, process, time.monotonic())
         self._caller.poll.register(process.outcomes, select.POLLIN)
         process.begin(call.number, call.data)
@@ -172,6 +167,7 @@ class Server:
         call, process, self._running = running.call, running.process, None
         self._caller.poll.unregister(process.outcomes)
         outcome, modules = process.outcome()
+        seconds = time.monotonic() - running.begun_at
         self._finish_lines()
         # What a call does after the stop signal is no result: it may run again elsewhere.
         if self._exit_code is None:
@@ -181,34 +177,20 @@ class Server:
                     batch = self._batches.add(paths, call.number, call.version)
             except OSError as error:
                 outcome = (Ending.RAISED, pickle.dumps(error), "while copying the call's files")
-            seconds = time.monotonic() - running.begun_at
             fields = (call.number, seconds, batch, outcome)
             self._caller.report(Report.RESULT, *fields, content=outcome[1])
             self._offer_files()
         if not process.calls_left:
             if modules or not self._waiting:
                 self._caller.flush()
-            self._processes.pop(call.is_fresh).close()
-            self._preloader.load(modules)
-            self._fork(call.is_fresh)
-            # The next call may need its memory or its GPU.
-            process.wait()
-
-    def _fork(self, is_fresh: bool) -> Process:
-        calls_max = 1 if is_fresh else self._settings["calls_per_process"] or sys.maxsize
-        self._processes[is_fresh] = Process(
-            self._folder, self._settings["initializer"], calls_max, self._preloader, self._leave
-        )
-        return self._processes[is_fresh]
+            self._forks.replace(call.is_fresh, modules, seconds)
 
     def _leave(self) -> None:
         """In a fork: gives up what is the worker's."""
         self._caller.close_in_fork()
-        for process in self._processes.values():
-            process.close()
         for stream in self._streams.values():
             stream.redirect()
-        signal.pthread_sigmask(signal.SIG_SETMASK, ())
+        _set_mask(signal.SIG_SETMASK, ())
 
     def _offer_files(self, is_last: bool = False) -> None:
         if offer := self._batches.offer(is_last):
@@ -233,11 +215,9 @@ class Server:
 
     def _end(self) -> None:
         deadline = time.monotonic() + _EXIT_SECONDS_MAX
-        for process in self._processes.values():
-            process.close()
-            while not process.has_exited() and time.monotonic() < deadline:
-                self._printed.poll(_GATHER_SECONDS * 1000)
-                self._finish_lines()
+        while not self._forks.end() and time.monotonic() < deadline:
+            self._printed.poll(_GATHER_SECONDS * 1000)
+            self._finish_lines()
         self._finish_lines()
         self._batches.add(self._written.take(), call=0, version=0)
         self._offer_files(is_last=True)

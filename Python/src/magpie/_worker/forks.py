@@ -1,0 +1,79 @@
+"""The processes that wait for calls."""
+
+import sys
+from collections import deque
+from collections.abc import Callable
+
+from .preloading import Preloader
+from .process import Process
+from .protocol import Settings
+
+# After a fork, the worker pays for each page that it writes. Forks in a row share that cost.
+_SPARES_MAX = 12
+# For a longer call that does not matter, and the next may need its memory or its GPU.
+_QUICK_SECONDS = 0.01
+
+
+class Forks:
+    """One that is reused, and some that make one call each. All begin with `prepare`."""
+
+    def __init__(self, folder: str, settings: Settings, prepare: Callable[[], None]) -> None:
+        self._folder = folder
+        self._settings = settings
+        self._prepare = prepare
+        self._preloader = Preloader()
+        # By whether they are for a fresh call.
+        self._ready: dict[bool, deque[Process]] = {True: deque(), False: deque()}
+        self._exiting: list[Process] = []
+        self._quick_count = 0
+
+    def next(self, is_fresh: bool) -> Process:
+        ready = self._ready[is_fresh]
+        while ready and ready[0].has_exited():
+            ready.popleft().close()
+        if not ready:
+            self._fork(is_fresh)
+        return ready[0]
+
+    def replace(self, is_fresh: bool, modules: list[str], seconds: float) -> None:
+        """The process has made its last call, in this time and with these imports."""
+        ready = self._ready[is_fresh]
+        used = self._dismiss(ready)
+        self._quick_count = self._quick_count + 1 if is_fresh and seconds < _QUICK_SECONDS else 0
+        if not self._quick_count:
+            used.wait()
+        if self._preloader.load(modules):
+            while ready:
+                self._dismiss(ready)
+        if not ready:
+            self._reap()
+            for _ in range(min(self._quick_count + 1, _SPARES_MAX)):
+                self._fork(is_fresh)
+
+    def end(self) -> bool:
+        """Has all exit, and returns whether they have."""
+        for ready in self._ready.values():
+            while ready:
+                self._dismiss(ready)
+        self._reap()
+        return not self._exiting
+
+    def _dismiss(self, ready: deque[Process]) -> Process:
+        self._exiting.append(process := ready.popleft())
+        process.close()
+        return process
+
+    def _reap(self) -> None:
+        self._exiting = [process for process in self._exiting if not process.has_exited()]
+
+    def _fork(self, is_fresh: bool) -> None:
+        calls_max = 1 if is_fresh else self._settings["calls_per_process"] or sys.maxsize
+        initializer = self._settings["initializer"]
+        process = Process(self._folder, initializer, calls_max, self._preloader, self._leave)
+        self._ready[is_fresh].append(process)
+
+    def _leave(self) -> None:
+        for ready in self._ready.values():
+            for process in ready:
+                process.close()
+        self._prepare()
