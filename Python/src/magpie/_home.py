@@ -4,7 +4,9 @@ import contextlib
 import os
 import re
 import subprocess
+import sys
 import threading
+import time
 from collections import Counter
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -14,6 +16,8 @@ from ._environment import Environment
 from ._worker.watching import Watch
 
 _UNSENT = (".git", ".magpie", "__pycache__", ".ipynb_checkpoints")
+# The least time between two questions to Git.
+_GIT_SECONDS = 1.0
 # The ending of a task's file that was saved beside a local one.
 _BESIDE = re.compile(r"\.task(\.\d+)?$")
 
@@ -33,6 +37,9 @@ class Home:
     def __init__(self, environment: Environment) -> None:
         self._environment = environment
         self._lock = threading.RLock()
+        #: What has outdated the workers last, for a message.
+        self.last_changed = "the environment"
+        self._ask_git_at = 0.0
         self._watch: Watch | None = None
         self._ignored: set[str] = set()
         self._arriving: Counter[str] = Counter()
@@ -66,7 +73,7 @@ class Home:
             is_current = version >= self._last_change
             self._version += 1
             if any(self._is_sent(self._environment.folder / path) for path in paths):
-                self._last_change = self._version
+                self._last_change, self.last_changed = self._version, paths[0]
             return Moment(self._version, self._version if is_current else version)
 
     def close(self) -> None:
@@ -77,22 +84,32 @@ class Home:
 
     def _look(self) -> None:
         if not self._environment.refresh() and self._watch:
-            changes = self._watch.changes()
-            if not changes or all(_BESIDE.sub("", path) in self._arriving for path in changes):
+            if not (changes := self._watch.changes()) or not (edits := self._edits(changes)):
                 return
-            if any(path.endswith(("/.gitignore", "/.magpieignore")) for path in changes):
+            self.last_changed = edits[0]
+            if any(path.endswith(("/.gitignore", "/.magpieignore")) for path in edits):
                 self._begin_watch()
         else:
             self._begin_watch()
         self._version += 1
         self._last_change = self._last_edit = self._version
 
+    def _edits(self, changes: set[str]) -> list[str]:
+        paths = [path for path in changes if _BESIDE.sub("", path) not in self._arriving]
+        # Git names only the ignored files that exist.
+        if paths and time.monotonic() >= self._ask_git_at:
+            self._ask_git()
+            self._ask_git_at = time.monotonic() + _GIT_SECONDS
+        return [path for path in paths if self._is_sent(Path(path))]
+
+    def _ask_git(self) -> None:
+        if self._environment.sends_folder:
+            self._ignored = _ignored(self._environment.folder, self._environment.sources())
+
     def _begin_watch(self) -> None:
         self.close()
-        sources = self._environment.sources()
-        if self._environment.sends_folder:
-            self._ignored = _ignored(self._environment.folder, sources)
-        self._watch = Watch(map(str, sources), self._skips, _is_log)
+        self._ask_git()
+        self._watch = Watch(map(str, self._environment.sources()), self._skips, _is_log)
 
     def _is_sent(self, path: Path) -> bool:
         sources = self._environment.sources()
@@ -124,11 +141,13 @@ def _ignored(folder: Path, sources: Sequence[Path]) -> set[str]:
         return set()
     paths = (folder / os.fsdecode(name) for name in listed.split(b"\0") if name)
     uploads = sources[1:]
+    on_path = [Path(entry).resolve() for entry in sys.path]
     return {
         str(path)
         for path in paths
         if path.suffix not in (".py", ".so")
         and not os.path.exists(path / "__init__.py")
+        and not any(entry.is_relative_to(path) for entry in on_path)
         and not any(map(path.is_relative_to, uploads))
         and not any(os.path.exists(place / ".magpieignore") for place in (path, *path.parents))
     }

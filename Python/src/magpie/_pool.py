@@ -30,6 +30,8 @@ from .future import Future
 TASKS_MAX = 256
 # After this many workers in a row have ended before they took a call, the waiting calls fail.
 _FALSE_STARTS_MAX = 3
+# When changed files have replaced each worker more often than this, a line says so.
+_OUTDATED_QUIET_MAX = 4
 
 _open: set["Pool"] = set()
 
@@ -55,7 +57,7 @@ class Pool:
         # Those that take calls, and which of them have none.
         self._serving: set[Holder] = set()
         self._idle: dict[Holder, None] = {}
-        self._false_starts = 0
+        self._starts = self._false_starts = self._outdated = 0
         self._will: LastWill | None = None
         self._is_closed = False
         self._is_canceled = False
@@ -137,7 +139,7 @@ class Pool:
             if self._queued is not worker:
                 return worker.retire()
         if self._queue and not self._serving:
-            self._cluster.say_once(line, topic=kind)
+            self._cluster.say_once(line, topic=f"{kind} {self._starts}")
 
     def take(self, worker: Holder, version: int, holding: Holding, channel: Channel) -> None:
         """Gives a worker its next calls. It is retired if they need newer files than it has."""
@@ -145,7 +147,7 @@ class Pool:
             if worker not in self._serving:
                 self._forget(worker)
                 self._serving.add(worker)
-                self._false_starts = 0
+                self._starts, self._false_starts = self._starts + 1, 0
             self._idle.pop(worker, None)
             load = holding.load
             count = len(self._queue) - (len(self._idle) if load else 0)
@@ -153,7 +155,7 @@ class Pool:
             for call in calls:
                 holding.send(call, channel)
             if (first := self._queue.first()) and first.moment.needed > version:
-                worker.retire()
+                self._replace(worker)
             elif not calls and not load:
                 self._idle[worker] = None
                 if self._is_closed or self._jobs:
@@ -220,6 +222,17 @@ class Pool:
             worker = StandingWorker(self, self._cluster, self._workspace, first.packed.name)
             self._starting.add(worker)
             self._start(worker)
+
+    def _replace(self, worker: Holder) -> None:
+        worker.retire()
+        self._outdated += 1
+        if self._outdated > _OUTDATED_QUIET_MAX * min(self._max_workers or TASKS_MAX, self._slots):
+            self._cluster.say_once(
+                f"magpie: workers keep being replaced, since files change between calls, such as "
+                f"{self._workspace.home.last_changed}; for speed, have Git ignore those that calls "
+                "do not read, or keep them in another folder",
+                topic="outdated",
+            )
 
     def _has_room(self, default: int) -> bool:
         return len(self._threads) < min(self._max_workers or default, TASKS_MAX)

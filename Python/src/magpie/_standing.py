@@ -107,6 +107,8 @@ class StandingWorker:
     def fail(self, error: Exception) -> None:
         if not self._instance:
             self._pool.note_false_start(error, is_final=True)
+        elif not self._is_wanted():
+            self._cluster.say_once(f"magpie: worker {self.task_id} failed: {error!r}")
         for future in self.futures():
             fail(future, error)
 

@@ -25,4 +25,4 @@ class RemoteError(MagpieError):
 
 
 #: The cause of every exception from a task, as in a local pool. Its text is the traceback there.
-RemoteTraceback = _RemoteTraceback
+RemoteTraceback: type[Exception] = _RemoteTraceback

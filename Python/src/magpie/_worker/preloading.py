@@ -6,11 +6,13 @@ import importlib
 import os
 import site
 import sys
+import threading
 import warnings
 from types import FrameType
 from typing import Any
 
 _LIBRARY = os.path.dirname(os.__file__)
+_GPUS = ("/dev/nvidia", "/dev/kfd", "/dev/dri/", "/dev/dxg")
 
 
 class Preloader:
@@ -56,7 +58,7 @@ class Preloader:
     def imported(self) -> list[str]:
         """In a fork: the modules to report."""
         # A variable such as OMP_NUM_THREADS counts only if it is set before the import.
-        if len(sys.modules) == self._count or self._has_set_variables:
+        if len(sys.modules) == self._count or self._has_set_variables or not _can_fork():
             return []
         return [
             name
@@ -71,3 +73,9 @@ class Preloader:
         if frame and not frame.f_code.co_filename.startswith(self._installed):
             self._has_set_variables |= frame.f_globals.get("__package__") != __package__
         self._putenv(name, value)
+
+
+def _can_fork() -> bool:
+    """An import may have started a thread or opened a GPU, and neither works in a fork."""
+    files = (os.path.realpath(f"/proc/self/fd/{name}") for name in os.listdir("/proc/self/fd"))
+    return threading.active_count() == 1 and not any(file.startswith(_GPUS) for file in files)
