@@ -3,6 +3,7 @@
 import concurrent.futures
 import os
 import random
+import re
 import socket
 import subprocess
 import sys
@@ -94,6 +95,16 @@ def test_calls_that_write_one_path_keep_all_versions(single, project, capsys):
     assert Path("same").read_text() == "d"
 
 
+def test_a_later_worker_keeps_the_version_of_an_earlier_one(single, project, until):
+    single.submit(Path("same").write_text, "a")
+    stuck = single.submit(time.sleep, 600)
+    last = single.submit(Path("same").write_text, "b")
+    until(lambda: stuck.running() and Path("same").exists())
+    stuck.cancel()
+    last.result()
+    assert sorted(path.read_text() for path in project.glob("same*")) == ["a", "b"]
+
+
 def test_only_a_change_at_home_takes_a_new_worker(single):
     with open("run.log", "w") as log:
         first = task_of(single)
@@ -154,11 +165,21 @@ def test_asking_for_the_id_gives_a_call_its_own_task(cluster, client, until):
     assert other.result() == 1 and other.task_id != alone.task_id
 
 
+def test_a_call_that_kills_its_whole_task_fails_alone(single):
+    def work(n):
+        return os.kill(os.getppid(), 9) if n == 10 else n
+
+    futures = [single.submit(work, n) for n in range(20)]
+    assert [n for n, future in enumerate(futures) if future.exception()] == [10]
+
+
 def test_a_line_says_why_no_worker_starts(project, capsys, until):
     with magpie.Executor(gpus=1) as cluster:
         future = cluster.submit(abs, 1)
-        assert "gpu" in until(lambda: capsys.readouterr().err).lower()
-        future.cancel()
+        try:
+            until(lambda: re.search("no worker can start.*gpu", capsys.readouterr().err, re.I))
+        finally:
+            future.cancel()
 
 
 def test_a_busy_worker_gives_way(client, monkeypatch):

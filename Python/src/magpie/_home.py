@@ -7,15 +7,18 @@ import subprocess
 import sys
 import threading
 import time
-from collections import Counter
-from collections.abc import Callable, Sequence
+from collections import Counter, OrderedDict
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
 from ._environment import Environment
+from ._worker.protocol import Content
 from ._worker.watching import Watch
 
 _UNSENT = (".git", ".magpie", "__pycache__", ".ipynb_checkpoints")
+# How many of the latest files that calls wrote a new worker is told of.
+_WRITTEN_MAX = 50_000
 # The least time between two questions to Git.
 _GIT_SECONDS = 1.0
 # The ending of a task's file that was saved beside a local one.
@@ -41,6 +44,7 @@ class Home:
         self.last_changed = "the environment"
         self._ask_git_at = 0.0
         self._watch: Watch | None = None
+        self._written: OrderedDict[str, tuple[int, Content]] = OrderedDict()
         self._ignored: set[str] = set()
         self._arriving: Counter[str] = Counter()
         self._version = self._last_change = self._last_edit = 0
@@ -56,13 +60,26 @@ class Home:
             self._look()
             return Moment(start.version, max(start.needed, self._last_edit))
 
-    def receive(self, paths: Sequence[str], copy: Callable[[], None], version: int) -> Moment:
+    def written(self) -> dict[str, tuple[int, Content]]:
+        """The files that calls have written, each with the first version that can have it."""
+        with self._lock:
+            return dict(self._written)
+
+    def receive(
+        self, paths: Mapping[str, Content | None], copy: Callable[[], None], version: int
+    ) -> Moment:
         """Has `copy` fetch files from a worker at `version`; `needed` is its version afterwards."""
         names = {name for path in map(Path, paths) for name in (path, *path.parents)}
         arriving = Counter(str(self._environment.folder / name) for name in names)
         with self._lock:
             self._look()
             self._arriving += arriving
+            for path, content in paths.items():
+                if content:
+                    self._written[path] = (self._version + 1, content)
+                    self._written.move_to_end(path)
+            while len(self._written) > _WRITTEN_MAX:
+                self._written.popitem(last=False)
         try:
             copy()
         finally:
@@ -73,7 +90,7 @@ class Home:
             is_current = version >= self._last_change
             self._version += 1
             if any(self._is_sent(self._environment.folder / path) for path in paths):
-                self._last_change, self.last_changed = self._version, paths[0]
+                self._last_change, self.last_changed = self._version, min(paths)
             return Moment(self._version, self._version if is_current else version)
 
     def close(self) -> None:

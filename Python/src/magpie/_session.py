@@ -12,7 +12,7 @@ from ._outcomes import error_of, fail, settle
 from ._processes import show
 from ._task import WorkerTask
 from ._worker.channel import Channel, Message
-from ._worker.protocol import BATCHES, RESULTS, UNSENT, Ending, Order, Report
+from ._worker.protocol import BATCHES, RESULTS, UNSENT, Content, Ending, Order, Report
 from ._workspace import Workspace
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ class Session:
         self._serial = 0
         self._is_confirmation_due = False
         self._orders: deque[Message] = deque()
-        self._offers: deque[tuple[int, list[str]]] = deque()
+        self._offers: deque[tuple[int, dict[str, Content | None]]] = deque()
         self._fetched = (Order.FETCHED, 0, 0)
         decoder = codecs.getincrementaldecoder("utf-8")
         self._decoders = {"stdout": decoder("replace"), "stderr": decoder("replace")}
@@ -54,14 +54,17 @@ class Session:
         """Any thread may queue an order."""
         self._orders.append(fields)
 
+    def send_orders(self, channel: Channel) -> None:
+        while self._orders:
+            channel.send(self._orders.popleft())
+
     def flush(self, channel: Channel) -> None:
         # An earlier confirmation would delete results that the worker is about to repeat.
         if self.is_ready:
             if self._is_confirmation_due or self._orders or channel.has_queued:
                 self._is_confirmation_due = False
                 channel.send((Order.CONFIRM, self._serial))
-            while self._orders:
-                channel.send(self._orders.popleft())
+            self.send_orders(channel)
             channel.flush()
 
     def read(self, messages: Iterable[Message]) -> None:
@@ -119,6 +122,7 @@ class Session:
                 self.is_ready, self.node, self.token = True, fields[2], fields[3]
                 self._pool.give_back(self.holding.note_new_connection(fields[1]))
                 self._orders.append(self._fetched)
+                self._orders.append((Order.WRITTEN, self._workspace.home.written()))
                 for call in self.holding.sent.values():
                     if call.future.cancelled():
                         self.order(Order.CANCEL, call.number)

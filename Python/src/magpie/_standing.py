@@ -156,6 +156,7 @@ class StandingWorker:
             if self._is_retired:
                 self._pool.note_absent(self)
             elif self._session.is_ready:
+                self._session.send_orders(channel)
                 self._pool.take(self, self._session.version, self._holding, channel)
             self._session.flush(channel)
             if self._holding.ended:
@@ -179,7 +180,6 @@ class StandingWorker:
                 self._review(is_idle=not self._holding and now - busy_at > IDLE_SECONDS)
         self._pool.note_absent(self)
         self._task.cancel()
-        self._await_end()
 
     def _review(self, is_idle: bool) -> None:
         self._look_at = time.monotonic() + _LOOK_SECONDS
@@ -229,7 +229,7 @@ class StandingWorker:
         """The task has ended by itself, or by someone else's hand."""
         if not self._instance:
             is_chance = task.state != "canceled" and task.exit_code in (0, PORT_TAKEN)
-            error = task_error(task, self._task.errors())
+            error = task_error(task, self._task.errors(was_unreached=task.exit_code == 0))
             return self._pool.note_false_start(error, is_final=not is_chance)
         self._collect(task, self._is_wanted)
         calls = self._holding.calls()

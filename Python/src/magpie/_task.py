@@ -90,11 +90,12 @@ class WorkerTask:
         """Fetches the content of one of the worker's own folders."""
         self._cluster.ask("cp", f"{self.id}:{CALLS}/{path}/.", ".", wanted=wanted, cwd=into)
 
-    def errors(self) -> str:
-        """The end of its log, or else of what `client forward` has said."""
+    def errors(self, was_unreached: bool = False) -> str:
+        """The end of its log, or of what `client forward` has said."""
         with contextlib.suppress(ClientError, OSError):
-            log = self._cluster.run("logs", "--tail=20", self.id, stderr=subprocess.STDOUT)
-            return log or "".join((self.folder / "forward").read_text().splitlines(True)[-2:])
+            if was_unreached:
+                return "".join((self.folder / "forward").read_text().splitlines(True)[-2:])
+            return self._cluster.run("logs", "--tail=20", self.id, stderr=subprocess.STDOUT)
         return ""
 
     def cancel(self) -> bool:

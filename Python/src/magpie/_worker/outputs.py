@@ -10,7 +10,7 @@ import stat
 from collections.abc import Callable
 from typing import NamedTuple
 
-from .protocol import CALLS, WORK
+from .protocol import CALLS, WORK, Content
 from .watching import Watch
 
 # How many files get a line when two calls have written them.
@@ -71,7 +71,7 @@ class Batches:
         self._folder = folder
         self._say = say
         self._filling = 1
-        self._paths: set[str] = set()
+        self._paths: dict[str, Content | None] = {}
         self._copies: dict[str, _Copy] = {}
         self._clashes: set[str] = set()
         # The version of the caller's folder that first had each batch.
@@ -85,11 +85,11 @@ class Batches:
                 self._add(path, call, version)
         return self._filling if self._paths else 0
 
-    def offer(self, is_last: bool = False) -> tuple[int, list[str]] | None:
+    def offer(self, is_last: bool = False) -> tuple[int, dict[str, Content | None]] | None:
         """Closes the batch, if it is its turn."""
         if not self._paths or not (is_last or self._filling - 1 in self._fetched):
             return None
-        paths, self._paths = list(self._paths), set()
+        paths, self._paths = self._paths, {}
         self._filling += 1
         return self._filling - 1, paths
 
@@ -97,13 +97,21 @@ class Batches:
         self._fetched[batch] = version
         shutil.rmtree(f"{self._folder}/{batch}", ignore_errors=True)
 
+    def note_written(self, files: dict[str, tuple[int, Content]]) -> None:
+        """Other workers' files may be among the inputs, which the client would simply replace."""
+        for path, (version, content) in files.items():
+            # Their batches get numbers that no own one has.
+            self._fetched[-version] = version
+            self._copies.setdefault(path, _Copy(path, -version, *content))
+
     def _add(self, path: str, call: int, version: int) -> None:
         source = f"{WORK}/{path}"
         is_link, is_folder = os.path.islink(source), os.path.isdir(source)
+        content = None
         if not is_link and not is_folder:
             if not os.path.isfile(source):
                 return
-            path = self._name(path, call, version)
+            path, content = self._name(path, call, version)
         copy = f"{self._folder}/{self._filling}/{path}"
         os.makedirs(os.path.dirname(copy), exist_ok=True)
         if os.path.islink(copy) or os.path.isfile(copy):
@@ -116,9 +124,9 @@ class Batches:
             os.makedirs(copy, os.stat(source).st_mode | 0o700, exist_ok=True)
         else:
             shutil.copy2(source, copy)
-        self._paths.add(path)
+        self._paths[path] = content
 
-    def _name(self, path: str, call: int, version: int) -> str:
+    def _name(self, path: str, call: int, version: int) -> tuple[str, Content]:
         """A file replaces a version that it extends, or that was at home at the submission."""
         source, name = f"{WORK}/{path}", path
         earlier = self._copies.get(path)
@@ -128,9 +136,9 @@ class Batches:
             if name != path and path not in self._clashes and len(self._clashes) < _CLASH_LINES_MAX:
                 self._clashes.add(path)
                 self._say(f"several calls wrote {path}; later versions are beside it, as {name}")
-        size = os.path.getsize(source)
-        self._copies[path] = _Copy(name, self._filling, size, _digest(source, size))
-        return name
+        content = (size := os.path.getsize(source), _digest(source, size))
+        self._copies[path] = _Copy(name, self._filling, *content)
+        return name, content
 
 
 def _digest(path: str, size: int) -> bytes:

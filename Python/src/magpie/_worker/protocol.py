@@ -26,6 +26,8 @@ TOKEN_BYTES = 32
 Reference = bytes | str
 # A function, its arguments and its keyword arguments.
 PackedCall = tuple[Reference, list[Reference], dict[str, Reference]]
+# The size and the digest of a file.
+Content = tuple[int, bytes]
 
 
 class Settings(TypedDict):
@@ -45,7 +47,8 @@ class Order:
     CONFIRM: Final = 3  # how many reports have arrived
     FETCHED: Final = 4  # batch, the version of the caller's folder that has it
     FORGET: Final = 5  # the name of a large argument
-    END: Final = 6
+    WRITTEN: Final = 6  # for the files of earlier calls: the version that has each, its `Content`
+    END: Final = 7
 
 
 class Report:
@@ -54,7 +57,7 @@ class Report:
     READY: Final = 1  # the caller's nonce, the calls that it holds, its node, its fencing token
     RESULT: Final = 2  # number, seconds, the batch with its files or 0, `Outcome`
     OUTPUT: Final = 3  # "stdout" or "stderr", bytes
-    FILES: Final = 4  # batch, paths
+    FILES: Final = 4  # batch, its paths, each with its `Content` if it is a file
     RETURNED: Final = 5  # the numbers of calls that it will not make
     STUCK: Final = 6  # a canceled call runs on, and only the task's end stops it
     ALIVE: Final = 7

@@ -120,6 +120,8 @@ class Server:
                 self._offer_files()
             case Order.FORGET:
                 os.unlink(f"{self._folder}/{fields[0]}")
+            case Order.WRITTEN:
+                self._batches.note_written(*fields)
             case Order.END:
                 self._exit_code = 0
 
