@@ -15,6 +15,7 @@ import numpy
 import pytest
 
 import magpie
+from magpie._worker.channel import Channel
 
 
 def received(node):
@@ -93,7 +94,14 @@ def test_the_home_folder_is_not_sent_unasked(project, monkeypatch):
         assert not cluster.submit(os.path.exists, "private").result()
 
 
-def test_a_shared_argument_travels_once_and_calls_cannot_change_it(cluster, node):
+def test_a_shared_argument_travels_once_and_calls_cannot_change_it(project, node, monkeypatch):
+    def count(channel, path, send_file=Channel.send_file):
+        streamed.append(os.path.getsize(path))
+        send_file(channel, path)
+
+    streamed = []
+    monkeypatch.setattr(Channel, "send_file", count)
+    cluster = magpie.Executor(1)
     data = numpy.random.default_rng(1).integers(0, 256, 8 << 20, dtype="uint8")
     total = int(data.sum())
 
@@ -108,7 +116,8 @@ def test_a_shared_argument_travels_once_and_calls_cannot_change_it(cluster, node
     assert list(cluster.map(spoil, configs)) == [total + n for n in range(20)]
     futures = [cluster.submit(functools.partial(spoil, config)) for config in configs[:3]]
     assert [future.result() for future in futures] == [total, total + 1, total + 2]
-    assert data.nbytes <= received(node) - before < 1.5 * data.nbytes
+    cluster.shutdown()
+    assert data.nbytes <= received(node) - before + sum(streamed) < 1.5 * data.nbytes
 
 
 def test_equal_arguments_stay_apart_and_the_same_one_stays_one(cluster):

@@ -71,7 +71,7 @@ class Environment:
         settings = {"version": "{}.{}".format(*sys.version_info), "path": path}
         (inputs / "python.json").write_text(json.dumps(settings), encoding="utf-8")
         # An executor in a task must not send its own worker's folder along.
-        (inputs / ".gitignore").write_text("*\n")
+        (inputs / ".magpieignore").write_text("*\n")
         places = {
             "start.py": f"{_worker.__path__[0]}/start.py",
             "worker/_magpie_worker": _worker.__path__[0],
@@ -98,7 +98,7 @@ class Environment:
         """The task's `sys.path`, and the modules that go along by themselves."""
         path, modules, roots = [], [], _python_roots()
         for entry in (Path(name or self.folder).resolve() for name in sys.path):
-            if self.sends_folder and entry.is_relative_to(self.folder):
+            if self.sends_folder and entry.is_relative_to(self.folder) and CALLS not in entry.parts:
                 path.append(str(_WORK / entry.relative_to(self.folder)))
             elif not any(map(entry.is_relative_to, roots)):
                 modules += _imported_from(entry)

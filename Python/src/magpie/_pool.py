@@ -64,6 +64,9 @@ class Pool:
         #: The error of an initializer.
         self.breakage: BaseException | None = None
         _open.add(self)
+        # Before the handlers of all that its calls may need.
+        atexit.unregister(_close_all)
+        atexit.register(_close_all)
 
     # For the executor
 
@@ -335,7 +338,6 @@ def _forget_in_fork() -> None:
             pool._will.close_in_fork()
 
 
-atexit.register(_close_all)
 if sys.version_info >= (3, 12):
     threading._register_atexit(_close_early)
 os.register_at_fork(after_in_child=_forget_in_fork)

@@ -262,6 +262,9 @@ class StandingWorker:
                     return self._collect(task, lambda: True) if self._instance else None
                 if task.json.get("waiting") and task.state == "running":
                     return
+                # One that is just starting can miss its stop signal, and has nothing to save.
+                if task.state == "running" and not self._begun_at:
+                    self._task.kill()
                 time.sleep(pause := min(1.5 * pause, _LOOK_SECONDS))
 
     def _give_up(self) -> None:

@@ -105,6 +105,10 @@ class WorkerTask:
             return False
         return True
 
+    def kill(self) -> None:
+        with contextlib.suppress(ClientError):
+            self._cluster.run("kill", "--signal=KILL", self.id, stderr=subprocess.DEVNULL)
+
     def close(self) -> None:
         if self._forward:
             self._forward.kill()

@@ -56,7 +56,7 @@ class Client:
         if not found:
             raise ClientError(
                 f"Magpie's program {name!r} was not found; install Magpie, "
-                "or set MAGPIE_CLIENT to the program's path"
+                "or set MAGPIE_CLIENT to the program's path; in a task, add --with-client"
             )
         self._program = os.path.abspath(found)
         self._node = node
