@@ -50,6 +50,14 @@ extension Node {
     /// What was asked for; far cheaper than `task`.
     package func spec(of id: TaskID) -> TaskSpec? { table.record(id)?.spec }
 
+    /// The spec of a container's task, unless its attempt has ended or was replaced.
+    package func spec(ofLive container: ContainerID) -> TaskSpec? {
+        guard let record = table.record(container.task), let attempt = record.latestAttempt,
+            attempt.token == container.token, !attempt.phase.isTerminal
+        else { return nil }
+        return record.spec
+    }
+
     /// The tasks in some states among the next `listedMax` of all, in order of submission.
     ///
     /// - Returns: These, and where to look next; `nil` when there are no more tasks.

@@ -256,6 +256,9 @@ package final class ContainerRunner: @unchecked Sendable {
     /// Where a container has the socket of `magpie-rsh`, if its task has a launcher.
     package func rankFolder(of id: ContainerID) -> RankFolder { RankFolder(paths(id)) }
 
+    /// Where a container has the API's socket, if its task has the client.
+    package func clientFolder(of id: ContainerID) -> ClientFolder { ClientFolder(paths(id)) }
+
     /// Measures what a container's processes use, on a thread of its own.
     package func measure(_ id: ContainerID, _ handler: @escaping @Sendable (UsageSample?) -> Void) {
         pool.async { [self] in

@@ -18,6 +18,8 @@ package struct RunnerConfiguration: Sendable {
     package var guardProgram: String
     /// The program that runs the members of a chunk; a node without it leaves such chunks to others.
     package var chunkProgram = try? Programs.own("magpie-chunk")
+    /// The client that tasks get; `nil` if it is not installed.
+    package var clientProgram = try? Programs.own("client")
     /// The seccomp profile, in the format of containers-common.
     package var seccompProfile: String
     /// A directory that takes the place of the host's root file system.

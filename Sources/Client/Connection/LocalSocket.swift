@@ -1,6 +1,7 @@
 import ControlAPI
 import Foundation
 import Glibc
+import Model
 import Secrets
 
 /// Finds the socket of the daemon on this machine.
@@ -13,10 +14,17 @@ enum LocalSocket {
         if let directory = environment["MAGPIE_DATA_DIR"], !directory.isEmpty {
             return "\(directory)/api.sock"
         }
+        if access(TaskClient.socketFolder, F_OK) == 0 { return TaskClient.socket }
         if user == 0 { return "\(service.runningDirectory())/api.sock" }
         let shared = service.path(for: "user-socket") ?? shared
         let own = "\(environment["HOME"] ?? "/")/.local/share/magpie/api.sock"
         return access(own, F_OK) != 0 && access(shared, F_OK) == 0 ? shared : own
+    }
+
+    /// What to do in a task that has no socket; `nil` anywhere else.
+    static var remedyInTask: String? {
+        guard getenv("MAGPIE_TASK_ID") != nil, access(TaskClient.socketFolder, F_OK) != 0 else { return nil }
+        return "A task can use the cluster only if it was submitted with --with-client"
     }
 
     /// What to do when the socket of `node`, which is `unix:PATH`, denies access.

@@ -21,6 +21,7 @@ struct ContainerArguments: ParsableArguments {
     @Option(for: \.container.shmSize) var shmSize: String?
     @Option(for: \.container.disk) var disk: String?
     @Flag(for: \.container.bestEffort) var bestEffort: Bool
+    @Flag(for: \.container.withClient) var withClient: Bool
 
     func read(into spec: inout SpecView) throws {
         guard hasInit else {
@@ -42,5 +43,6 @@ struct ContainerArguments: ParsableArguments {
         try spec.set(\.container.shmSize, from: shmSize)
         try spec.set(\.container.disk, from: disk)
         try spec.set(\.container.bestEffort, from: bestEffort)
+        try spec.set(\.container.withClient, from: withClient)
     }
 }

@@ -32,6 +32,8 @@ package struct ContainerView: Hashable, Sendable {
     package var disk: UInt64?
     /// Whether the task may run where a limit cannot be enforced.
     package var bestEffort: Bool?
+    /// Whether the task has the client, and may use the API as its submitter.
+    package var withClient: Bool?
 
     static let options: [TaskOption] = [
         TaskOption(
@@ -95,6 +97,11 @@ package struct ContainerView: Hashable, Sendable {
             "best_effort", .init("best-effort"),
             view: \.container.bestEffort, spec: \.options.isBestEffort, type: .flag,
             help: "Also run on nodes that cannot enforce a limit. The task's status reports it."),
+        TaskOption(
+            "with_client", .init("with-client"),
+            view: \.container.withClient, spec: \.options.hasClient, type: .flag,
+            help: "Give the task the client, with which it can submit and manage tasks as you, with "
+                + "the role user."),
     ]
 }
 

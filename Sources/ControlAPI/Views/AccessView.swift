@@ -82,11 +82,14 @@ package struct AccessView: Codable, Hashable, Sendable {
     package var sharedDirs: [String]?
     /// Whether that node allows tasks its own network; `nil` from an older node.
     package var hostNetwork: Bool?
+    /// Whether every member can give a task the client; `nil` from an older node.
+    package var withClient: Bool?
 
     enum CodingKeys: String, CodingKey {
         case role, name, token, expires
         case sharedDirs = "shared_dirs"
         case hostNetwork = "host_network"
+        case withClient = "with_client"
     }
 
     /// Makes a view.

@@ -3,6 +3,7 @@ import Runner
 /// One controller for each resource of the API; all sockets share them, and so their bounds.
 struct APIControllers: Sendable {
     let finder: TaskFinder
+    let rules: SubmissionRules
     let taskList: TaskListController
     let tasks: TaskController
     let submissions: SubmissionController
@@ -30,7 +31,7 @@ struct APIControllers: Sendable {
         let (scanner, replies) = (TableScanner(driver: driver), SharedReplies())
         let trees = ClusterTrees(driver)
         let access = FileAccess(driver, trees)
-        let rules = SubmissionRules(driver, finder, access)
+        rules = SubmissionRules(driver, finder, access)
         taskList = TaskListController(driver, scanner)
         tasks = TaskController(driver, finder, trees, scanner, replies)
         submissions = SubmissionController(driver, finder, rules, trees)

@@ -61,6 +61,18 @@ struct APIServer: Sendable {
         }
     }
 
+    /// What serves the connections of a socket that the caller has opened.
+    func channel(for listener: APIListener, logger: Logger) -> HTTP1Channel {
+        let responder = router(for: listener).buildResponder()
+        return HTTP1Channel(
+            responder: { (request, writer: consuming ResponseWriter, channel) in
+                let context = RoutingContext(source: .init(channel: channel, logger: logger))
+                let answer = try? await responder.respond(to: request, context: context)
+                let response = answer ?? Response(status: .internalServerError)
+                try await writer.write(response: response.head, body: response.body)
+            }, configuration: HTTP1Channel.Configuration(idleTimeout: Self.idleMax))
+    }
+
     /// All routes; a request is authorized once its route is known, and before it is answered.
     private func router(for listener: APIListener) -> Router<RoutingContext> {
         let router = Router(context: RoutingContext.self)
@@ -95,7 +107,7 @@ struct APIServer: Sendable {
                 responder: responder,
                 configuration: HTTP1Channel.Configuration(idleTimeout: Self.idleMax))
             switch listener {
-            case .socket, .openLoopback: return http
+            case .socket, .openLoopback, .task: return http
             case .userSocket: return SharedChannel(http, limit: UserConnectionLimit())
             case .tls(let certificate):
                 let tls = try TLSChannel(http, tlsConfiguration: certificate.configuration)

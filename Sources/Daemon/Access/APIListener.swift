@@ -16,6 +16,8 @@ enum APIListener: Sendable {
     case openLoopback
     /// TLS: a request has the role of its token.
     case tls(APICertificate)
+    /// The socket in a container: its task's submitter, with the role `user`.
+    case task(TaskSocket)
 
     /// Finds out who sent a request, but not whether it is allowed.
     func caller(
@@ -29,6 +31,8 @@ enum APIListener: Sendable {
             return Caller(name: record.name, role: record.role, token: record)
         case .userSocket(let socket):
             return try await socket.caller(try await context.peer())
+        case .task(let socket):
+            return try await socket.caller()
         case .socket:
             let peer = try await context.peer()
             // In a rootless daemon's namespace its own user is 0; only root can also open the socket.

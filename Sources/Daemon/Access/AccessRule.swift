@@ -17,6 +17,18 @@ struct AccessRule: Sendable {
     let roles: [APIRole]?
     /// Finds the owner of `{id}`, who may use the route with the role `user` too.
     var ownerLookup: OwnerLookup?
+    /// What holds for a task's socket, beyond the rules for the role `user`.
+    var forTasks = TaskRule.open
+
+    enum TaskRule {
+        case open
+        /// Only into a task that has no more of a node's files than the caller.
+        case entering
+        case closed
+    }
+
+    /// The same rule, for a route that changes schedules or images.
+    var notForTasks: AccessRule { AccessRule(roles: roles, ownerLookup: ownerLookup, forTasks: .closed) }
 
     static let anyone = AccessRule(roles: nil)
     /// The queue and the cluster's state.
@@ -35,7 +47,8 @@ struct AccessRule: Sendable {
 
     static let readOwnTask = AccessRule(roles: read.roles, ownerLookup: changeOwnTask.ownerLookup)
     static let changeOwnTask = submit { try await $0.finder.owned($1.id, audit: $1.audit) }
-    static let changeOwnSchedule = submit { try await $0.schedules.owned($1.id) }
+    static let enterOwnTask = AccessRule(roles: changeOwnTask.roles, ownerLookup: changeOwnTask.ownerLookup, forTasks: .entering)
+    static let changeOwnSchedule = submit { try await $0.schedules.owned($1.id) }.notForTasks
     /// Input for an exec or attach session; its node checks that it is in the task that `{id}` names.
     static let ownSession = submit { try await $0.exec.owned($1.id) }
 
@@ -48,12 +61,19 @@ struct AccessRule: Sendable {
     func authorize(_ context: APIContext, _ controllers: APIControllers) async throws -> APIContext
     {
         let caller = context.caller
+        guard caller.task == nil || forTasks != .closed else {
+            throw AccessDenied.forbidden(
+                "a task cannot change schedules or images; use a client outside the task")
+        }
         guard let roles, !roles.contains(caller.role) else { return context }
         guard caller.isRestricted, let ownerLookup else {
             throw AccessDenied.wrongRole(caller, needs: roles)
         }
         let owned = try await ownerLookup(controllers, context)
         guard caller.owns(owned.owner) else { throw AccessDenied.notOwner(caller, of: owned) }
+        if forTasks == .entering, let task = caller.task {
+            try await controllers.rules.authorize(entering: owned.id, from: task)
+        }
         var context = context
         context.id = owned.id
         return context

@@ -10,6 +10,8 @@ struct Caller: Sendable {
     var token: APITokenRecord?
     /// The IDs of the process behind the user socket.
     var peer: UnixAccount?
+    /// The task through whose socket it acts.
+    var task: CallingTask?
 
     /// Anyone on an open loopback port; no user or token can have this name.
     static let loopback = Caller(name: "(loopback)", role: .admin)

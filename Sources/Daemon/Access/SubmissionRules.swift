@@ -36,7 +36,7 @@ struct SubmissionRules: Sendable {
     /// The retry of a task that ran as a Unix user keeps that account, for every caller.
     func authorized(_ requested: TaskSpec, for caller: Caller) async throws -> TaskSpec {
         var spec = requested
-        spec.submitter = caller.name
+        (spec.submitter, spec.submittingTask) = (caller.name, caller.task?.id)
         try caller.authorize(priority: spec.priority)
         if caller.isRestricted { try await restrict(&spec, for: caller) }
         if caller.role == .submit, spec.account == nil, try await mayReachSharedFolder(spec) {
@@ -54,7 +54,21 @@ struct SubmissionRules: Sendable {
                     + "container; remove --cap-add, or ask an administrator to run the task")
         }
         try await authorizeInputs(of: spec, for: caller)
+        if let task = caller.task {
+            try task.confine(&spec)
+            // An admin's task has no account to pass on.
+            guard spec.account != nil else { return }
+        }
         spec.account = spec.usesHostFiles ? try await account(of: caller, for: spec.options) : nil
+    }
+
+    /// Refuses a task to enter one that it could not have submitted; `id` is a whole ID or a member's.
+    func authorize(entering id: String, from task: CallingTask) async throws {
+        let target = try await finder.resolve(MemberID(id)?.array ?? id)
+        guard let spec = try await driver.read({ $0.spec(of: target) }) else {
+            throw Refusal.removed(target)
+        }
+        try task.authorize(reaching: spec)
     }
 
     /// The ID that a client chose for a new task, if it did.
@@ -131,7 +145,7 @@ struct SubmissionRules: Sendable {
 }
 
 extension TaskSpec {
-    fileprivate var usesHostFiles: Bool { !volumes.isEmpty || rootfs.directoryPath != nil }
+    var usesHostFiles: Bool { !volumes.isEmpty || rootfs.directoryPath != nil }
 }
 
 extension Caller {

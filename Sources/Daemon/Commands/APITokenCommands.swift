@@ -107,6 +107,10 @@ struct APITokenCommand: ParsableCommand {
                         + "'daemon api-token list'")
             }
             try await directory.api.revokeAPIToken(name)
+            StandardError.line(
+                "Its tasks go on, and Slurm jobs and tasks with --with-client can submit more. To "
+                    + "stop them, run with the token's name:\n"
+                    + "    client limits set NAME --tasks 0\n    client cancel --submitter NAME")
         }
     }
 }

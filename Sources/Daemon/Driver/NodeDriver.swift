@@ -25,7 +25,7 @@ final class NodeDriver: @unchecked Sendable {
     let blobs: BlobService
     /// Connections that are forwarded to tasks.
     let forwards: ForwardService
-    private var shells: RemoteShellService?
+    private var listeners: [ContainerListeners] = []
     let queueHistory = QueueHistory()
     let dataDirectory: String
     let logger: Logger
@@ -85,13 +85,13 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     /// Brings the node to life; events flow from now on.
-    func start(_ node: Node, store: DurableStore) async throws {
+    func start(_ node: Node, store: DurableStore, api: APIServer? = nil) async throws {
         let box = UnsafeTransfer(node)
         try await loop.submit { [self] in
             transport.advertised = box.value.configuration.advertise
             self.node = RunningNode(box.value)
             self.store = store
-            shells = runner.map { RemoteShellService(runner: $0, driver: self) }
+            listeners = runner.map { ContainerListeners.all(of: $0, self, api) } ?? []
             changes.start(node: box.value.id)
             handle(.wallClock(NodeDriver.wallTime))
             _ = loop.scheduleRepeatedTask(initialDelay: .zero, delay: .seconds(2)) {
@@ -131,8 +131,8 @@ final class NodeDriver: @unchecked Sendable {
             replies = [:]
             changes.finish()
             blobTask?.cancel()
-            shells?.stop()
-            shells = nil
+            for each in listeners { each.stop() }
+            listeners = []
         }.get()
         await backgroundLog.flush()
     }
@@ -265,7 +265,7 @@ final class NodeDriver: @unchecked Sendable {
         case .persist(let writes, let ticket):
             store?.submit(writes, ticket)
         case .container(let id, let command):
-            shells?.willPerform(command, on: id)
+            for each in listeners { each.willPerform(command, on: id) }
             runner?.perform(id, command)
         case .armGuard(let deadline):
             runner?.arm(until: deadline)

@@ -111,9 +111,9 @@ enum Daemon {
         }
         defer { deviceTask.cancel() }
         let fresh = directory.fresh
-        try await lifecycle.run(logger: logger) {
+        try await lifecycle.run(logger: logger) { api in
             fresh?.keep()
-            try await driver.start(node, store: store)
+            try await driver.start(node, store: store, api: api)
             start.finish()
             if let entry { try await enter(entry, driver) }
         } announce: {

@@ -31,7 +31,7 @@ struct ServerLifecycle: Sendable {
     /// `begin` starts the node. `announce` reports that it is ready, and gets the API's address. `end`
     /// stops the node; it always runs, even if `begin` throws or a socket cannot be opened.
     func run(
-        logger: Logger, begin: @escaping @Sendable () async throws -> Void,
+        logger: Logger, begin: @escaping @Sendable (APIServer) async throws -> Void,
         announce: @escaping @Sendable (_ api: String) async -> Void, end: () async -> Void
     ) async throws {
         unlink(socket)
@@ -45,12 +45,13 @@ struct ServerLifecycle: Sendable {
         let listeners = ListenerBarrier(
             1 + (settings.api == nil ? 0 : 1) + (settings.userSocket == nil ? 0 : 1))
         try await withThrowingTaskGroup(of: Void.self) { group in
-            open(listeners, logger, in: &group)
+            let server = makeServer()
+            open(listeners, of: server, logger, in: &group)
             group.addTask {
                 guard let addresses = await listeners.allOpen() else { return }
                 try restrictSocket()
                 try settings.userSocket?.openToGroup()
-                try await begin()
+                try await begin(server)
                 // Catch signals first: one may follow the ready line at once.
                 let signals = await Signals.caught([SIGTERM, SIGINT])
                 driver.onEnd(signals.end)
@@ -87,18 +88,21 @@ struct ServerLifecycle: Sendable {
 
     // MARK: Sockets
 
-    private func open(
-        _ listeners: ListenerBarrier, _ logger: Logger,
-        in group: inout ThrowingTaskGroup<Void, any Error>
-    ) {
+    private func makeServer() -> APIServer {
         var tls: APITokenController.Endpoint?
         if let api = settings.api, let certificate {
             let address = PeerAddress(
                 ip: api.isWildcard ? advertise.ip : api.ip, port: api.port)
             tls = ("\(address)", "\(certificate.fingerprint)")
         }
-        let server = APIServer(
+        return APIServer(
             driver: driver, tokens: tokens, defaultRegistry: settings.defaultRegistry, tls: tls)
+    }
+
+    private func open(
+        _ listeners: ListenerBarrier, of server: APIServer, _ logger: Logger,
+        in group: inout ThrowingTaskGroup<Void, any Error>
+    ) {
         // Hummingbird logs every broken client connection, which is of no use to an operator.
         var quiet = logger
         quiet.logLevel = .critical

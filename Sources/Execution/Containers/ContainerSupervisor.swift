@@ -219,6 +219,7 @@ package struct ContainerSupervisor: Sendable {
         var allocation = Allocation(
             claim: claim, claimed: context.wallTime, pressureReports: context.pressureReports,
             phase: .creating)
+        allocation.claim.countRestarts(in: table)
         let graces = claim.preemptions.compactMap { live($0.victim)?.spec.grace }
         allocation.victimGrace = graces.max() ?? .zero
         return [add(allocation)] + prepare(claim.id) { $0.begin(&$1, context, table) }

@@ -37,6 +37,8 @@ package struct ContainerOptions: Hashable, Sendable {
 
     /// Whether its users are its own: root in the container is nobody outside of it.
     package var hasUserNamespace = false
+    /// Whether it has the client, and a socket through which it acts as its submitter.
+    package var hasClient = false
 
     /// The wire tag and format of each property; see `SpecField` for how to choose a tag.
     static let fields: [SpecField] = [
@@ -57,6 +59,7 @@ package struct ContainerOptions: Hashable, Sendable {
         .flag(48, \.options.hasUserNamespace),
         .optional(52, \.options.entrypoint, .list(of: text, max: listCountMax)),
         .flag(86, \.options.network, is: .outbound),
+        .flag(96, \.options.hasClient),
     ]
 
     private static let text = FieldFormat.text(max: textSizeBytesMax)

@@ -60,6 +60,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var retried: [RetriedArray] = []
     /// Who submitted it: a Unix user or an API token's name; `nil` if an older version took it in.
     package var submitter: String?
+    /// The task or array through whose socket it was submitted; it only explains waits.
+    package var submittingTask: TaskID?
     /// The Unix user that it must run as, whatever its options say; the submitting node sets it.
     package var account: UnixAccount?
     /// Tasks with a higher priority start first; within `priorities`.
@@ -119,6 +121,7 @@ package struct TaskSpec: Hashable, Sendable {
         .flag(94, \.deletesLocally),
         .optional(95, \.localHome, .text(max: TaskFiles.pathSizeBytesMax)),
         .list(97, \.localVariables, of: text, max: listCountMax),
+        .optional(101, \.submittingTask, .codable),
     ]
 
     /// The longest name of a submitter, in bytes.

@@ -85,7 +85,8 @@ package final class WaitReport {
         if let wait = ranks.rivalry(of: record) { return wait }
         return placement.missingFiles ?? delay(of: placement.record)
             ?? (configuration.takesTasks ? missingLease : nil)
-            ?? limitWait(of: placement) ?? doubt(about: record, placement) ?? placement.roomOrTurn
+            ?? limitWait(of: placement) ?? doubt(about: record, placement) 
+            ?? placement.addingHints(to: placement.roomOrTurn, table)
     }
 
     /// For each member, why it has not taken a task; empty when there is no such task.

@@ -55,6 +55,8 @@ extension BundleWriter {
     func checkProgram(_ plan: ContainerPlan) throws(ContainerFailure) {
         guard !plan.hasEntryAsProgram, Rank(plan.spec)?.isIdle != true else { return }
         let spec = plan.spec
+        // The program may be the client, so the check waits for that.
+        guard !spec.needsClientProgram || plan.ownFiles.contains(where: { $0.target == TaskClient.program }) else { return }
         try BundleWriter.find(
             spec.command.first ?? "", in: plan.tree, by: plan.account.user,
             at: spec.workingDirectory ?? "/", path: BundleWriter.searchPath(spec.environment))
@@ -76,8 +78,9 @@ extension BundleWriter {
             !program.isEmpty && tree.entry($0) != nil
         }
         guard let found = present.first else {
+            let advice = program == "client" ? "; submit the task with --with-client" : ""
             throw ContainerFailure(
-                code: 127, message: "\(program): command not found in the container")
+                code: 127, message: "\(program): command not found in the container\(advice)")
         }
         let executable = present.first { tree.entry($0)?.isExecutable(by: user) == true }
         guard let executable else {

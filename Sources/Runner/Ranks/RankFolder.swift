@@ -1,4 +1,3 @@
-import CShims
 import Glibc
 package import Model
 
@@ -75,16 +74,7 @@ package struct RankFolder: Sendable {
 
     /// Listens in place of any earlier daemon; the socket is the caller's to close.
     package func listen() throws(RunnerError) -> Int32 {
-        // The helper must never find a socket that it may not open.
-        let (draft, path) = ("\(directory)/socket", path(of: .socket))
-        unlink(draft)
-        let socket = magpie_listen(draft)
-        guard socket >= 0, chmod(draft, 0o666) == 0, rename(draft, path) == 0 else {
-            let failure = Files.failure("listen on", path)
-            if socket >= 0 { close(socket) }
-            throw failure
-        }
-        return socket
+        try Files.listenForAll(at: path(of: .socket), draft: "\(directory)/socket")
     }
 
     private func path(of item: Item) -> String { "\(mounted)/\(item.rawValue)" }

@@ -45,6 +45,11 @@ struct ContainerWork {
                 plan = try stageFiles(plan, paths)
                 if let notice = paths.work.inputNotice { notes.insert(notice, at: 0) }
             }
+            if plan.spec.needsClientProgram {
+                let program = bundles.configuration.clientProgram
+                plan = try ClientFolder(paths).stage(plan, program: program)
+                try bundles.checkProgram(plan)
+            }
             if let rank = Rank(plan.spec), rank.hasLauncher {
                 plan = try stageHelper(of: rank, plan, paths)
             } else if let chunk {
@@ -158,7 +163,7 @@ struct ContainerWork {
             try chunks.stage(chunk, plan, paths)
         }
         // `magpie-chunk` reports a missing program by itself.
-        guard plan.hasEntryAsProgram, staged.ownFiles.isEmpty else { return staged }
+        guard plan.hasEntryAsProgram, staged.ownFiles.count == plan.ownFiles.count else { return staged }
         var plain = staged
         plain.spec.arrayRole = nil
         try bundles.checkProgram(plain)

@@ -1,4 +1,5 @@
 import Glibc
+import Model
 
 /// The launchers, such as torchrun and mpirun, and their workers among a container's processes.
 struct Launch {
@@ -28,6 +29,8 @@ struct Launch {
         var pending = living.filter { byID[$0.parent] == nil }
         let program = paths.program
         while let process = pending.popLast() {
+            // A Slurm job's supervisor signals the tasks of its steps.
+            if process.name == TaskClient.supervisorName, process.id != program { continue }
             let found = process.variables(among: Self.variables + [ExecSession.mark])
             if found.isEmpty {
                 hasLauncher = hasLauncher || Self.names.contains(where: process.name.hasPrefix)

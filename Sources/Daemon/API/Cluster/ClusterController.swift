@@ -19,9 +19,10 @@ struct ClusterController: Sendable {
     func access(_ context: APIContext) async throws -> Response {
         var view = AccessView(context.caller)
         let offer = try await driver.read {
-            ($0.configuration.labels, $0.configuration.allowsHostNetwork)
+            ($0.configuration.labels, $0.configuration.allowsHostNetwork, $0.isOpen(.release4))
         }
-        (view.sharedDirs, view.hostNetwork) = (SharedFolder.paths(in: offer.0), offer.1)
+        view.sharedDirs = SharedFolder.paths(in: offer.0).filter { context.caller.task?.shares($0) ?? true }
+        (view.hostNetwork, view.withClient) = (offer.1, offer.2)
         return try .json(view)
     }
 

@@ -94,6 +94,15 @@ struct TaskRetry: Sendable {
         notices.append("\(starts.count) of \(members.count) members resume from their checkpoints")
     }
 
+    /// Keeps one person's program from acting as another, who retries it.
+    mutating func dropSocket() {
+        guard spec.options.hasClient else { return }
+        spec.options.hasClient = false
+        notices.append(
+            "dropped --with-client, since the task is another submitter's: the retry cannot use "
+                + "the cluster")
+    }
+
     /// The trees that a node must have to take the retry in, and what users call them.
     var trees: [(tree: BlobDigest, name: String)] {
         [(spec.files?.inputs, "input files"), (spec.array?.entries, "entries")]
@@ -180,6 +189,7 @@ struct TaskRetry: Sendable {
             stored.checkpoint = spec.checkpoint
         }
         (stored.submitter, stored.account) = (spec.submitter, spec.account)
+        stored.submittingTask = spec.submittingTask
         return stored == spec
     }
 }

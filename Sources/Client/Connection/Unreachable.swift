@@ -1,0 +1,77 @@
+import AsyncHTTPClient
+import Foundation
+import Glibc
+import NIOCore
+import NIOHTTP1
+import NIOPosix
+import NIOSSL
+
+/// The node can't be reached, or the connection broke.
+struct Unreachable: Error {
+    var node: String
+    /// Why, in words.
+    var cause: String
+    var remedy: String
+    /// Whether nobody listens there at all, so that asking again at once is no use.
+    var isRefused = false
+    /// Whether its certificate is the reason.
+    var isDistrusted = false
+    /// Whether a daemon is there, but its socket is closed to this user.
+    var isDenied = false
+
+    /// Whether an error that came while an answer was read means that the connection broke.
+    static func isBreak(_ error: any Error) -> Bool {
+        error is HTTPClientError || error is HTTPParserError || error is IOError
+            || error is NIOSSLError
+    }
+
+    init(node: String, _ error: any Error) {
+        self.node = node
+        remedy =
+            "Is its daemon running? Start one with `daemon start`, or select another "
+            + "node with --node HOST:PORT or unix:PATH"
+        // Of several addresses of a name, the first one that was tried.
+        let error = (error as? NIOConnectionError)?.connectionErrors.first?.error ?? error
+        if let error = error as? IOError {
+            cause = String(cString: strerror(error.errnoCode))
+            isRefused = [ECONNREFUSED, ENOENT, EACCES, EPERM, ENOTSOCK].contains(error.errnoCode)
+            if [EACCES, EPERM].contains(error.errnoCode) {
+                (isDenied, remedy) = (true, LocalSocket.remedy(forDenied: node))
+            }
+        } else if let error = error as? HTTPClientError {
+            cause = Unreachable.words(for: error)
+            isRefused = error == .connectTimeout
+        } else if "\(error)".contains("CERTIFICATE_VERIFY_FAILED") {
+            cause = "its certificate is not trusted by the saved login"
+            remedy =
+                "The connection may be intercepted. If the certificate was replaced on "
+                + "purpose, check its fingerprint and log in again: client login \(node)"
+            (isRefused, isDistrusted) = (true, true)
+        } else if "\(error)".contains("WRONG_VERSION_NUMBER") || error is NIOSSLError {
+            cause = "TLS handshake failed"
+            remedy =
+                "Check that this is the node's --api port, and that the node does not use "
+                + "--api-insecure-loopback"
+            isRefused = true
+        } else if "\(error)".contains("UnknownHost") {
+            cause = "cannot resolve the host name"
+            isRefused = true
+        } else {
+            cause = "\(error)"
+        }
+    }
+
+    private static func words(for error: HTTPClientError) -> String {
+        switch error {
+        case .connectTimeout: "connection timed out"
+        case .deadlineExceeded, .readTimeout: "the request was sent, but the response timed out"
+        case .remoteConnectionClosed:
+            "it closed the connection; it may be shutting down, this may not be its "
+                + "--api port, it may require 'client login', or you may have too many "
+                + "connections to it"
+        default: "\(error)"
+        }
+    }
+
+    var message: String { "can't reach the node at \(node) (\(cause)). \(remedy)" }
+}

@@ -1,0 +1,82 @@
+import Glibc
+package import Model
+
+/// What the container of a task with `--with-client` has mounted: links to the client, and a socket.
+///
+/// The folder is mounted and not the socket, so that a later daemon can listen there again.
+package struct ClientFolder: Sendable {
+    /// The container that has the folder.
+    package let container: ContainerID
+    /// Closed to the node's other users, since any user in the container may open the socket.
+    private let directory: String
+
+    /// Login shells set `PATH` anew, and then read the files in here.
+    private static let profiles = "/etc/profile.d"
+
+    init(_ paths: ContainerPaths) {
+        (container, directory) = (paths.id, "\(paths.bundle)/client")
+    }
+
+    /// Whether the task may use the API.
+    package var hasSocket: Bool { Files.exists(source(of: TaskClient.socketFolder)) }
+
+    /// Listens in place of any earlier daemon; the socket is the caller's to close.
+    package func listen() throws(RunnerError) -> Int32 {
+        try Files.listenForAll(at: source(of: TaskClient.socket), draft: "\(directory)/socket")
+    }
+
+    /// Fills the folder, and returns the plan that has it and `program`, which is the node's client.
+    ///
+    /// - Throws: `ContainerFailure` if the task's root file system cannot run the client.
+    func stage(_ plan: ContainerPlan, program: String?) throws -> ContainerPlan {
+        guard let program, access(program, X_OK) == 0 else {
+            throw EarlyEnd(
+                .declined("--with-client needs the program client; install it next to the daemon"))
+        }
+        try fill(hasSocket: plan.spec.options.hasClient)
+        var plan = plan
+        plan.mountOwn(Files.realPath(program), at: TaskClient.program)
+        plan.mountOwn(Files.realPath(source(of: TaskClient.folder)), at: TaskClient.folder)
+        let head = ElfHead(bytes: plan.tree.read(TaskClient.program, limit: 4_096) ?? [])
+        if let problem = head.problem(of: "client", in: plan.tree) {
+            throw ContainerFailure(
+                code: 126,
+                message: "--with-client: \(problem); use an image with glibc, such as Debian's")
+        }
+        try extendPath(of: &plan)
+        return plan
+    }
+
+    private func fill(hasSocket: Bool) throws {
+        try Files.makeDirectory(directory)
+        let folders = [TaskClient.folder, TaskClient.commands, TaskClient.slurmCommands]
+        for folder in folders + (hasSocket ? [TaskClient.socketFolder] : []) {
+            try Files.makeDirectory(source(of: folder), mode: 0o755)
+        }
+        let slurm = TaskClient.slurmNames.map { "\(TaskClient.slurmCommands)/\($0)" }
+        for link in (["\(TaskClient.commands)/client"] + slurm).map(source) {
+            guard symlink(TaskClient.program, link) == 0 else { throw Files.failure("create", link) }
+        }
+    }
+
+    private func extendPath(of plan: inout ContainerPlan) throws {
+        let own =
+            (plan.spec.isSupervisedJob ? "\(TaskClient.slurmCommands):" : "") + TaskClient.commands
+        let given = plan.spec.environment.last { $0.hasPrefix("PATH=") }?.dropFirst("PATH=".count)
+        // A job that submits itself passes its own on.
+        let rest = (given ?? BundleWriter.path[...]).trimmingPrefix("\(own):")
+        plan.spec.environment = BundleWriter.merge(plan.spec.environment, ["PATH=\(own):\(rest)"])
+        guard plan.tree.entry("/etc/profile") != nil,
+            plan.tree.base(of: Self.profiles) == plan.lower
+        else { return }
+        let profile = "\(directory)/profile"
+        try Files.write(text: "PATH=\(own):$PATH\n", to: profile)
+        chmod(profile, 0o644)
+        plan.mountOwn(Files.realPath(profile), at: "\(Self.profiles)/magpie-client.sh")
+    }
+
+    /// The node's path for one in the container's folder.
+    private func source(of target: String) -> String {
+        "\(directory)/mounted\(target.dropFirst(TaskClient.folder.count))"
+    }
+}
