@@ -210,7 +210,7 @@ let package = Package(
         .target(
             name: "Client",
             dependencies: [
-                "Model", "ControlAPI", "Secrets", "FileTrees",
+                "Model", "ControlAPI", "Secrets", "FileTrees", "CShims",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),

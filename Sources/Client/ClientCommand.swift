@@ -40,6 +40,7 @@ struct ClientCommand: AsyncParsableCommand {
     static func main() async {
         // A reader that went away (`client list | head`) is no reason to die by a signal.
         signal(SIGPIPE, SIG_IGN)
+        if let code = JobProgram.run(CommandLine.arguments) { Glibc.exit(code) }
         if let (tool, words) = SlurmTool.called(by: CommandLine.arguments) {
             Glibc.exit(await tool.run(words, check: checkArguments))
         }

@@ -3,7 +3,7 @@
 #pragma clang diagnostic ignored "-Wc23-extensions"
 
 static const unsigned char job_sh[] = {
-#embed "../SlurmJob/job.sh"
+#embed "../Compatibility/SlurmJob/job.sh"
 };
 
 magpie_embedded_file magpie_slurm_job(void) {
@@ -11,7 +11,7 @@ magpie_embedded_file magpie_slurm_job(void) {
 }
 
 static const unsigned char nodes_sh[] = {
-#embed "../SlurmJob/nodes.sh"
+#embed "../Compatibility/SlurmJob/nodes.sh"
 };
 
 magpie_embedded_file magpie_slurm_nodes(void) {

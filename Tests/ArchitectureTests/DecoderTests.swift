@@ -64,6 +64,7 @@ import Testing
         "Client/Connection": "SubmitReply.self",
         "Client/EventsCommand": "ControlAPI.EventLines",
         "Client/InstallRecords": "",
+        "Client/JobLink": "",
         "Client/Login": "",
         "Client/StoredCredentials": "",
         "Client/UnknownOption": "",

@@ -98,6 +98,16 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 --userns --read-only sh
                 """#),
         OptionSample(
+            testDescription: "the client",
+            request: #"{"command":["sh"],"memory":67108864,"restart":"never","with_client":true}"#,
+            wire: "IQEEAQJzaAUFZICAgCAGAoAECAEACwWAkN/ASjsBBWABAQ==",
+            shown: #"""
+                {"command":["sh"],"cpus":0.1,"grace_seconds":10,"memory":67108864,\#
+                "network":"none","on_partition":"rerun","pids":4096,"restart":"never",\#
+                "unnamed_limits":["cpus","pids"],"with_client":true}
+                """#,
+            line: "client run --memory 64M --restart never --with-client sh"),
+        OptionSample(
             testDescription: "defaults spelled out",
             request: #"""
                 {"command":[],"image":"tools","entrypoint":[""],"labels":[],"read_only":false,\#

@@ -30,9 +30,13 @@ import Testing
     }
 
     /// The task that `sbatch` submits from /usr/lib.
-    private func spec(_ line: String, shared: [String] = ["/usr"]) throws -> SpecView {
+    private func spec(_ line: String, shared: [String] = ["/usr"], isUpgraded: Bool = true) throws
+        -> SpecView
+    {
+        var access = AccessView(role: .user, name: "alice")
+        access.withClient = isUpgraded
         let origin = JobPlan.Origin(
-            access: AccessView(role: .user, name: "alice"), nodes: Self.nodes,
+            access: access, nodes: Self.nodes,
             folder: try JobFolder("/usr/lib", shared: shared), submitFolder: "/usr/lib", host: "h",
             umask: 0o22,
             variables: ["HOME": "/home/a", "A": "1", "MAGPIE_TOKEN": "t", "SLURM_NTASKS": "9"])
@@ -76,6 +80,14 @@ import Testing
         #expect(variables.contains("MAGPIE_SLURM_OUTPUT=/work/logs/%j.out"))
         #expect(variables.contains("A=1") && !variables.contains("HOME=/home/a"))
         #expect(failure { _ = try self.spec("-o ../x", shared: []) }.hasPrefix("--output ../x:"))
+    }
+
+    @Test(arguments: [true, false])
+    func `a job has the client, or with an old member the released program`(isUpgraded: Bool) throws
+    {
+        let spec = try spec("", isUpgraded: isUpgraded).spec()
+        #expect(spec.options.hasClient == isUpgraded && spec.isSupervisedJob == isUpgraded)
+        #expect(spec.environment.contains { $0.hasPrefix("MAGPIE_SLURM_PROGRAM=") } != isUpgraded)
     }
 
     @Test func `GPUs, whole nodes, arrays and warnings become the task's options`() throws {

@@ -71,7 +71,8 @@ import Testing
         let views = specs.map { SpecView($0) }
         let (plainSpec, plainView) = (TaskSpec(command: []), SpecView(command: []))
         let setByNodes = [
-            "account", "retried", "scheduleRole", "sketches", "submitter", "unknownFields",
+            "account", "retried", "scheduleRole", "sketches", "submitter", "submittingTask",
+            "unknownFields",
         ]
         // A shown task lacks the digests of its software, so `SoftwareUploadTests` has that sample.
         #expect(unset(in: specs, plainSpec) == (setByNodes + ["software"]).sorted())

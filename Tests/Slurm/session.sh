@@ -46,6 +46,21 @@ show sacct -j "$first"
 show sacct -j "$first" -X -o jobid,jobname%3,state%-12,elapsed,start,end,nodelist,timelimit,reqmem,nnodes,user
 show sacct -j "$first" -b -p
 
+(ulimit -Ss 65536 && show sbatch --wait "$jobs/steps.sh")
+show sbatch --wait --mem 64 '--array=[0-2]%2' -o /dev/null --wrap true
+show salloc --mem 200 -n 2 sh -c 'echo $SLURM_NTASKS; srun --label printenv SLURM_STEP_ID | sort; exit 3'
+hearing=$(submit "$jobs/signals.sh")
+until_prints $'up\nup' cat heard-task heard-worker
+show scancel --signal USR1 "$hearing"
+until_prints $'up\nUSR1' cat heard-task
+show scancel --batch --signal USR2 "$hearing"
+until_prints USR2 cat heard-script
+show scancel "$hearing"
+wait_for_all
+# Scripts/slurm-comparison takes this line out of the transcript.
+submit --wait --mem 200 -o .timing --wrap 'TIMEFORMAT="200 steps: %R s" bash -c "time for _ in {1..200}; do srun true || echo failed; done"' >/dev/null
+cat .timing
+
 long=$(submit -J averylongname -t 1-2:03:04 --mem 64 -o long.out --wrap 'exec sleep 600')
 array=$(submit -a 0-9%1 -t 30 --mem 64 -o /dev/null --wrap 'sleep 600')
 child=$(submit -d "afterok:$long" --mem 64 --wrap true)

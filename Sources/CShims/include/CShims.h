@@ -8,6 +8,22 @@
 int magpie_spawn(pid_t *pid, const char *path, char *const argv[], char *const envp[],
                  const char *directory, int input, int output, int error, int inherited);
 
+/// What a process of a Slurm job leads.
+enum magpie_job_group { magpie_same_group, magpie_own_group, magpie_foreground_group, magpie_own_session };
+
+/// Starts a process of a Slurm job with default signals, searching the PATH of `envp`; -1 and errno on
+/// failure. `streams` become its descriptors 0 to 3, the last one unless it is negative. `limits` has a soft
+/// limit for each of `limit_count` `resources`. The variable SLURM_TASK_PID is added.
+pid_t magpie_start_job_process(char *const argv[], char *const envp[], const int streams[4],
+                               enum magpie_job_group group, const int *resources, const uint64_t *limits,
+                               size_t limit_count);
+
+/// Catches signals, and returns a descriptor that gives one byte with the number of each; -1 on failure.
+int magpie_catch_signals(const int *numbers, size_t count);
+
+/// Makes this process the parent of its descendants' orphans.
+void magpie_adopt_orphans(void);
+
 /// Opens a descriptor that becomes readable when the process ends; -1 and errno on failure.
 int magpie_pidfd_open(pid_t pid);
 

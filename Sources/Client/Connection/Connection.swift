@@ -367,7 +367,8 @@ struct Connection: Sendable {
                 } catch let error as IOError where error.errnoCode == EAGAIN {
                     try await Task.sleep(for: .milliseconds(20))
                 } catch let error as IOError
-                    where name == "unix:\(TaskClient.socket)" && [ENOENT, ECONNREFUSED].contains(error.errnoCode)
+                    where name == "unix:\(TaskClient.socket)"
+                    && [ENOENT, ECONNREFUSED].contains(error.errnoCode)
                 {
                     try await Task.sleep(for: Self.restartPause)
                 }

@@ -23,7 +23,9 @@ enum LocalSocket {
 
     /// What to do in a task that has no socket; `nil` anywhere else.
     static var remedyInTask: String? {
-        guard getenv("MAGPIE_TASK_ID") != nil, access(TaskClient.socketFolder, F_OK) != 0 else { return nil }
+        guard getenv("MAGPIE_TASK_ID") != nil, access(TaskClient.socketFolder, F_OK) != 0 else {
+            return nil
+        }
         return "A task can use the cluster only if it was submitted with --with-client"
     }
 

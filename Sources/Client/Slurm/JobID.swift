@@ -5,7 +5,7 @@ import NIOHTTP1
 /// A job as Slurm's commands name it: `81234`, or `81234_7` and `81234_[1-3]` for members of an array.
 ///
 /// The number is the last seven hexadecimal digits of the task's ID, so there is no counter, and every
-/// task has one. `job.sh` derives the same numbers.
+/// task has one.
 struct JobID: Hashable, Sendable {
     let number: Int
     /// The members that are meant; `nil` for all.
@@ -21,6 +21,11 @@ struct JobID: Hashable, Sendable {
 
     /// Reads what a user wrote; a step, as in `81234.batch`, stands for its job.
     init(_ text: String) throws {
+        // Only the member itself knows whose its own `SLURM_JOB_ID` is.
+        let text =
+            JobSite.current.flatMap {
+                $0.id == text && $0.variables["SLURM_ARRAY_JOB_ID"] != text ? $0.memberName : nil
+            } ?? text
         let parts = (text.fields(separatedBy: ".").first ?? "").fields(separatedBy: "_")
         guard (1...2).contains(parts.count), let number = UInt32(parts[0]) else {
             throw ClientFailure("Invalid job id \(text)")
@@ -76,7 +81,7 @@ struct JobID: Hashable, Sendable {
 
 /// Signals for the processes of a job.
 ///
-/// The API reaches only `job.sh`, which has the same lists.
+/// The API reaches only its `Supervisor`. Jobs of release 0.3.0 have the same numbers.
 enum JobSignal {
     enum Audience: Int32 {
         /// What `srun` has started.
@@ -91,10 +96,21 @@ enum JobSignal {
 
     private static let names = "HUP INT QUIT USR1 USR2 ALRM TERM CONT STOP URG"
     private static let firstRealTime: Int32 = 34
+    private static let numbers = names.split(separator: " ").compactMap { SignalName.number($0) }
+
+    /// All real-time signals that a job understands.
+    static var requests: [Int32] { Array(firstRealTime...cancel) }
+
+    /// What a real-time signal asks a job to pass on.
+    static func meaning(of request: Int32) -> (signal: Int32, audience: Audience)? {
+        let (row, position) = (request - firstRealTime).quotientAndRemainder(
+            dividingBy: Int32(numbers.count))
+        guard request >= firstRealTime, let audience = Audience(rawValue: row) else { return nil }
+        return (numbers[Int(position)], audience)
+    }
 
     /// The real-time signal that asks a job to pass a signal on.
     static func request(_ signal: Int32, for audience: Audience) throws -> Int32 {
-        let numbers = names.split(separator: " ").map { SignalName.number($0) }
         guard let position = numbers.firstIndex(of: signal) else {
             throw ClientFailure("--signal: \(signal) is not supported; use one of \(names)")
         }

@@ -6,6 +6,8 @@ struct SlurmOption: Sendable {
 
     enum Support: Equatable, Sendable {
         case honoured
+        /// A step has what its job has, so there it is ignored with a warning.
+        case honouredForJobs
         /// It does not change the result, so it is ignored with a warning.
         case harmless
         /// It would change the result; the text says why it cannot, or what to use.
@@ -81,12 +83,22 @@ struct SlurmArguments: Sendable {
             .flatMap { $0.value.fields(separatedBy: ",") }.filter { !$0.isEmpty }
     }
 
+    /// Some of its options, as a command line.
+    func words(where isChosen: (SlurmOption) -> Bool) -> [String] {
+        settings.filter { isChosen($0.option) }.map { option, value in
+            "--\(option.name)" + (option.value == .none ? "" : "=\(value)")
+        }
+    }
+
+    /// The given options that have this support, as in `--qos, --tmp`; `nil` if there are none.
+    func names(with support: SlurmOption.Support) -> String? {
+        let names = Set(settings.filter { $0.option.support == support }.map(\.option.name))
+        return names.isEmpty ? nil : names.sorted().map { "--\($0)" }.joined(separator: ", ")
+    }
+
     /// The one warning about all options that have no effect.
     var warning: String? {
-        let names = Set(settings.filter { $0.option.support == .harmless }.map(\.option.name))
-        guard !names.isEmpty else { return nil }
-        return "ignored, since Magpie has no such setting: "
-            + names.sorted().map { "--\($0)" }.joined(separator: ", ")
+        names(with: .harmless).map { "ignored, since Magpie has no such setting: \($0)" }
     }
 
     /// Writes that warning, if there is one.

@@ -2,14 +2,15 @@ import ArgumentParser
 import ControlAPI
 import Foundation
 import Glibc
+import Model
 
 /// `client slurm`: Slurm's commands, which `SlurmTool` runs before this is parsed.
 struct SlurmCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "slurm", abstract: "Use Slurm's commands and job scripts.",
         discussion: """
-            The client provides sbatch, srun, squeue, sacct, scancel, sinfo and scontrol. Run one \
-            as 'client slurm sbatch job.sh', or put them all on PATH with 'client slurm env'. They \
+            The client provides sbatch, srun, salloc, squeue, sacct, scancel, sinfo and scontrol. \
+            Run one as 'client slurm sbatch job.sh', or put them all on PATH with 'client slurm env'. They \
             use the node in MAGPIE_NODE, or else the daemon on this machine.
             """,
         subcommands: [SlurmEnvCommand.self])
@@ -36,16 +37,22 @@ struct SlurmEnvCommand: ParsableCommand {
         guard let client = LocalPath("/proc/self/exe").resolved else {
             throw ClientFailure("slurm env: cannot find the client's own file; mount /proc")
         }
-        let folder = try Self.folder(variables)
+        // A task has its own links, and must leave those in a shared home alone.
+        let isInTask = LocalPath(TaskClient.slurmCommands).type != nil
+        let folder = isInTask ? TaskClient.slurmCommands : try Self.folder(variables)
         let path = variables["PATH"]?.fields(separatedBy: ":") ?? []
         let isActive = path.first == folder
-        if !shadow, !isActive, let other = Self.otherSlurm(on: path, own: folder, client: client) {
+        if !shadow, !isActive, !isInTask,
+            let other = Self.otherSlurm(on: path, own: folder, client: client)
+        {
             throw ClientFailure(
                 "slurm env: this would hide \(other); add --shadow to do that, or run the "
                     + "commands as: client slurm sbatch")
         }
-        try Self.link(in: folder, to: client)
-        if let node = common.node { Output.line("export MAGPIE_NODE=\(RunLine.quoted(node));") }
+        if !isInTask { try Self.link(in: folder, to: client) }
+        if let node = common.node, !isInTask {
+            Output.line("export MAGPIE_NODE=\(RunLine.quoted(node));")
+        }
         if !isActive { Output.line("export PATH=\(RunLine.quoted(folder)):\"$PATH\";") }
     }
 

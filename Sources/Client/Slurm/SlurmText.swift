@@ -124,6 +124,15 @@ enum SlurmText {
             .joined(separator: ",")
     }
 
+    /// Each node's share of a total, as in `3,2(x2)`.
+    static func spread(_ total: Int, among nodeCount: Int) -> String {
+        let (share, rest) = total.quotientAndRemainder(dividingBy: nodeCount)
+        let runs: [(share: Int, count: Int)] = [(share + 1, rest), (share, nodeCount - rest)]
+        return runs.filter { $0.count > 0 }
+            .map { $0.count == 1 ? "\($0.share)" : "\($0.share)(x\($0.count))" }.joined(
+                separator: ",")
+    }
+
     /// A text with `fill` before it, up to a width.
     static func padded(_ text: String, _ width: Int, _ fill: Character = " ") -> String {
         String(repeating: fill, count: max(0, width - text.count)) + text

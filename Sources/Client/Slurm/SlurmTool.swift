@@ -23,7 +23,7 @@ extension SlurmProgram {
 /// They do not use the client's argument parser: scripts rely on the rules of `getopt_long`, and on
 /// Slurm's exit codes.
 enum SlurmTool: String, CaseIterable {
-    case sbatch, srun, squeue, sacct, scancel, sinfo, scontrol, sacctmgr, sshare
+    case sbatch, srun, salloc, squeue, sacct, scancel, sinfo, scontrol, sacctmgr, sshare
 
     /// The release of Slurm whose formats and exit codes these follow.
     static let release = "22.05.8"
@@ -32,6 +32,7 @@ enum SlurmTool: String, CaseIterable {
         switch self {
         case .sbatch: Sbatch.self
         case .srun: Srun.self
+        case .salloc: Salloc.self
         case .squeue: Squeue.self
         case .sacct: Sacct.self
         case .scancel: Scancel.self
@@ -55,7 +56,8 @@ enum SlurmTool: String, CaseIterable {
     /// Runs the tool, and returns its exit code.
     func run(_ words: [String], check: () throws -> Void) async -> Int32 {
         do {
-            try check()
+            // A step takes its command as bytes.
+            if self != .srun || JobSite.current == nil { try check() }
             try await reporting { try await perform(words) }
         } catch let ending as ExitCode {
             return ending.rawValue
@@ -85,12 +87,12 @@ enum SlurmTool: String, CaseIterable {
     }
 
     private var help: [String] {
-        func lines(_ title: String, _ support: SlurmOption.Support) -> [String] {
-            let chosen = program.options.filter { $0.support == support }
+        func lines(_ title: String, _ support: SlurmOption.Support...) -> [String] {
+            let chosen = program.options.filter { support.contains($0.support) }
             return chosen.isEmpty ? [] : ["", title] + chosen.map { "  \($0.synopsis)" }
         }
         return ["\(rawValue) of Magpie; see \"Coming from Slurm\" in its manual."]
-            + lines("Options that work as in Slurm:", .honoured)
+            + lines("Options that work as in Slurm:", .honoured, .honouredForJobs)
             + lines("Options that have no effect, and cause a warning:", .harmless)
     }
 }

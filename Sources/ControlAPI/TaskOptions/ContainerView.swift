@@ -100,7 +100,8 @@ package struct ContainerView: Hashable, Sendable {
         TaskOption(
             "with_client", .init("with-client"),
             view: \.container.withClient, spec: \.options.hasClient, type: .flag,
-            help: "Give the task the client, with which it can submit and manage tasks as you, with "
+            help:
+                "Give the task the client, with which it can submit and manage tasks as you, with "
                 + "the role user."),
     ]
 }

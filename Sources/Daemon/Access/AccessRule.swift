@@ -28,7 +28,9 @@ struct AccessRule: Sendable {
     }
 
     /// The same rule, for a route that changes schedules or images.
-    var notForTasks: AccessRule { AccessRule(roles: roles, ownerLookup: ownerLookup, forTasks: .closed) }
+    var notForTasks: AccessRule {
+        AccessRule(roles: roles, ownerLookup: ownerLookup, forTasks: .closed)
+    }
 
     static let anyone = AccessRule(roles: nil)
     /// The queue and the cluster's state.
@@ -47,7 +49,8 @@ struct AccessRule: Sendable {
 
     static let readOwnTask = AccessRule(roles: read.roles, ownerLookup: changeOwnTask.ownerLookup)
     static let changeOwnTask = submit { try await $0.finder.owned($1.id, audit: $1.audit) }
-    static let enterOwnTask = AccessRule(roles: changeOwnTask.roles, ownerLookup: changeOwnTask.ownerLookup, forTasks: .entering)
+    static let enterOwnTask = AccessRule(
+        roles: changeOwnTask.roles, ownerLookup: changeOwnTask.ownerLookup, forTasks: .entering)
     static let changeOwnSchedule = submit { try await $0.schedules.owned($1.id) }.notForTasks
     /// Input for an exec or attach session; its node checks that it is in the task that `{id}` names.
     static let ownSession = submit { try await $0.exec.owned($1.id) }

@@ -142,7 +142,9 @@ final class AuditEntry: Sendable {
         if case .openLoopback = listener { via = "loopback" }
         if case .tls = listener { via = "tls" }
         var task = caller?.task?.id
-        if case .task(let socket) = listener { (via, task) = ("task", task ?? socket.container.task) }
+        if case .task(let socket) = listener {
+            (via, task) = ("task", task ?? socket.container.task)
+        }
         return [
             ("caller", caller?.name), ("role", caller?.role.rawValue), ("via", via),
             ("from", task?.description ?? source?.ipAddress), ("token", caller?.token?.id),

@@ -45,7 +45,9 @@ struct CallingTask: Sendable {
     }
 
     private func hasRights(of other: TaskSpec) -> Bool {
-        guard spec.account == nil, other.account == nil else { return spec.account == other.account }
+        guard spec.account == nil, other.account == nil else {
+            return spec.account == other.account
+        }
         let (own, wanted) = (spec.options, other.options)
         // Without a name the image chooses the user, and the image says who has a name.
         let isRoot = own.user == nil && spec.rootfs == .host

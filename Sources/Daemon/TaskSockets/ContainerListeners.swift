@@ -21,10 +21,13 @@ final class ContainerListeners: Sendable {
     }
 
     /// Those for `magpie-rsh` and for the client.
-    static func all(of runner: ContainerRunner, _ driver: NodeDriver, _ api: APIServer?) -> [ContainerListeners] {
+    static func all(of runner: ContainerRunner, _ driver: NodeDriver, _ api: APIServer?)
+        -> [ContainerListeners]
+    {
         let openers: [Opener] = [
             { RemoteShellService.listen(in: runner.rankFolder(of: $0), driver) },
-            { id in api.flatMap { TaskSocket.listen(in: runner.clientFolder(of: id), $0, driver) } },
+            { id in api.flatMap { TaskSocket.listen(in: runner.clientFolder(of: id), $0, driver) }
+            },
         ]
         return openers.map { ContainerListeners(runner: runner, open: $0) }
     }

@@ -1,4 +1,5 @@
 import Cluster
+import ControlAPI
 import HummingbirdCore
 import Logging
 import Model
@@ -66,7 +67,8 @@ final class TaskSocket: Sendable, ConnectionLimit {
             throw AccessDenied.forbidden(
                 "this attempt of task \(container.task) has ended, and its socket with it")
         }
-        let task = CallingTask(id: spec.chunk?.array ?? spec.owningTask ?? container.task, spec: spec)
+        let task = CallingTask(
+            id: spec.chunk?.array ?? spec.owningTask ?? container.task, spec: spec)
         return Caller(name: name, role: .user, peer: spec.account, task: task)
     }
 }

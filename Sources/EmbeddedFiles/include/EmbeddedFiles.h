@@ -15,10 +15,10 @@ typedef struct {
 /// Returns `Sources/ControlAPI/openapi.json`.
 magpie_embedded_file magpie_api_description(void);
 
-/// Returns `Sources/SlurmJob/job.sh`.
+/// Returns `Sources/Compatibility/SlurmJob/job.sh`.
 magpie_embedded_file magpie_slurm_job(void);
 
-/// Returns `Sources/SlurmJob/nodes.sh`.
+/// Returns `Sources/Compatibility/SlurmJob/nodes.sh`.
 magpie_embedded_file magpie_slurm_nodes(void);
 
 /// Returns the number of files in `Sources/Dashboard`.

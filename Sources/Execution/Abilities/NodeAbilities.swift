@@ -64,6 +64,11 @@ package struct NodeAbilities: Sendable {
         }
     }
 
+    /// Whether a member says that its tasks may have its network.
+    package static func allowsHostNetwork(_ member: NodeMetadata) -> Bool {
+        NodeAbilities(member, assuming: false).has(.allowsHostNetwork)
+    }
+
     /// What peers are told.
     package var report: NodeReport {
         var report = NodeReport(abilities: flags.rawValue, grants: nil)

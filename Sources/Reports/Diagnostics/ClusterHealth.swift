@@ -40,6 +40,7 @@ package struct ClusterHealth: Hashable, Sendable {
             case runtimeUnproven = "runtime_unproven"
             case leaving
             case duplicateKey = "duplicate_key"
+            case mixedHostNetwork = "mixed_host_network"
 
             /// Whether it makes the cluster unhealthy; otherwise it is a note.
             var isFailure: Bool {
@@ -50,7 +51,7 @@ package struct ClusterHealth: Hashable, Sendable {
                     true
                 case .draining, .drained, .maintenance, .nodeSuspect, .votersPending, .fewNodes,
                     .mixedVersions, .stateUnknown, .noTasks, .runtimeUnproven, .leaving,
-                    .duplicateKey:
+                    .duplicateKey, .mixedHostNetwork:
                     false
                 }
             }

@@ -69,7 +69,7 @@ package struct HealthChecks {
         }
         let cluster: [Finding?] = [lockFinding, noWorkers, deadNodes, heldTasks]
         let others: [Finding?] = [
-            clocks, suspects, voters, versions, silentNodes, nodesWithoutTasks,
+            clocks, suspects, voters, versions, silentNodes, nodesWithoutTasks, mixedHostNetwork,
         ]
         return cluster.compactMap { $0 } + nodeTroubles + others.compactMap { $0 } + drains
     }

@@ -11,7 +11,8 @@ extension PlacementReport {
         var wait = wait
         if let head = headTask(in: table) {
             wait.reason += "; task \(head) has submitted this one, and holds room itself"
-            wait.remedy = "if that task waits for this one, give it fewer CPUs and less memory, or add a node"
+            wait.remedy =
+                "if that task waits for this one, give it fewer CPUs and less memory, or add a node"
         }
         let closed = reachable.filter { obstacles(on: $0) == [.hostNetworkForbidden] }
         if !closed.isEmpty {

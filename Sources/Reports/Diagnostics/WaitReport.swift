@@ -85,7 +85,7 @@ package final class WaitReport {
         if let wait = ranks.rivalry(of: record) { return wait }
         return placement.missingFiles ?? delay(of: placement.record)
             ?? (configuration.takesTasks ? missingLease : nil)
-            ?? limitWait(of: placement) ?? doubt(about: record, placement) 
+            ?? limitWait(of: placement) ?? doubt(about: record, placement)
             ?? placement.addingHints(to: placement.roomOrTurn, table)
     }
 

@@ -56,7 +56,10 @@ extension BundleWriter {
         guard !plan.hasEntryAsProgram, Rank(plan.spec)?.isIdle != true else { return }
         let spec = plan.spec
         // The program may be the client, so the check waits for that.
-        guard !spec.needsClientProgram || plan.ownFiles.contains(where: { $0.target == TaskClient.program }) else { return }
+        guard
+            !spec.needsClientProgram
+                || plan.ownFiles.contains(where: { $0.target == TaskClient.program })
+        else { return }
         try BundleWriter.find(
             spec.command.first ?? "", in: plan.tree, by: plan.account.user,
             at: spec.workingDirectory ?? "/", path: BundleWriter.searchPath(spec.environment))

@@ -55,7 +55,9 @@ package struct ClientFolder: Sendable {
         }
         let slurm = TaskClient.slurmNames.map { "\(TaskClient.slurmCommands)/\($0)" }
         for link in (["\(TaskClient.commands)/client"] + slurm).map(source) {
-            guard symlink(TaskClient.program, link) == 0 else { throw Files.failure("create", link) }
+            guard symlink(TaskClient.program, link) == 0 else {
+                throw Files.failure("create", link)
+            }
         }
     }
 

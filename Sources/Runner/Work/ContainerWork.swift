@@ -163,7 +163,9 @@ struct ContainerWork {
             try chunks.stage(chunk, plan, paths)
         }
         // `magpie-chunk` reports a missing program by itself.
-        guard plan.hasEntryAsProgram, staged.ownFiles.count == plan.ownFiles.count else { return staged }
+        guard plan.hasEntryAsProgram, staged.ownFiles.count == plan.ownFiles.count else {
+            return staged
+        }
         var plain = staged
         plain.spec.arrayRole = nil
         try bundles.checkProgram(plain)

@@ -15,11 +15,16 @@ enum JobState: String, CaseIterable, Sendable {
     /// Slurm's other states, which no job has here.
     private static let others = """
         SUSPENDED S PREEMPTED PR BOOT_FAIL BF DEADLINE DL COMPLETING CG CONFIGURING CF RESIZING RS \
-        REQUEUED RQ REQUEUE_HOLD RH REVOKED RV SPECIAL_EXIT SE STOPPED ST
+        REQUEUED RQ REQUEUE_HOLD RH REVOKED RV SPECIAL_EXIT SE STOPPED ST SIGNALING SI STAGE_OUT SO \
+        RESV_DEL_HOLD RD REQUEUE_FED RF
         """.split(separator: " ").map(String.init)
 
-    /// The exit codes of `job.sh` for the ends of which the node knows nothing.
-    private static let ownEnds: [Int32: JobState] = [191: .timeout, 192: .canceled]
+    /// The exit codes of a job's supervisor for the ends of which the node knows nothing.
+    static let timeoutCode: Int32 = 191
+    static let canceledCode: Int32 = 192
+    private static let ownEnds: [Int32: JobState] = [
+        timeoutCode: .timeout, canceledCode: .canceled,
+    ]
 
     var code: String {
         switch self {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ControlAPI
+import Glibc
 import Model
 
 /// `scontrol`: shows jobs, nodes, partitions and settings.
@@ -10,7 +11,8 @@ struct Scontrol: SlurmProgram {
 
     /// What to do in place of the commands that change something.
     private static let advice = [
-        "requeue": "to run an ended job again, under a new ID, use 'client retry'",
+        "requeue":
+            "a job can requeue only itself; to run an ended job again, under a new ID, use 'client retry'",
         "hold": "jobs cannot be held; use sbatch --begin or --dependency",
         "release": "jobs cannot be held",
         "suspend": "use scancel --full --signal STOP",
@@ -37,9 +39,15 @@ struct Scontrol: SlurmProgram {
             try await showPartitions(name)
         case ("show", "config"): showSettings()
         case ("show", "hostname"), ("show", "hostnames"):
-            guard let name else { throw ClientFailure("host list is empty") }
+            guard let name = name ?? Variables.own["SLURM_JOB_NODELIST"] else {
+                throw ClientFailure("host list is empty")
+            }
             try SlurmText.hosts(name).forEach { Output.line($0) }
         case ("show", "hostlist"): Output.line(SlurmText.hostList(try SlurmText.hosts(name ?? "")))
+        case ("requeue", _) where JobSite.current?.isNamed(subject) == true:
+            // The job's processes get it before the answer comes.
+            signal(SIGTERM, SIG_IGN)
+            try JobSite.current?.ask(.requeue)
         case ("ping", _):
             let connection = try Connection(nil)
             _ = try await connection.access()

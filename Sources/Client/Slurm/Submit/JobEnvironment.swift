@@ -11,7 +11,7 @@ struct JobEnvironment {
     /// Beginnings of names that describe another job or its devices, or hold the cluster's tokens.
     private static let withheld = [
         "MAGPIE_", "SLURM_", "SLURMD_", "CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES",
-        "ROCR_VISIBLE_DEVICES",
+        "ROCR_VISIBLE_DEVICES", "PMI_FD", "PMI_RANK", "PMI_SIZE",
     ]
     /// Variables with paths of this machine, which a job outside the shared folders does not have.
     private static let localPaths: Set = [
@@ -21,25 +21,41 @@ struct JobEnvironment {
 
     /// Chooses among the `own` variables; one that the option names always goes along.
     init(export: String?, own: [String: String], isShared: Bool) {
-        var items = (export ?? "ALL").fields(separatedBy: ",").filter { !$0.isEmpty }
-        let takesAll = items.contains { $0.uppercased() == "ALL" }
-        items.removeAll { ["ALL", "NONE", "NIL"].contains($0.uppercased()) }
+        let list = ExportList(export ?? "ALL")
         variables = own.filter { name, _ in
-            (takesAll || Self.login.contains(name)) && !name.isEmpty
+            (list.takesAll || Self.login.contains(name)) && !name.isEmpty
                 && !Self.withheld.contains(where: name.hasPrefix)
                 && (isShared || !Self.localPaths.contains(name))
         }
-        for item in items {
-            variables[item.keyAndValue?.key ?? item] = item.keyAndValue?.value ?? own[item]
-        }
+        for (name, value) in list.items { variables[name] = value ?? own[name] }
     }
 
     /// The variables of this process that are text, and the names of the others.
+    ///
+    /// In a job, those that Magpie has set are left out: a new job has its own threads and nodes.
     static func ofProcess() -> (variables: [String: String], others: [String]) {
-        let all = ProcessInfo.processInfo.environment
+        let job = JobSite.current?.variables
+        let exported = Set((job?[.exported] ?? "").fields(separatedBy: ",")).union(localPaths)
+        let all = ProcessInfo.processInfo.environment.filter {
+            exported.contains($0.key) || job?[$0.key] != $0.value
+        }
         let others = all.keys.filter {
             EnvironmentVariables.own($0).flatMap { String(validating: $0, as: UTF8.self) } == nil
         }
         return (all.filter { !others.contains($0.key) }, others.sorted())
+    }
+}
+
+/// The value of `--export`, such as `ALL,SEED=1`.
+struct ExportList {
+    let takesAll: Bool
+    /// A name without a value keeps the one that it has.
+    let items: [(name: String, value: String?)]
+
+    init(_ text: String) {
+        let words = text.fields(separatedBy: ",")
+        takesAll = words.contains { $0.uppercased() == "ALL" }
+        items = words.filter { !["", "ALL", "NONE", "NIL"].contains($0.uppercased()) }
+            .map { ($0.keyAndValue?.key ?? $0, $0.keyAndValue?.value) }
     }
 }

@@ -1,33 +1,78 @@
-/// The options that `sbatch` and `srun` have in common.
+/// The one table of options for `sbatch`, `srun` and `salloc`: on command lines, in `#SBATCH` lines and in variables.
 enum JobOptions {
-    static let all = honoured + harmless + refused
+    private typealias Row = (tools: Set<SlurmTool>, support: SlurmOption.Support, words: String)
 
-    private static let honoured = SlurmOption.list(
+    private static let all: Set<SlurmTool> = [.sbatch, .srun, .salloc]
+
+    private static let rows: [Row] = [
+        (
+            all, .honoured,
+            """
+            chdir,D= comment= cpus-per-task,c= exclude,x= exclusive? gpus,G= gpus-per-node= gpus-per-task=
+            gres= job-name,J= nodelist,w= nodes,N= ntasks,n= ntasks-per-node= quiet,Q tasks-per-node= time,t=
+            """
+        ),
+        (
+            all, .honouredForJobs,
+            """
+            begin,b= constraint,C= cpus-per-gpu= dependency,d= licenses,L= mem= mem-per-cpu= mem-per-gpu=
+            mincpus= nice? no-requeue ntasks-per-gpu= partition,p= requeue signal=
+            """
+        ),
+        ([.sbatch, .srun], .honoured, "error,e= export= input,i= open-mode= output,o= propagate?"),
+        ([.sbatch], .honoured, "array,a= parsable test-only wait,W wrap="),
+        (
+            [.srun], .honoured,
+            """
+            exact jobid= kill-on-bad-exit,K? label,l mpi= overlap preserve-env,E pty relative,r= unbuffered,u
+            wait,W=
+            """
+        ),
+        ([.salloc], .honoured, "no-shell"),
+        (
+            all, .harmless,
+            """
+            account,A= acctg-freq= clusters,M= contiguous core-spec,S= cores-per-socket= cpu-bind= cpu_bind=
+            cpu-freq= distribution,m= get-user-env? gpu-bind= gpu-freq= gres-flags= hint= kill-on-invalid-dep=
+            mail-type= mail-user= mem-bind= network= no-kill,k? ntasks-per-core= ntasks-per-socket=
+            oversubscribe,s prefer= profile= qos,q= reservation= sockets-per-node= spread-job
+            switches= threads-per-core= time-min= tmp= use-min-nodes verbose,v wait-all-nodes= wckey=
+            """
+        ),
+        (all, .refused("a job runs as its submitter"), "uid= gid="),
+        (all, .refused("jobs cannot be held; use --begin or --dependency"), "hold,H"),
+        (all, .refused("use --time, or scancel"), "deadline="),
+        (all, .refused("each task needs a CPU; lower --ntasks"), "overcommit,O"),
+        (all, .refused("use 'client run --image'"), "container= container-image="),
+        (all, .refused("export the variables, or use --export"), "export-file="),
+        (all, .refused("use --nice"), "priority="),
+        ([.srun, .salloc], .refused("jobs have no display"), "x11?"),
+        ([.srun], .refused("start one step for each program"), "multi-prog"),
+    ]
+
+    /// The options that a variable can set, with the end of its name where that is not the option's.
+    private static let variables = """
+        account array=ARRAY_INX constraint cpus-per-gpu error exclusive export gpus gpus-per-node
+        gpus-per-task gres input job-name mem=MEM_PER_NODE mem-per-cpu mem-per-gpu no-requeue open-mode
+        output partition qos requeue reservation signal time=TIMELIMIT wait wckey
         """
-        begin,b= chdir,D= comment= constraint,C= cpus-per-gpu= cpus-per-task,c= dependency,d= error,e=
-        exclude,x= exclusive? export= gpus,G= gpus-per-node= gpus-per-task= gres= input,i= job-name,J=
-        mem= mem-per-cpu= mem-per-gpu= mincpus= nice? no-requeue nodelist,w= nodes,N= ntasks,n=
-        ntasks-per-gpu= ntasks-per-node= open-mode= output,o= partition,p= quiet,Q requeue signal=
-        tasks-per-node= time,t=
-        """)
 
-    private static let harmless = SlurmOption.list(
-        """
-        account,A= acctg-freq= clusters,M= contiguous core-spec,S= cores-per-socket= cpu-bind= cpu-freq=
-        distribution,m= get-user-env? gpu-bind= gpu-freq= gres-flags= hint= kill-on-invalid-dep=
-        mail-type= mail-user= mem-bind= network= no-kill,k? ntasks-per-core= ntasks-per-socket=
-        oversubscribe,s prefer= profile= propagate? qos,q= reservation= sockets-per-node= spread-job
-        switches= threads-per-core= time-min= tmp= use-min-nodes verbose,v wait-all-nodes= wckey=
-        """, .harmless)
+    static func of(_ tool: SlurmTool) -> [SlurmOption] {
+        rows.filter { $0.tools.contains(tool) }.flatMap { SlurmOption.list($0.words, $0.support) }
+    }
 
-    private static let refused: [SlurmOption] = [
-        ("uid= gid=", "a job runs as its submitter"),
-        ("hold,H", "jobs cannot be held; use --begin or --dependency"),
-        ("deadline=", "use --time, or scancel"),
-        ("licenses,L=", "offer them with 'daemon start --resource', and use --gres"),
-        ("overcommit,O", "each task needs a CPU; lower --ntasks"),
-        ("container= container-image=", "use 'client run --image'"),
-        ("export-file=", "export the variables, or use --export"),
-        ("priority=", "use --nice"),
-    ].flatMap { SlurmOption.list($0.0, .refused($0.1)) }
+    /// What variables such as `SBATCH_PARTITION` or `SALLOC_TIMELIMIT` set.
+    static func fromVariables(of tool: SlurmTool, _ own: Variables) throws -> SlurmArguments {
+        let options = of(tool)
+        let words = variables.split(whereSeparator: \.isWhitespace).compactMap { word -> String? in
+            let names = word.split(separator: "=")
+            let name = "\(tool)_\(names[names.count - 1])".uppercased().map { $0 == "-" ? "_" : $0 }
+            guard let value = own[String(name)],
+                let option = options.first(where: { $0.name == names[0] })
+            else { return nil }
+            guard option.value == .none else { return "--\(option.name)=\(value)" }
+            return ["0", "no"].contains(value.lowercased()) ? nil : "--\(option.name)"
+        }
+        return try SlurmArguments(words, options)
+    }
 }

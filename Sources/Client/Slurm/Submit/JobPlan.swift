@@ -2,7 +2,7 @@ import ControlAPI
 import Glibc
 import Model
 
-/// Translates the options of `sbatch` or `srun` into those of `client run`.
+/// Translates the options of `sbatch`, `srun` or `salloc` into those of `client run`.
 struct JobPlan {
     /// What the job runs.
     enum Work {
@@ -12,6 +12,8 @@ struct JobPlan {
         case step([String])
         /// A command that gets the terminal.
         case terminal([String])
+        /// The steps that come from outside.
+        case allocation
     }
 
     /// Where and by whom the job is submitted.
@@ -39,6 +41,10 @@ struct JobPlan {
     static let membersMax = 100_001
     /// How often a job may requeue itself.
     private static let requeuesMax = 1_000
+    /// What `srun` passes on to the step of the job that it submits; variables tell it the rest.
+    private static let stepOptions = [
+        "kill-on-bad-exit", "label", "mpi", "relative", "unbuffered", "wait",
+    ]
 
     init(_ arguments: SlurmArguments, _ work: Work, name: String, from origin: Origin) throws {
         let shape = try JobShape(arguments)
@@ -59,18 +65,54 @@ struct JobPlan {
         options += placement.labels.map { "--constraint=\($0)" }
         options += ["--hostname=\(ContainerOptions.nodeHostname)", "--grace=30s"]
         if origin.access.hostNetwork == true { options.append("--network=host") }
-        if nodeCount > 1 {
-            options += ["--nodes=\(nodeCount)", "--launcher"]
-            // A rank's default is one thread for each process.
-            let threads = cpus / resources.tasks.share(among: nodeCount)
-            variables.merge(["OMP_NUM_THREADS": "\(threads)"]) { own, _ in own }
-        }
+        if nodeCount > 1 { options += ["--nodes=\(nodeCount)", "--launcher"] }
+        self[.exported] = variables.keys.sorted().joined(separator: ",")
+        // Given this, the node sets no count for the libraries that follow it, so a script's own holds.
+        let threads = nodeCount > 1 ? cpus / resources.tasks.share(among: nodeCount) : cpus
+        variables.merge(["OMP_NUM_THREADS": "\(threads)"]) { own, _ in own }
         variables.merge(resources.variables) { $1 }
         describe(resources, arguments, origin)
         try readTimes(arguments, work)
         try readQueueing(arguments)
         try readArray(arguments)
+        if origin.access.withClient == true {
+            options.append("--with-client")
+            command = [TaskClient.supervisor, JobProgram.Role.job.rawValue]
+            self[.gpus] = "\(resources.gpus)"
+            self[.ulimits] = try SoftLimits(propagating: arguments["propagate"]).description
+        } else {
+            try useReleasedProgram(for: work, arguments)
+        }
         try read(work, arguments, origin.folder)
+    }
+
+    /// What the shell of `salloc` is told about its job.
+    var allocationVariables: [String: String] {
+        let ofTasks = ["NODEID", "PROCID", "LOCALID", "GTIDS"].map { "SLURM_\($0)" }
+        return variables.filter { $0.key.hasPrefix("SLURM_") && !ofTasks.contains($0.key) }
+    }
+
+    private subscript(setting: JobSetting) -> String? {
+        get { variables[setting.name] }
+        set { variables[setting.name] = newValue }
+    }
+
+    /// A member of release 0.3.0 cannot give a job the client.
+    private mutating func useReleasedProgram(for work: Work, _ arguments: SlurmArguments) throws {
+        let lacking: String? =
+            switch work {
+            case .allocation: "salloc"
+            case .step where arguments["mpi"] == "pmi2": "--mpi=pmi2"
+            case .step where arguments.has("wait"): "--wait"
+            default: nil
+            }
+        if let lacking {
+            throw ClientFailure(
+                "\(lacking) needs release 0.4.0 on every node; for those to upgrade, see: client health"
+            )
+        }
+        variables["MAGPIE_SLURM_PROGRAM"] = ReleasedJobProgram.text(hasSeveralNodes: nodeCount > 1)
+        command = ["/bin/bash", "-pc", #"eval "$MAGPIE_SLURM_PROGRAM""#, "slurmstepd"]
     }
 
     /// The arguments of `client run`, with some more options.
@@ -105,8 +147,8 @@ struct JobPlan {
             "SUBMIT_HOST": origin.host,
         ]
         for (key, value) in settings { variables["SLURM_\(key)"] = value }
-        variables["MAGPIE_SLURM_CPUS"] = "\(cpus)"
-        variables["MAGPIE_SLURM_UMASK"] = String(origin.umask, radix: 8)
+        self[.cpus] = "\(cpus)"
+        self[.umask] = String(origin.umask, radix: 8)
     }
 
     private mutating func readTimes(_ arguments: SlurmArguments, _ work: Work) throws {
@@ -126,15 +168,15 @@ struct JobPlan {
         if case .script = work {
             mayRequeue = choice.map { $0.name == "requeue" } ?? (warning != nil || minutes == nil)
         }
-        if mayRequeue { variables["MAGPIE_SLURM_REQUEUES"] = "\(Self.requeuesMax)" }
+        if mayRequeue { self[.requeues] = "\(Self.requeuesMax)" }
         guard let minutes else { return }
         if !mayRequeue { options.append("--timeout=\(minutes)m") }
         label(.minutes, "\(minutes)")
-        variables["MAGPIE_SLURM_LIMIT"] = "\(minutes * 60)"
+        self[.limit] = "\(minutes * 60)"
         guard let warning else { return }
         // A program needs some time to set its handler up, also when its limit is short.
         let delay = max(minutes * 60 - warning.seconds, 30)
-        variables["MAGPIE_SLURM_WARNING"] = "\(warning.request)@\(delay)"
+        self[.warning] = "\(warning.request)@\(delay)"
     }
 
     /// Reads `[B:]SIGNAL[@SECONDS]`.
@@ -165,7 +207,7 @@ struct JobPlan {
     }
 
     private mutating func readArray(_ arguments: SlurmArguments) throws {
-        guard let text = arguments["array"] else { return }
+        guard let text = arguments["array"]?.filter({ !"[]".contains($0) }) else { return }
         let ranges: IndexRanges
         do {
             ranges = try IndexRanges(text)
@@ -191,39 +233,33 @@ struct JobPlan {
     private mutating func read(_ work: Work, _ arguments: SlurmArguments, _ folder: JobFolder)
         throws
     {
-        if let mode = arguments["open-mode"] {
-            guard !mode.isEmpty, ["append", "truncate"].contains(where: { $0.hasPrefix(mode) })
-            else {
-                throw ClientFailure(slurmUsage: "Invalid --open-mode; use append or truncate")
-            }
-            variables["SLURM_OPEN_MODE"] = String(mode.prefix(1))
-        }
+        if let mode = try arguments.openMode { variables["SLURM_OPEN_MODE"] = mode }
         var files: [String: String] = [:]
         for name in ["output", "error", "input"] {
             files[name] = try arguments[name].map { try folder.place(of: $0, for: name) }
         }
-        variables["MAGPIE_SLURM_PROGRAM"] = SlurmJobProgram.text(hasSeveralNodes: nodeCount > 1)
-        command = ["/bin/bash", "-pc", #"eval "$MAGPIE_SLURM_PROGRAM""#, "slurmstepd"]
         switch work {
         case .script(let script, let words, let path):
             let usual = arguments.has("array") ? "slurm-%A_%a.out" : "slurm-%j.out"
             files["output"] = files["output"] ?? usual
-            for (name, file) in files { variables["MAGPIE_SLURM_\(name.uppercased())"] = file }
-            variables["MAGPIE_SLURM_SCRIPT"] = script.escaped
+            for setting in [JobSetting.output, .error, .input] {
+                self[setting] = files[setting.rawValue]
+            }
+            self[.script] = script.escaped
             variables["ENVIRONMENT"] = "BATCH"
             label(.script, path)
             label(.output, arguments["output"] ?? usual)
             label(.error, arguments["error"])
             command += words
         case .step(let words):
-            variables["MAGPIE_SLURM_MODE"] = "step"
+            self[.mode] = JobMode.step.rawValue
             command += files.map { "--\($0.key)=\($0.value)" }.sorted()
-            command += arguments.has("label") ? ["--label"] : []
-            command += arguments["kill-on-bad-exit"].map { ["-K\($0)"] } ?? []
+            command += arguments.words { Self.stepOptions.contains($0.name) }
             command += ["--"] + words
         case .terminal(let words):
-            variables["MAGPIE_SLURM_MODE"] = "terminal"
+            self[.mode] = JobMode.terminal.rawValue
             command += words
+        case .allocation: self[.mode] = JobMode.allocation.rawValue
         }
     }
 }

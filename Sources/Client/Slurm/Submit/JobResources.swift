@@ -23,21 +23,18 @@ struct JobResources {
     init(_ arguments: SlurmArguments, nodeCount: Int) throws {
         self.nodeCount = nodeCount
         let count = arguments.count
-        let generic = try (arguments["gres"] ?? "").fields(separatedBy: ",")
-            .filter { !$0.isEmpty && $0.lowercased() != "none" }.map(Self.generic)
-        let flag = arguments.last(of: "gpus", "gpus-per-node", "gpus-per-task")
-        let gpu =
-            try flag.map { try Self.generic("gpu:\($0.value)") }
-            ?? generic.first { $0.name == "gpu" }
+        let gpu = try arguments.gpuWish
         let perNode = try arguments.tasksPerNode
-        let gpuCount = (gpu?.count ?? 0).share(among: flag?.name == "gpus" ? nodeCount : 1)
+        let gpuCount = (gpu?.count ?? 0).share(among: gpu?.option == "gpus" ? nodeCount : 1)
         let byGPUs = try count("ntasks-per-gpu").map { $0 * max(1, gpuCount) }
         let named = try count("ntasks") ?? (perNode ?? byGPUs).map { $0 * nodeCount }
         tasks = named ?? nodeCount
         let share = tasks.share(among: nodeCount)
-        gpus = gpuCount * (flag?.name == "gpus-per-task" ? share : 1)
+        gpus = gpuCount * (gpu?.option == "gpus-per-task" ? share : 1)
         (gpuType, isExclusive) = (gpu?.type, arguments.has("exclusive"))
-        counts = generic.filter { $0.name != "gpu" }.map { ($0.name, $0.count) }
+        counts = try (arguments.resources("gres") + arguments.resources("licenses")).filter {
+            $0.name != "gpu"
+        }.map { ($0.name, $0.count) }
         let perTask = try count("cpus-per-task")
         cpus = try max(
             share * (perTask ?? 1), gpus * (count("cpus-per-gpu") ?? 0), count("mincpus") ?? 1)
@@ -46,7 +43,9 @@ struct JobResources {
         given["NTASKS_PER_NODE"] = perNode?.description
         given["CPUS_PER_TASK"] = perTask?.description
         given["GPUS_ON_NODE"] = gpus > 0 ? "\(gpus)" : nil
-        if let flag { given[Self.variable(flag.name)] = flag.value }
+        if let option = gpu?.option, option != "gres" {
+            given[Self.variable(option)] = arguments[option]
+        }
         try readMemory(arguments)
     }
 
@@ -92,19 +91,10 @@ struct JobResources {
         var all = given
         for name in ["JOB_NUM_NODES", "NNODES"] { all[name] = "\(nodeCount)" }
         all["CPUS_ON_NODE"] = "\(cpus)"
-        all["JOB_CPUS_PER_NODE"] = spread(cpus * nodeCount)
-        all["TASKS_PER_NODE"] = spread(tasks)
+        all["JOB_CPUS_PER_NODE"] = SlurmText.spread(cpus * nodeCount, among: nodeCount)
+        all["TASKS_PER_NODE"] = SlurmText.spread(tasks, among: nodeCount)
         if all["MEM_PER_NODE"] != nil { all["MEM_PER_NODE"] = memory?.description }
         return Dictionary(uniqueKeysWithValues: all.map { ("SLURM_\($0.key)", $0.value) })
-    }
-
-    /// Each node's share of a total, as in `3,2(x2)`.
-    private func spread(_ total: Int) -> String {
-        let (share, rest) = total.quotientAndRemainder(dividingBy: nodeCount)
-        let runs: [(share: Int, count: Int)] = [(share + 1, rest), (share, nodeCount - rest)]
-        return runs.filter { $0.count > 0 }
-            .map { $0.count == 1 ? "\($0.share)" : "\($0.share)(x\($0.count))" }.joined(
-                separator: ",")
     }
 
     private mutating func readMemory(_ arguments: SlurmArguments) throws {
@@ -124,8 +114,9 @@ struct JobResources {
     }
 
     /// Reads `NAME[:TYPE][:COUNT]`.
-    private static func generic(_ text: String) throws -> (name: String, type: String?, count: Int)
-    {
+    fileprivate static func generic(_ text: String) throws -> (
+        name: String, type: String?, count: Int
+    ) {
         var parts = text.fields(separatedBy: ":")
         let count = parts.count > 1 ? parts.last.flatMap { Int($0) } : nil
         if count != nil { parts.removeLast() }
@@ -143,6 +134,34 @@ struct JobResources {
 extension SlurmArguments {
     var tasksPerNode: Int? {
         get throws { try count("ntasks-per-node") ?? count("tasks-per-node") }
+    }
+
+    /// The GPUs that are asked for, and by which option.
+    var gpuWish: (option: String, type: String?, count: Int)? {
+        get throws {
+            let flag = last(of: "gpus", "gpus-per-node", "gpus-per-task")
+            let gpu =
+                try flag.map { try JobResources.generic("gpu:\($0.value)") }
+                ?? resources("gres").first { $0.name == "gpu" }
+            return gpu.map { (flag?.name ?? "gres", $0.type, $0.count) }
+        }
+    }
+
+    /// The first letter of `--open-mode`.
+    var openMode: String? {
+        get throws {
+            guard let mode = self["open-mode"] else { return nil }
+            guard !mode.isEmpty, ["append", "truncate"].contains(where: { $0.hasPrefix(mode) })
+            else { throw ClientFailure(slurmUsage: "Invalid --open-mode; use append or truncate") }
+            return String(mode.prefix(1))
+        }
+    }
+
+    fileprivate func resources(_ option: String) throws -> [(
+        name: String, type: String?, count: Int
+    )] {
+        try (self[option] ?? "").fields(separatedBy: ",")
+            .filter { !$0.isEmpty && $0.lowercased() != "none" }.map(JobResources.generic)
     }
 
     /// The value of an option that counts something.

@@ -70,6 +70,19 @@ struct JobScript {
         }.joined()
     }
 
+    /// The bytes that `escaped` stands for.
+    static func bytes(ofEscaped text: String) -> [UInt8] {
+        var (bytes, rest) = ([UInt8](), Array(text.utf8)[...])
+        while var byte = rest.popFirst() {
+            if byte == UInt8(ascii: "\\"), rest.popFirst() == UInt8(ascii: "x") {
+                byte = UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16) ?? byte
+                rest = rest.dropFirst(2)
+            }
+            bytes.append(byte)
+        }
+        return bytes
+    }
+
     /// The options in its `#SBATCH` lines; as in Slurm, they end at the first command.
     func directives(_ options: [SlurmOption]) throws -> SlurmArguments {
         var all = try SlurmArguments([], options)

@@ -53,7 +53,7 @@ struct JobShape {
     }
 
     /// Reads `MIN[-MAX]`.
-    private static func range(_ text: String) throws -> ClosedRange<Int> {
+    static func range(_ text: String) throws -> ClosedRange<Int> {
         let ends = text.fields(separatedBy: "-").map { Int($0) ?? 0 }
         guard ends.count <= 2, let least = ends.first, let most = ends.last,
             RankSpec.counts.contains(least), least <= most
@@ -69,4 +69,7 @@ struct JobShape {
 extension Int {
     /// The largest of so many even shares.
     func share(among count: Int) -> Int { (self + count - 1) / count }
+
+    /// So many even shares, largest first.
+    func shares(among count: Int) -> [Int] { (0..<count).map { (self - $0).share(among: count) } }
 }

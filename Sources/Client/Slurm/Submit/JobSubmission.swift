@@ -22,6 +22,13 @@ struct JobSubmission {
         folder = origin.folder
         plan = try JobPlan(arguments, work, name: arguments["job-name"] ?? name, from: origin)
         arguments.warn(as: tool)
+        if arguments.has("licenses") {
+            Output.error(
+                "\(tool): warning: --licenses are counted for each node, not for the cluster")
+        }
+        if origin.access.withClient != true, arguments.has("propagate") {
+            Output.error("\(tool): warning: --propagate is ignored until every node is upgraded")
+        }
         if let wanted = arguments["partition"], wanted != plan.partition {
             Output.error("\(tool): warning: of \(wanted), only \(plan.partition) is used")
         }
@@ -39,6 +46,16 @@ struct JobSubmission {
         let choice = try SoftwareChoice(
             run.files, for: run.spec(), in: folder.path, variables: origin.variables)
         run.files.withEnv = choice.omitted != nil
+    }
+
+    /// Waits for the job, and fetches the files of one that has a copy of its folder.
+    func end(of task: TaskView) async throws -> TaskView {
+        var waiter = TaskWaiter(of: [task], connection)
+        let ended = try await waiter.end(of: task.id)
+        if !folder.isShared, ended.outputs?.files != nil || ended.array != nil {
+            try await CopyCommand.parse(["\(ended.id):", "."]).run()
+        }
+        return ended
     }
 
     private static func origin(

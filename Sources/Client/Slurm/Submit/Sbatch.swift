@@ -6,17 +6,7 @@ import Glibc
 /// `sbatch`: submits a batch script.
 struct Sbatch: SlurmProgram {
     static let takesCommand = true
-    static let options =
-        JobOptions.all + SlurmOption.list("array,a= parsable test-only wait,W wrap=")
-
-    /// The variables that stand for options; they outrank the script's lines.
-    private static let variables = [
-        "ACCOUNT": "account", "ARRAY_INX": "array", "CONSTRAINT": "constraint", "ERROR": "error",
-        "EXPORT": "export", "GPUS": "gpus", "GRES": "gres", "JOB_NAME": "job-name",
-        "MEM_PER_CPU": "mem-per-cpu", "MEM_PER_NODE": "mem", "OPEN_MODE": "open-mode",
-        "OUTPUT": "output", "PARTITION": "partition", "QOS": "qos", "SIGNAL": "signal",
-        "TIMELIMIT": "time",
-    ]
+    static let options = JobOptions.of(.sbatch)
 
     private let arguments: SlurmArguments
     private let script: JobScript
@@ -33,11 +23,7 @@ struct Sbatch: SlurmProgram {
             script = try JobScript(path: path)
             name = path.flatMap { LocalPath($0).names.last } ?? "sbatch"
         }
-        let own = ProcessInfo.processInfo.environment
-        let set = Self.variables.compactMap { key, option in
-            own["SBATCH_\(key)"].map { "--\(option)=\($0)" }
-        }
-        arguments = try given.overriding(SlurmArguments(set.sorted(), Self.options))
+        arguments = try given.overriding(JobOptions.fromVariables(of: .sbatch, .own))
             .overriding(script.directives(Self.options))
     }
 
@@ -73,11 +59,7 @@ struct Sbatch: SlurmProgram {
 
     /// Exits with the highest exit code of the job's members, and with 1 for any other failure.
     private func wait(for task: TaskView, of job: JobSubmission) async throws {
-        var waiter = TaskWaiter(of: [task], job.connection)
-        let ended = try await waiter.end(of: task.id)
-        if !job.folder.isShared, ended.outputs?.files != nil || ended.array != nil {
-            try await CopyCommand.parse(["\(ended.id):", "."]).run()
-        }
+        let ended = try await job.end(of: task)
         guard ended.state != "complete" else { return }
         let failed = try await JobList(job.connection).jobs(of: ended, in: [.failed])
         throw ExitCode(max(1, failed.map(\.exit.code).max() ?? 1))

@@ -1,16 +1,10 @@
+import ArgumentParser
 import ControlAPI
 
-/// `srun` outside a job: runs a command as a job, and stays with it.
-///
-/// Inside a job, `job.sh` is `srun`.
+/// `srun`: runs a command as a step of the current job, or else as a job, and stays with it.
 struct Srun: SlurmProgram {
     static let takesCommand = true
-    static let options =
-        JobOptions.all
-        + SlurmOption.list("exact kill-on-bad-exit,K? label,l mpi= preserve-env,E pty unbuffered,u")
-        + SlurmOption.list("jobid=", .refused("to enter a running job, use 'client exec'"))
-        + SlurmOption.list("x11?", .refused("jobs have no display"))
-        + SlurmOption.list("multi-prog", .refused("start one step for each program"))
+    static let options = JobOptions.of(.srun)
 
     private let arguments: SlurmArguments
 
@@ -18,8 +12,10 @@ struct Srun: SlurmProgram {
         guard !arguments.operands.isEmpty else {
             throw ClientFailure("No command given to execute.")
         }
-        if let kind = arguments["mpi"], kind != "none" {
-            throw ClientFailure("--mpi=\(kind) is not supported: start the program with mpirun")
+        if let kind = arguments["mpi"], !["none", "pmi2"].contains(kind) {
+            throw ClientFailure(
+                "--mpi=\(kind) is not supported: MPICH needs no option, or pmi2; start a program "
+                    + "of Open MPI with mpirun")
         }
         if arguments.has("pty"),
             let other = arguments.last(of: "output", "error", "input", "label", "signal")
@@ -30,6 +26,19 @@ struct Srun: SlurmProgram {
     }
 
     func run() async throws {
+        let job = arguments["jobid"] ?? Variables.own[.allocation]
+        if let site = JobSite.current, job.map(site.isNamed) ?? true {
+            arguments.warn(as: .srun)
+            if let names = arguments.names(with: .honouredForJobs) {
+                Output.error("srun: warning: ignored, since a step has what its job has: \(names)")
+            }
+            throw ExitCode(try Step(arguments, in: site).run())
+        }
+        guard let job else { return try await runAsJob() }
+        try await StepEntry.run(arguments, inJob: job)
+    }
+
+    private func runAsJob() async throws {
         let (command, hasTerminal) = (arguments.operands, arguments.has("pty"))
         let job = try await JobSubmission(
             arguments, hasTerminal ? .terminal(command) : .step(command),

@@ -21,7 +21,9 @@ struct ClusterController: Sendable {
         let offer = try await driver.read {
             ($0.configuration.labels, $0.configuration.allowsHostNetwork, $0.isOpen(.release4))
         }
-        view.sharedDirs = SharedFolder.paths(in: offer.0).filter { context.caller.task?.shares($0) ?? true }
+        view.sharedDirs = SharedFolder.paths(in: offer.0).filter {
+            context.caller.task?.shares($0) ?? true
+        }
         (view.hostNetwork, view.withClient) = (offer.1, offer.2)
         return try .json(view)
     }

@@ -1,7 +1,9 @@
 import EmbeddedFiles
 
-/// The shell program that runs a Slurm job in its container: `Sources/SlurmJob`.
-package enum SlurmJobProgram {
+/// The shell program with which release 0.3.0 runs a Slurm job: `Sources/Compatibility/SlurmJob`.
+///
+/// It is frozen, and is sent only while a member lacks the client's supervisor.
+package enum ReleasedJobProgram {
     /// The program without comments and indentation, since every job's spec holds it.
     package static func text(hasSeveralNodes: Bool) -> String {
         let files = (hasSeveralNodes ? [magpie_slurm_nodes()] : []) + [magpie_slurm_job()]

@@ -1,5 +1,6 @@
 #!/bin/bash -p
-# The main process of a Slurm job's container, and Slurm's commands inside it.
+# The main process of a Slurm job's container, and Slurm's commands inside it, as release 0.3.0 has them.
+# Frozen, with nodes.sh: it is sent only while the cluster has such a member.
 #
 # The client sends this text, without comments and indentation, in MAGPIE_SLURM_PROGRAM. The other MAGPIE_SLURM_*
 # variables describe the job. Own variables begin with "_": assigning to one that the user has exported would change it

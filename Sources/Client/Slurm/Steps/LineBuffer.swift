@@ -1,0 +1,32 @@
+/// Holds a task's output back until a line is whole, and puts the task's label before each.
+struct LineBuffer: Sendable {
+    private let label: [UInt8]
+    private let isUnbuffered: Bool
+    private var held: [UInt8] = []
+    private var isInLine = false
+
+    /// A longer line is passed on in parts.
+    static let lineSizeBytesMax = 1 << 20
+    static let newline = UInt8(ascii: "\n")
+
+    init(label: String = "", isUnbuffered: Bool = false) {
+        (self.label, self.isUnbuffered) = (Array(label.utf8), isUnbuffered)
+    }
+
+    /// What may be written now; `nil` stands for the end of the output.
+    mutating func take(_ part: [UInt8]?) -> [UInt8] {
+        let lineEnd = part?.lastIndex(of: Self.newline).map { held.count + $0 + 1 } ?? 0
+        held += part ?? []
+        let takesAll = part == nil || isUnbuffered || held.count - lineEnd > Self.lineSizeBytesMax
+        let count = takesAll ? held.count : lineEnd
+        defer { held.removeFirst(count) }
+        guard !label.isEmpty else { return Array(held[..<count]) }
+        var labeled: [UInt8] = []
+        for byte in held[..<count] {
+            if !isInLine { labeled += label }
+            labeled.append(byte)
+            isInLine = byte != Self.newline
+        }
+        return labeled + (part == nil && isInLine ? [Self.newline] : [])
+    }
+}

@@ -1,0 +1,132 @@
+import CShims
+import Dispatch
+import Foundation
+import Glibc
+
+/// The parent of a step's tasks on one node.
+///
+/// It adopts their orphans, so the step is its descendants. None outlives the last task, or `srun`.
+struct StepParent {
+    private let link: JobLink
+    private let site: JobSite
+    private let signals: Descriptor
+    /// The rank of each task that runs.
+    private var running: [pid_t: Int] = [:]
+    private var pmiSockets: [Int: Descriptor] = [:]
+    private var inputs = TaskInputs()
+    /// The way to `srun` through the output's thread, which may be held up; signals must not be.
+    private let reports: (queue: DispatchQueue, sender: JobLink, receiver: JobLink)
+
+    /// Runs the tasks that `srun` sends.
+    static func serve(_ link: JobLink, _ site: JobSite) {
+        do {
+            var parent = try StepParent(link, site)
+            guard case .shell(let shell) = link.receive(), case .tasks(let tasks) = link.receive()
+            else { return }
+            defer { killAll() }
+            try parent.run(tasks, as: shell.enter(on: site))
+        } catch {
+            link.send(.failed(JobProgram.text(of: error)))
+            link.send(.done)
+        }
+    }
+
+    private init(_ link: JobLink, _ site: JobSite) throws {
+        (self.link, self.site) = (link, site)
+        signals = try Descriptor.catching(JobProgram.passedSignals + [SIGCHLD])
+        let (reader, writer) = try Descriptor.pipe()
+        reports = (DispatchQueue(label: "reports"), JobLink(writer), JobLink(reader))
+        magpie_adopt_orphans()
+        SoftLimits.raiseOpenFiles()
+    }
+
+    private mutating func run(_ tasks: NodeTasks, as model: JobProcess) throws {
+        var outputs = TaskOutputs(tasks)
+        for local in tasks.ranks.indices { try start(local, of: tasks, as: model, &outputs) }
+        let isSent = DispatchSemaphore(value: 0)
+        Thread.detachNewThread { [outputs, link, reports] in
+            var outputs = outputs
+            outputs.run(to: link, control: reports.receiver)
+            isSent.signal()
+        }
+        while !running.isEmpty {
+            let ready = Descriptor.ready(reading: [link.input, signals], writing: inputs.waiting)
+            if ready.contains(link.input.number) {
+                guard let message = link.receive() else { return }
+                try heed(message)
+            }
+            if let count = inputs.write(ready) { report(.taken(count)) }
+            guard ready.contains(signals.number), signals.read() != nil else { continue }
+            for (child, end) in ProcessEnd.reap() {
+                if let rank = running.removeValue(forKey: child) { report(.ended(task: rank, end)) }
+            }
+        }
+        Self.killAll()
+        report(.done)
+        isSent.wait()
+    }
+
+    private mutating func start(
+        _ local: Int, of tasks: NodeTasks, as model: JobProcess, _ outputs: inout TaskOutputs
+    ) throws {
+        let (rank, variables) = (
+            tasks.ranks[local], tasks.variables(ofTask: local, from: model.variables)
+        )
+        var process = model
+        process.variables = variables
+        if tasks.source == .terminal {
+            process.group = magpie_same_group
+        } else {
+            process.output = try outputs.add(
+                .output, of: rank, file: tasks.output?.create(for: variables))
+            process.errors =
+                try tasks.mergesErrors
+                ? process.output
+                : outputs.add(.errors, of: rank, file: tasks.error?.create(for: variables))
+        }
+        if tasks.source == .sent { process.input = try inputs.add() }
+        if tasks.source == .nothing {
+            process.input = try Descriptor(
+                reading: tasks.input?.path(for: variables) ?? "/dev/null")
+        }
+        if tasks.hasPMI {
+            let (own, other) = try Descriptor.socketPair()
+            (pmiSockets[rank], process.extra) = (own, other)
+            outputs.add(pmi: own, of: rank)
+        }
+        do {
+            running[try process.start()] = rank
+        } catch {
+            Output.write(
+                "slurmstepd: error: \(error)\n".utf8.prefix(Int(PIPE_BUF)),
+                to: process.errors.number)
+            report(.ended(task: rank, ProcessEnd(code: error.code)))
+        }
+    }
+
+    private mutating func heed(_ message: JobMessage) throws {
+        switch message {
+        case .input(let part): try inputs.take(part)
+        case .lines(.pmi, let rank, let answer):
+            if let socket = pmiSockets[rank] { Output.write(answer, to: socket.number) }
+        case .signal(let number, .tasks): for task in running.keys { kill(task, number) }
+        case .signal(let number, let reach) where reach == .families || site.node == 0:
+            let tree = ProcessTree()
+            for id in tree.descendants(of: getpid(), sparing: tree.stepParents) { kill(id, number) }
+        default: break
+        }
+    }
+
+    private func report(_ message: JobMessage) {
+        reports.queue.async { [reports] in reports.sender.send(message) }
+    }
+
+    private static func killAll() {
+        while waitpid(-1, nil, WNOHANG) >= 0 {
+            let killed = ProcessTree().descendants(of: getpid()).filter { kill($0, SIGKILL) == 0 }
+            guard !killed.isEmpty else { return }
+            waitpid(-1, nil, 0)
+            _ = ProcessEnd.reap()
+        }
+    }
+}

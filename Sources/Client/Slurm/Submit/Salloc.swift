@@ -1,0 +1,115 @@
+import ArgumentParser
+import AsyncHTTPClient
+import CShims
+import ControlAPI
+import Foundation
+import Glibc
+import Model
+import NIOHTTP1
+
+/// `salloc`: holds a job's nodes while a command runs on this machine, whose `srun` starts steps there.
+struct Salloc: SlurmProgram {
+    static let takesCommand = true
+    static let options = JobOptions.of(.salloc)
+
+    private let arguments: SlurmArguments
+
+    /// The pause between two looks at a job that waits.
+    private static let lookInterval: Duration = .milliseconds(100)
+    /// After how many looks the user hears that it waits.
+    private static let quietLookCount = 10
+
+    init(_ given: SlurmArguments) throws {
+        arguments = try given.overriding(JobOptions.fromVariables(of: .salloc, .own))
+    }
+
+    func run() async throws {
+        let name = arguments.operands.first.flatMap { LocalPath($0).names.last } ?? "interactive"
+        let job = try await JobSubmission(
+            arguments, .allocation, name: name, for: .salloc,
+            runOptions: ["--detach", "--restart=never"])
+        var submission = try await job.run.prepare(job.run.spec(), job.connection).submission
+        let signals = try Descriptor.catching([SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGCHLD])
+        let reply = try await submission.submit()
+        if let notice = reply.notice { Output.error("salloc: warning: \(notice)") }
+        let (id, number) = (reply.task.id, JobID.number(of: reply.task.id))
+        let code: Int32
+        do {
+            let task = try await awaitStart(of: id, job.connection, signals)
+            say("Granted job allocation \(number)")
+            if !job.folder.isShared {
+                say(
+                    "\(job.folder.path) is not in a shared folder, so steps have a copy of it as it is now"
+                )
+            }
+            guard !arguments.has("no-shell") else { return }
+            code = try runCommand(in: task, job.plan, signals)
+        } catch {
+            _ = try? await job.connection.ask(.POST, "\(APIPaths.task(id))/cancel")
+            throw error
+        }
+        for number in [SIGINT, SIGTERM] { signal(number, SIG_DFL) }
+        say("Relinquishing job allocation \(number)")
+        let state = try await release(reply.task, of: job)
+        if state != .completed {
+            Output.error("salloc: Job allocation \(number) has been revoked: \(state.rawValue)")
+        }
+        throw ExitCode(code)
+    }
+
+    private func say(_ text: String) {
+        if !arguments.has("quiet") { Output.error("salloc: \(text)") }
+    }
+
+    private func awaitStart(of id: String, _ connection: Connection, _ signals: Descriptor)
+        async throws -> TaskView
+    {
+        let number = JobID.number(of: id)
+        for look in 0... {
+            let task = try await connection.ask(.GET, APIPaths.task(id), as: TaskView.self)
+            if JobState(task) == .running { return task }
+            if task.isTerminal { break }
+            if look == Self.quietLookCount { say("job \(number) queued and waiting for resources") }
+            let ready = Descriptor.ready(reading: [signals], until: .now + Self.lookInterval)
+            if !ready.isEmpty, signals.read()?.contains(where: { $0 != SIGCHLD }) == true { break }
+        }
+        throw ClientFailure("Job allocation \(number) has been revoked; see: client status \(id)")
+    }
+
+    private func runCommand(in task: TaskView, _ plan: JobPlan, _ signals: Descriptor) throws
+        -> Int32
+    {
+        let job = Job(task: task, part: .whole, state: .running, run: task)
+        var process = JobProcess(
+            arguments.operands.isEmpty ? [Variables.own["SHELL"] ?? "/bin/sh"] : arguments.operands)
+        process.group = magpie_same_group
+        for (name, value) in plan.allocationVariables { process.variables[name] = value }
+        process.variables.setSlurm("JOB_ID", "JOBID", to: job.number)
+        process.variables.setSlurm("JOB_NODELIST", "NODELIST", to: job.nodes.joined(separator: ","))
+        process.variables[.allocation] = "\(job.number)"
+        let child = try process.start()
+        var status: Int32 = 0
+        while waitpid(child, &status, WNOHANG) == 0 {
+            // The terminal sends the others to the command itself.
+            if signals.read()?.contains(where: { $0 == SIGHUP || $0 == SIGTERM }) == true {
+                kill(child, SIGHUP)
+            }
+        }
+        return ProcessEnd(status: status).code
+    }
+
+    private func release(_ task: TaskView, of job: JobSubmission) async throws -> JobState {
+        do {
+            let request = ExecRequest(command: [
+                TaskClient.supervisor, JobProgram.Role.release.rawValue,
+            ])
+            let path = "\(APIPaths.task(task.id))/exec"
+            for try await _ in try await job.connection.stream(
+                path, method: .POST, request, accept: APIPaths.frames)
+            {}
+        } catch is ServerError {
+            _ = try? await job.connection.ask(.POST, "\(APIPaths.task(task.id))/cancel")
+        }
+        return JobState(try await job.end(of: task))
+    }
+}

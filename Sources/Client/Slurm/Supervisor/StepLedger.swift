@@ -1,0 +1,86 @@
+import Model
+
+/// What a step needs of its job.
+struct StepDemand: Equatable, Sendable {
+    /// The job's nodes that it may use.
+    var allowed: [Int]
+    /// For each node that it will use, largest first.
+    var cpus: [Int]
+    var gpus: [Int]
+    /// Whether it shares them with other steps.
+    var overlaps: Bool
+}
+
+/// What a step has got.
+struct StepGrant: Equatable, Sendable {
+    let number: Int
+    var nodes: [Int] = []
+    /// For each of those nodes, the indices among the job's GPUs there.
+    var gpus: [[Int]] = []
+}
+
+/// Shares a job's CPUs and GPUs out among its steps.
+struct StepLedger {
+    private var freeCPUs: [Int]
+    private var freeGPUs: [[Int]]
+    private var stepCount = 0
+
+    /// The counts are those on each node.
+    init(nodeCount: Int, cpus: Int, gpus: Int) {
+        freeCPUs = Array(repeating: cpus, count: nodeCount)
+        freeGPUs = Array(repeating: Array(0..<gpus), count: nodeCount)
+    }
+
+    /// Reserves the first nodes that have room; `nil` if the step has to wait.
+    mutating func take(_ demand: StepDemand) -> StepGrant? {
+        var grant = StepGrant(number: stepCount)
+        for node in demand.allowed where grant.nodes.count < demand.cpus.count {
+            let (cpus, gpus) = (demand.cpus[grant.nodes.count], demand.gpus[grant.nodes.count])
+            guard demand.overlaps || freeCPUs[node] >= cpus && freeGPUs[node].count >= gpus else {
+                continue
+            }
+            grant.nodes.append(node)
+            grant.gpus.append(
+                demand.overlaps ? Array(0..<gpus) : Array(freeGPUs[node].prefix(gpus)))
+        }
+        guard grant.nodes.count == demand.cpus.count else { return nil }
+        stepCount += 1
+        for (place, node) in grant.nodes.enumerated() where !demand.overlaps {
+            freeCPUs[node] -= demand.cpus[place]
+            freeGPUs[node].removeFirst(demand.gpus[place])
+        }
+        return grant
+    }
+
+    mutating func giveBack(_ grant: StepGrant, of demand: StepDemand) {
+        for (place, node) in grant.nodes.enumerated() where !demand.overlaps {
+            freeCPUs[node] += demand.cpus[place]
+            freeGPUs[node] = (freeGPUs[node] + grant.gpus[place]).sorted()
+        }
+    }
+}
+
+extension StepDemand {
+    init(_ reader: inout ByteReader) throws {
+        try self.init(
+            allowed: reader.numbers(), cpus: reader.numbers(), gpus: reader.numbers(),
+            overlaps: reader.bool())
+    }
+
+    func write(to writer: inout ByteWriter) {
+        for list in [allowed, cpus, gpus] { writer.numbers(list) }
+        writer.bool(overlaps)
+    }
+}
+
+extension StepGrant {
+    init(_ reader: inout ByteReader) throws {
+        (number, nodes) = try (reader.number(), reader.numbers())
+        gpus = try nodes.map { _ in try reader.numbers() }
+    }
+
+    func write(to writer: inout ByteWriter) {
+        writer.number(number)
+        for list in [nodes] + gpus { writer.numbers(list) }
+    }
+}

@@ -1,0 +1,17 @@
+import Execution
+import Gossip
+import Messaging
+
+extension HealthChecks {
+    /// A job gets the host network if the node that takes it in has it, and then waits beside the others.
+    var mixedHostNetwork: Finding? {
+        let all = workers.filter { $0.metadata.report != nil }
+        let closed = all.filter { !NodeAbilities.allowsHostNetwork($0.metadata) }.map(\.name)
+        guard !closed.isEmpty, closed.count < all.count else { return nil }
+        return Finding(
+            code: .mixedHostNetwork,
+            message: "without --allow-host-network, \(NameList(closed).nodes) cannot run the Slurm "
+                + "jobs that are submitted through the other nodes",
+            remedy: "give that option to all nodes, or to none", nodes: closed)
+    }
+}
