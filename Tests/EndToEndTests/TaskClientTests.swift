@@ -31,7 +31,9 @@ struct TaskClientTests {
     }
 
     @Test func `steps, signals and allocations behave as under Slurm`() async throws {
-        try await run { try await check($0, "steps", "signals", "chain", "allocation", "drain") }
+        try await run {
+            try await check($0, "steps", "signals", "chain", "environment", "allocation", "drain")
+        }
     }
 
     private func run(_ body: (TestNode) async throws -> Void) async throws {

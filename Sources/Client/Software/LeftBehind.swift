@@ -32,6 +32,10 @@ struct LeftBehind: Sendable {
     /// One line for the output of a task that was submitted at this time, since 1970.
     func hint(for output: String, since nanoseconds: Int64) -> String? {
         for line in output.split(whereSeparator: \.isNewline).reversed().map(String.init) {
+            if [" client: not found", " client: command not found"].contains(where: line.hasSuffix)
+            {
+                return "the task has no client; to let it use the cluster, add: --with-client"
+            }
             guard
                 let (thing, option) = variable(in: line, of: output)
                     ?? find(in: line, since: nanoseconds)

@@ -31,7 +31,9 @@ struct SoftwareChoice {
     private let words: [String]
 
     /// Programs that are likely to start Python.
-    private static let starters: Set = ["python", "pytest", "uv", "sh", "bash", "zsh", "make"]
+    private static let starters: Set = [
+        "python", "pytest", "uv", "sh", "bash", "zsh", "make", TaskClient.supervisorName,
+    ]
     private static let rOptions: Set = ["--vanilla", "--no-environ", "--no-init-file"]
     /// How many programs the loader is asked about.
     private static let binaryCountMax = 16

@@ -17,6 +17,13 @@ struct StepParent {
     /// The way to `srun` through the output's thread, which may be held up; signals must not be.
     private let reports: (queue: DispatchQueue, sender: JobLink, receiver: JobLink)
 
+    /// Whether the node has sent SIGTERM to all processes.
+    private var isStoppedByNode = false
+    private var ownStop: ContinuousClock.Instant?
+
+    /// How long it waits for that after the first node's stop; `client kill` reaches only the first.
+    private static let nodeStopWait: Duration = .seconds(5)
+
     /// Runs the tasks that `srun` sends.
     static func serve(_ link: JobLink, _ site: JobSite) {
         do {
@@ -50,13 +57,20 @@ struct StepParent {
             isSent.signal()
         }
         while !running.isEmpty {
-            let ready = Descriptor.ready(reading: [link.input, signals], writing: inputs.waiting)
+            let ready = Descriptor.ready(
+                reading: [link.input, signals], writing: inputs.waiting, until: ownStop)
             if ready.contains(link.input.number) {
                 guard let message = link.receive() else { return }
                 try heed(message)
             }
             if let count = inputs.write(ready) { report(.taken(count)) }
-            guard ready.contains(signals.number), signals.read() != nil else { continue }
+            if ready.contains(signals.number), signals.read()?.contains(UInt8(SIGTERM)) == true {
+                isStoppedByNode = true
+            }
+            if let time = ownStop, time <= .now {
+                ownStop = nil
+                if !isStoppedByNode { try heed(.signal(SIGTERM, .families)) }
+            }
             for (child, end) in ProcessEnd.reap() {
                 if let rank = running.removeValue(forKey: child) { report(.ended(task: rank, end)) }
             }
@@ -110,7 +124,9 @@ struct StepParent {
         case .lines(.pmi, let rank, let answer):
             if let socket = pmiSockets[rank] { Output.write(answer, to: socket.number) }
         case .signal(let number, .tasks): for task in running.keys { kill(task, number) }
-        case .signal(let number, let reach) where reach == .families || site.node == 0:
+        case .signal(SIGTERM, .unsignaledFamilies) where site.node > 0:
+            ownStop = .now + Self.nodeStopWait
+        case .signal(let number, _):
             let tree = ProcessTree()
             for id in tree.descendants(of: getpid(), sparing: tree.stepParents) { kill(id, number) }
         default: break

@@ -1,6 +1,6 @@
 import Glibc
 
-/// A job's main process: runs its script, passes signals on, and keeps its time. It needs no API.
+/// A job's main process: runs its script, passes signals on, and keeps its time, without the API.
 final class Supervisor {
     /// Why the job's processes were asked to end.
     private enum Ending { case byNode, cancel, timeout, requeue }
@@ -140,7 +140,7 @@ final class Supervisor {
         for number in numbers {
             // The script first, so that it does not go on to its next line when its step ends.
             ProcessTree().signalOutsideSteps(number, sparing: steps.processes.union(messengers))
-            steps.signal(number, isEverywhere ? .families : .familiesOnFirstNode)
+            steps.signal(number, isEverywhere ? .families : .unsignaledFamilies)
         }
         for host in site.hosts.dropFirst() where isEverywhere {
             do {

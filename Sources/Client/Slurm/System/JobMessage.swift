@@ -9,8 +9,8 @@ enum JobMessage: Equatable, Sendable {
         case tasks
         /// The tasks and all that they have started.
         case families
-        /// The same on the job's first node; when the cluster stops a job, the others signal their own.
-        case familiesOnFirstNode
+        /// The same, except where the node has signaled them, as all but the first do at a stop.
+        case unsignaledFamilies
     }
 
     /// What a task writes to, by its descriptor.
