@@ -68,7 +68,10 @@ struct LauncherTests {
 
     @Test(.enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
     func `the helper works on rootless nodes`() async throws {
-        try await run(count: 2, isRootless: true) { try await check($0, "helper") }
+        try await run(count: 2, isRootless: true) { cluster in
+            try await check(cluster, "helper")
+            try await check(cluster, "job_with_client")
+        }
     }
 
     private func run(

@@ -75,13 +75,16 @@ struct JobPlan {
         try readTimes(arguments, work)
         try readQueueing(arguments)
         try readArray(arguments)
-        if origin.access.withClient == true {
+        // With an old member, the node refuses what needs the supervisor, and names that member.
+        if origin.access.withClient == true || Self.needsSupervisor(work, arguments) {
             options.append("--with-client")
             command = [TaskClient.supervisor, JobProgram.Role.job.rawValue]
             self[.gpus] = "\(resources.gpus)"
             self[.ulimits] = try SoftLimits(propagating: arguments["propagate"]).description
         } else {
-            try useReleasedProgram(for: work, arguments)
+            variables["MAGPIE_SLURM_PROGRAM"] = ReleasedJobProgram.text(
+                hasSeveralNodes: nodeCount > 1)
+            command = ["/bin/bash", "-pc", #"eval "$MAGPIE_SLURM_PROGRAM""#, "slurmstepd"]
         }
         try read(work, arguments, origin.folder)
     }
@@ -97,22 +100,13 @@ struct JobPlan {
         set { variables[setting.name] = newValue }
     }
 
-    /// A member of release 0.3.0 cannot give a job the client.
-    private mutating func useReleasedProgram(for work: Work, _ arguments: SlurmArguments) throws {
-        let lacking: String? =
-            switch work {
-            case .allocation: "salloc"
-            case .step where arguments["mpi"] == "pmi2": "--mpi=pmi2"
-            case .step where arguments.has("wait"): "--wait"
-            default: nil
-            }
-        if let lacking {
-            throw ClientFailure(
-                "\(lacking) needs release 0.4.0 on every node; for those to upgrade, see: client health"
-            )
+    /// Whether the shell program of release 0.3.0 cannot run it.
+    private static func needsSupervisor(_ work: Work, _ arguments: SlurmArguments) -> Bool {
+        switch work {
+        case .allocation: true
+        case .step: arguments["mpi"] == "pmi2" || arguments.has("wait")
+        case .script, .terminal: false
         }
-        variables["MAGPIE_SLURM_PROGRAM"] = ReleasedJobProgram.text(hasSeveralNodes: nodeCount > 1)
-        command = ["/bin/bash", "-pc", #"eval "$MAGPIE_SLURM_PROGRAM""#, "slurmstepd"]
     }
 
     /// The arguments of `client run`, with some more options.
