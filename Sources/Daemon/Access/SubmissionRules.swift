@@ -57,7 +57,7 @@ struct SubmissionRules: Sendable {
         if let task = caller.task {
             try task.confine(&spec)
             // An admin's task has no account to pass on.
-            guard spec.account != nil else { return }
+            if spec.usesHostFiles, spec.account == nil { return }
         }
         spec.account = spec.usesHostFiles ? try await account(of: caller, for: spec.options) : nil
     }
