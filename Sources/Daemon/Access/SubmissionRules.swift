@@ -39,7 +39,7 @@ struct SubmissionRules: Sendable {
     /// The retry of a task that ran as a Unix user keeps that account, for every caller.
     func authorized(_ requested: TaskSpec, for caller: Caller) async throws -> TaskSpec {
         var spec = requested
-        spec.submitter = caller.name
+        (spec.submitter, spec.submittingTask) = (caller.name, caller.task?.id)
         try caller.authorize(priority: spec.priority)
         if caller.isRestricted { try await restrict(&spec, for: caller) }
         if caller.role == .submit, spec.account == nil, try await mayReachSharedFolder(spec) {
@@ -57,6 +57,11 @@ struct SubmissionRules: Sendable {
                     + "container; remove --cap-add, or ask an administrator to run the task")
         }
         try await authorizeInputs(of: spec, for: caller)
+        if let task = caller.task {
+            try task.confine(&spec)
+            // An admin's task has no account to pass on.
+            if spec.usesHostFiles, spec.account == nil { return }
+        }
         if spec.usesHostFiles {
             spec.account = try await account(of: caller, for: spec.options)
         } else {
@@ -65,9 +70,22 @@ struct SubmissionRules: Sendable {
     }
 
     /// Whom a node's services see in a user's task on the host network.
-    private func networkUser(_ caller: Caller) async throws -> UnixAccount {
+    private func networkUser(_ caller: Caller) async throws -> UnixAccount? {
+        // An admin's task on that network passes its own rights on.
+        if let parent = caller.task?.spec, parent.options.network == .host, parent.account == nil {
+            return nil
+        }
         guard let own = try await caller.unixAccount(), own.user != 0 else { return Self.nobody }
         return UnixAccount(user: own.user, group: own.group)
+    }
+
+    /// Refuses a task to enter one that it could not have submitted; `id` is a whole ID or a member's.
+    func authorize(entering id: String, from task: CallingTask) async throws {
+        let target = try await finder.resolve(MemberID(id)?.array ?? id)
+        guard let spec = try await driver.read({ $0.spec(of: target) }) else {
+            throw Refusal.removed(target)
+        }
+        try task.authorize(reaching: spec)
     }
 
     /// The ID that a client chose for a new task, if it did.
