@@ -1,12 +1,15 @@
 import Cluster
 import ControlAPI
 import Model
+import Runner
 
 /// What a caller may ask of a new task.
 struct SubmissionRules: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
     private let files: FileAccess
+
+    private static let nobody = UnixAccount(user: 65_534, group: 65_534)
 
     init(_ driver: NodeDriver, _ finder: TaskFinder, _ files: FileAccess) {
         (self.driver, self.finder, self.files) = (driver, finder, files)
@@ -36,7 +39,7 @@ struct SubmissionRules: Sendable {
     /// The retry of a task that ran as a Unix user keeps that account, for every caller.
     func authorized(_ requested: TaskSpec, for caller: Caller) async throws -> TaskSpec {
         var spec = requested
-        spec.submitter = caller.name
+        (spec.submitter, spec.submittingTask) = (caller.name, caller.task?.id)
         try caller.authorize(priority: spec.priority)
         if caller.isRestricted { try await restrict(&spec, for: caller) }
         if caller.role == .submit, spec.account == nil, try await mayReachSharedFolder(spec) {
@@ -54,7 +57,35 @@ struct SubmissionRules: Sendable {
                     + "container; remove --cap-add, or ask an administrator to run the task")
         }
         try await authorizeInputs(of: spec, for: caller)
-        spec.account = spec.usesHostFiles ? try await account(of: caller, for: spec.options) : nil
+        if let task = caller.task {
+            try task.confine(&spec)
+            // An admin's task has no account to pass on.
+            if spec.usesHostFiles, spec.account == nil { return }
+        }
+        if spec.usesHostFiles {
+            spec.account = try await account(of: caller, for: spec.options)
+        } else {
+            spec.account = spec.options.network == .host ? try await networkUser(caller) : nil
+        }
+    }
+
+    /// Whom a node's services see in a user's task on the host network.
+    private func networkUser(_ caller: Caller) async throws -> UnixAccount? {
+        // An admin's task on that network passes its own rights on.
+        if let parent = caller.task?.spec, parent.options.network == .host, parent.account == nil {
+            return nil
+        }
+        guard let own = try await caller.unixAccount(), own.user != 0 else { return Self.nobody }
+        return UnixAccount(user: own.user, group: own.group)
+    }
+
+    /// Refuses a task to enter one that it could not have submitted; `id` is a whole ID or a member's.
+    func authorize(entering id: String, from task: CallingTask) async throws {
+        let target = try await finder.resolve(MemberID(id)?.array ?? id)
+        guard let spec = try await driver.read({ $0.spec(of: target) }) else {
+            throw Refusal.removed(target)
+        }
+        try task.authorize(reaching: spec)
     }
 
     /// The ID that a client chose for a new task, if it did.
@@ -105,8 +136,7 @@ struct SubmissionRules: Sendable {
             caller.isRestricted
             ? "a task of the role user with --volume or --rootfs runs as its submitter"
             : "in a cluster with --shared-dir, a task with --volume or --rootfs runs as its submitter"
-        var found = caller.peer
-        if found == nil { found = try await UserDatabase.account(named: caller.name) }
+        let found = try await caller.unixAccount()
         guard let account = found, account.user != 0 else {
             throw AccessDenied.forbidden(
                 "\(subject), but \(caller.name) "
@@ -130,11 +160,12 @@ struct SubmissionRules: Sendable {
     }
 }
 
-extension TaskSpec {
-    fileprivate var usesHostFiles: Bool { !volumes.isEmpty || rootfs.directoryPath != nil }
-}
-
 extension Caller {
+    /// The peer of the socket, or the Unix user after whom the token is named.
+    fileprivate func unixAccount() async throws -> UnixAccount? {
+        if let peer { peer } else { try await UserDatabase.account(named: name) }
+    }
+
     func authorize(priority: Int32) throws(AccessDenied) {
         guard priority <= 0 || role == .admin else {
             throw AccessDenied.forbidden(

@@ -90,7 +90,7 @@ package final class WaitReport {
         return placement.missingFiles ?? delay(of: placement.record)
             ?? (configuration.takesTasks ? missingLease : nil)
             ?? limitWait(of: placement) ?? doubt(about: record, placement)
-            ?? outlook.wait(of: record) ?? placement.roomOrTurn
+            ?? placement.addingHints(to: outlook.wait(of: record) ?? placement.roomOrTurn, table)
     }
 
     /// For each member, why it has not taken a task; empty when there is no such task.

@@ -27,8 +27,8 @@ extension BundleWriter {
         let ids = [user.user, user.group] + user.otherGroups
         if spec.options.hasUserNamespace, let highest = ids.max(), highest >= Self.usersCount {
             throw RunnerError(
-                "UID or GID \(highest) is outside the task's user namespace (--userns); use an ID "
-                    + "below \(Self.usersCount)")
+                "UID or GID \(highest) is outside the task's user namespace (--userns, or a user's "
+                    + "task on the host network); use an ID below \(Self.usersCount)")
         }
     }
 
@@ -55,6 +55,11 @@ extension BundleWriter {
     func checkProgram(_ plan: ContainerPlan) throws(ContainerFailure) {
         guard !plan.hasEntryAsProgram, Rank(plan.spec)?.isIdle != true else { return }
         let spec = plan.spec
+        // The program may be the client, so the check waits for that.
+        guard
+            !spec.needsClientProgram
+                || plan.ownFiles.contains(where: { $0.target == TaskClient.program })
+        else { return }
         try BundleWriter.find(
             spec.command.first ?? "", in: plan.tree, by: plan.account.user,
             at: spec.workingDirectory ?? "/", path: BundleWriter.searchPath(spec.environment))
@@ -76,8 +81,9 @@ extension BundleWriter {
             !program.isEmpty && tree.entry($0) != nil
         }
         guard let found = present.first else {
+            let advice = program == "client" ? "; submit the task with --with-client" : ""
             throw ContainerFailure(
-                code: 127, message: "\(program): command not found in the container")
+                code: 127, message: "\(program): command not found in the container\(advice)")
         }
         let executable = present.first { tree.entry($0)?.isExecutable(by: user) == true }
         guard let executable else {
@@ -126,10 +132,6 @@ extension BundleWriter {
             throw RunnerError(
                 "--userns is not available on a rootless node, where root in a task already maps "
                     + "to the daemon's user; remove the option, or use a node that runs as root")
-        }
-        guard !options.hasUserNamespace || options.network != .host else {
-            throw RunnerError(
-                "--userns cannot be combined with host networking; remove one of them")
         }
         for mount in options.tmpfs where !ContainerOptions.isMountTarget(mount.target) {
             throw RunnerError(

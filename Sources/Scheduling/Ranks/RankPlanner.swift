@@ -1,5 +1,6 @@
 import Execution
 import Gossip
+import Messaging
 import Model
 import Table
 

@@ -30,7 +30,7 @@ struct RankQueue: Sendable {
     /// Takes a task out; nothing happens when it is not there.
     mutating func remove(_ task: TaskID) {
         guard let (key, place) = places.removeValue(forKey: task),
-            let index = lines[key]?.partitionPoint(where: { $0 < place })
+            let index = lines[key]?.partitionPoint({ $0 < place })
         else { return }
         lines[key]?.remove(at: index)
         if lines[key]?.isEmpty == true { lines[key] = nil }
