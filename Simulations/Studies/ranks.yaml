@@ -1,24 +1,29 @@
-title: What does it cost to gather several nodes without a scheduler?
+title: What does it cost to wait for several nodes without a scheduler?
 question: >
-  One user runs one-core tasks of five minutes. Another needs half of two nodes, and a third four whole
-  nodes, for ten minutes. How long does each kind wait, and how much core time do claimed ranks hold
-  before they start, beside a central queue with EASY backfill that takes all nodes at once?
+  Jobs take minutes to hours, and a tenth of them need 2 to 16 whole nodes. Timeouts are up to five times
+  the run time. How long does each kind wait, and how busy is the cluster, beside a central queue with
+  EASY backfill? Both order tasks by age.
 parameters:
   users:
-    - small(share=20,cpus=1,mean=5min)
-    - pair(share=2,nodes=2,cpus=2,mean=10min)
-    - wide(share=1,nodes=4,cpus=4,mean=10min)
-  service: lognormal(sigma=0.3)
-  timeouts: 3
-  nodes: 12
-  tasks: 800
+    - small(share=90)
+    - two(share=4,nodes=2,cpus=4)
+    - four(share=3,nodes=4,cpus=4)
+    - eight(share=2,nodes=8,cpus=4)
+    - sixteen(share=1,nodes=16,cpus=4)
+  fair_share: no
+  cpus: [1, 1, 2, 4]
+  mean: 40min
+  service: lognormal(sigma=1)
+  timeouts: 5
+  nodes: 64
+  tasks: 1500
   warmup: 0.2
   probe_scale: 30
 sweeps:
-  load: [0.5, 0.7, 0.9]
-policies: [proportional, centralEASY, centralEASY(shares=yes), centralEASY(pack=yes)]
+  load: [0.7, 0.9]
+policies: [proportional, centralEASY]
 baseline: centralEASY
-seeds: 5
+seeds: 3
 measures:
   [multi_node_wait_mean, multi_node_wait_p95, small_wait_p95, utilisation, gathering_idle, gatherings_abandoned]
 plots:

@@ -27,7 +27,7 @@ export async function showsRanks(page, { api, submit, reaches }) {
   const script = "trap 'echo ends; exit 0' USR1; touch f$MAGPIE_RANK; printf 'r%s ' $MAGPIE_RANK; sleep 600 & wait";
   const id = await submit("pair", script, { nodes: 2, files: {} });
   await step("a task that waits for its nodes says all of what is missing, in the list too", async () => {
-    await eventually("the task has one node", async () =>
+    await eventually("one node has room", async () =>
       (await api(`/v1/tasks/${id}`)).waiting?.reason.includes("1 of 2 nodes"));
     for (const [route, selector] of [["tasks", ".wait"], [`tasks/${id}`, ".callout"]]) {
       await page.go(route);
@@ -36,19 +36,22 @@ export async function showsRanks(page, { api, submit, reaches }) {
     await page.shows("[aria-label='Why it waits']", /node1.*node2/);
     await page.shows("[aria-label=Log]", "The log appears here when the task starts");
     await api(`/v1/tasks/${blocker}/cancel`, {});
-    await page.shows(RANKS, /^0 running node1 1 running node2/);
+    await page.shows(RANKS, /^0 running (node1 1 running node2|node2 1 running node1)/);
     await isSound(page);
   });
   await step("a rank that has not started does not look as if it ran", async () => {
     await page.run(holdRanksBack, id);
-    await page.shows(RANKS, /^0 ready node1 not started 1 claimed node2 not started$/);
+    await page.shows(RANKS, /^0 ready node\d not started 1 claimed node\d not started$/);
     assert.equal(await page.text(`${RANKS} .busy`), "");
     await page.go("timeline");
     await page.shows(".legend", /\d not started/);
     await page.run(() => window.releaseRanks());
   });
   await step("a node's page has a rank under its task", async () => {
-    await page.go(`nodes/${(await api("/v1/nodes")).find(({ name }) => name === "node2").id}`);
+    await page.go(`tasks/${id}`);
+    await page.shows(RANKS, /1 running node/);
+    const [, second] = (await page.text(RANKS)).match(/node\d/g);
+    await page.go(`nodes/${(await api("/v1/nodes")).find(({ name }) => name === second).id}`);
     await page.shows("[aria-label='Running tasks'] tbody", /pair rank 1 .* 2 nodes/);
     await page.click("[aria-label='Running tasks'] td a", "pair");
   });

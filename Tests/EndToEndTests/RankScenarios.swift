@@ -101,17 +101,19 @@ enum RankScenarios {
             [ "$(client cp saves:c/step -)" = 0 ]
             """#),
         FileScenario(
-            "a gathering says what is missing, and giving way is no loss",
+            "a task that waits for nodes holds none, and says when it starts",
             #"""
-            client run -d --name blocker --cpus 2 sh -c 'echo up; exec sleep 600'
+            client run -d --name blocker --cpus 2 --timeout 72h sh -c 'echo up; exec sleep 600'
             await logged blocker up
             client run --name gathers --nodes 3 --cpus 1.5 echo ran >out 2>err &
-            await grep -q 'has 2 of 3 nodes' err
-            client status gathers | grep -E '^[12] +waiting'
-            [ "$(client why gathers | grep -c 'the node has rank')" = 2 ]
+            await grep -q 'has room on 2 of 3 nodes' err
+            client list | grep gathers | grep queued
+            client why gathers | grep 'is free by .* at the latest; shorter tasks run meanwhile'
+            client status -o json gathers | grep '"latest_start" *: *"2'
             exits 1 client kill gathers; said 'not running'
+            client run --timeout 60s --cpus 2 true
+            client run --priority 1 --cpus 2 true
             client run -d --name first --priority 1 --nodes 3 --cpus 0.5 true
-            await sh -c 'client status gathers | grep -q requeued'
             client cancel blocker
             wait $!; client wait first
             [ "$(xargs <out)" = 'ran ran ran' ]

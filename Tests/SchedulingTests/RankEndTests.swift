@@ -88,7 +88,7 @@ import Testing
         for blocker in blockers { cluster.end(blocker) }
         cluster.pass(20)
         let stale = try cluster.status(task, at: 2)
-        #expect(stale.state == .claimed && stale.attempts.count == 1)
+        #expect(!stale.attempts.isEmpty && stale.attempts.allSatisfy { $0.started == nil })
         #expect(cluster.starts(ofRank: 1, of: 1).count == 1)
         cluster.loses = nil
         cluster.pass(10) { cluster.wasStopped(first[1]) }

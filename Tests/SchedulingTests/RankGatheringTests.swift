@@ -57,23 +57,6 @@ import Testing
         _ = try cluster.ranks(2, of: 1)
     }
 
-    @Test func `room is kept for a rank at once, also against a higher priority`() throws {
-        let cluster = try FileCluster.forRanks(2)
-        let blocker = try cluster.block(1, with: 2, cpuMillis: 500)
-        cluster.submit(1, FileCluster.ranked(2))
-        cluster.pass(1)
-        var small = FileCluster.plain()
-        small.priority = 1_000
-        cluster.submit(3, small)
-        cluster.pass(5)
-        #expect(!cluster.hasStarted(3))
-        #expect(
-            try cluster.wait(of: task, at: 1)?.reason
-                == "the task has 1 of 2 nodes (node0), and waits for room on 1 more")
-        cluster.end(blocker)
-        _ = try cluster.ranks(2, of: 1)
-    }
-
     @Test func `a rank does not take room that is already kept for a higher priority`() throws {
         let cluster = try FileCluster.forRanks(2)
         let blocker = try cluster.block(1, with: 2, cpuMillis: 500)
@@ -84,7 +67,7 @@ import Testing
         cluster.pass(3)
         cluster.submit(1, small)
         cluster.pass(3)
-        #expect(cluster.state(1) == .claimed)
+        #expect(cluster.state(1) == .queued)
         cluster.end(blocker)
         try cluster.finish(FileCluster.task(3))
         _ = try cluster.ranks(2, of: 1)
@@ -123,16 +106,20 @@ import Testing
         #expect(try cluster.status(task, at: 0).attempt == 1)
     }
 
-    @Test func `the time for gathering doubles after each failure`() throws {
+    @Test func `a claim goes back after seconds if a node that seems free does not follow`() throws
+    {
         let cluster = try FileCluster.forRanks(2)
-        _ = try cluster.block(1, with: 2)
+        cluster.loses = { $2.hasPrefix("table") }
         cluster.submit(1, FileCluster.ranked(2))
-        cluster.pass(210)
+        cluster.pass(40) { (try? cluster.status(task, at: 0))?.attempts.count == 3 }
         let status = try cluster.status(task, at: 0)
         let times = status.attempts.compactMap { row in
             row.claimed.flatMap { start in row.ended.map { Int(($0 - start).seconds) } }
         }
-        #expect(times == [60, 120] && status.attempt == 1)
+        try #require(times.count == 2)
+        #expect(times[0] < 10 && times[1] / 2 == times[0] && status.attempt == 1)
+        cluster.loses = nil
+        _ = try cluster.ranks(2, of: 1)
     }
 
     @Test func `a ready rank is not withdrawn by a drain`() throws {

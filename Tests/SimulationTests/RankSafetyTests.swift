@@ -10,6 +10,7 @@ import Testing
         (scenario.rankChance, scenario.checkpointChance, scenario.drainChance) = (1, 1, 0.5)
         // Only a rank that outlasts a lease can outlive its rank 0.
         if mutation == nil { scenario.longTaskShare = 1 }
+        if mutation == .preemptsBeforeRoster { scenario.preemptionChance = 1 }
         scenario.mutation = mutation.map { .node($0) }
         return World.run(scenario)
     }
@@ -28,6 +29,8 @@ import Testing
         (NodeMutation.startsOutsideRoster, "before its roster was ready"),
         (.endsWithRankZero, "a rank still runs"),
         (.outlivesRankZero, "did not converge"),
+        (.claimsWithoutRoom, "too few nodes have room"),
+        (.preemptsBeforeRoster, "had its nodes"),
     ])
     func `a broken rule is noticed`(mutation: NodeMutation, finding: String) {
         let violations = (0..<100 as Range<UInt64>).lazy.compactMap {

@@ -92,10 +92,8 @@ import Testing
         #expect(log.abandonedCount == 1)
     }
 
-    @Test(arguments: [("proportional", 0.2), ("centralEASY", 0)])
-    func `the core holds two free nodes until the third is free, and the queue does not`(
-        policy: String, idle: Double
-    ) throws {
+    @Test(arguments: ["proportional", "centralEASY"])
+    func `no free node is held until the last one is free`(policy: String) throws {
         var study = try study([
             "nodes": "3", "users": "small,wide(nodes=3)", "warmup": "0", "policy": policy,
         ])
@@ -104,7 +102,7 @@ import Testing
         #expect(result.violation == nil)
         #expect(result.timeline.map(\.task) == [0, 1, 1, 1, 2])
         #expect((15...15.5).contains(result[.multiNodeWaitMean]))
-        #expect(abs(result[.gatheringIdle] - idle) < 0.01)
+        #expect(result[.gatheringIdle] < 0.01)
         #expect(abs(result[.utilisation] * 3 - 1) < 0.001)
         #expect(result.measures[.gatheringsAbandoned] == 0)
     }

@@ -44,6 +44,8 @@ struct RankWorkload {
     private(set) var isOn = false
     /// The task of each rank other than 0.
     private(set) var owners: [TaskID: TaskID] = [:]
+    /// The tasks and ranks that the lock has granted.
+    var granted: Set<TaskID> = []
     /// By rank 0's claim.
     var attempts: [ContainerID: Attempt] = [:]
     var containers: [ContainerID: (attempt: ContainerID, rank: Int)] = [:]

@@ -1,12 +1,31 @@
 import Cluster
 import Gossip
 import Model
+import NodeInspection
 
 /// The promises about tasks on several nodes, judged by what the runtimes were told and did.
 ///
 /// `Checker` sees to it that no rank has two live copies: each has one ID in all attempts. That
 /// competing tasks make progress is checked with all others, which must end once the faults are over.
 extension World {
+    /// A node asks for a rank 0 only if its table shows room for all ranks.
+    func checkRoom(forRanksOf machine: Machine) {
+        guard ranks.isOn, let task = machine.node?.ask({ $0.askedWithoutRoom }) else { return }
+        checker.fail("\(machine.name) asked for \(task), but too few nodes have room", at: now)
+    }
+
+    /// The lock has granted a task, which may be a rank.
+    func noteRankGrant(_ task: TaskID) { if ranks.isOn { ranks.granted.insert(task) } }
+
+    /// No task is stopped for a rank until the lock has granted all others.
+    func checkRanksAreClaimed(before stop: Preemption, on machine: Machine) {
+        guard let job = job(owning: stop.task), let count = job.spec.ranks?.count,
+            !ranks.granted.isSuperset(of: (0..<count).map(RankNames(task: job.id).id))
+        else { return }
+        checker.fail(
+            "\(machine.name) preempted \(stop.victim) before \(job.id) had its nodes", at: now)
+    }
+
     /// A rank's container is created with the one roster of its attempt, which lists it.
     func checkRank(_ spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard ranks.isOn, let job = job(owning: id.task), let count = job.spec.ranks?.count

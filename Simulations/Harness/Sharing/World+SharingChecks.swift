@@ -10,6 +10,7 @@ extension World {
     func checkPreemption(_ stop: Preemption, on machine: Machine) {
         guard !isStudy else { return log.preempted(stop.victim.task, for: stop.task, at: now) }
         checker.preempted(stop.victim)
+        checkRanksAreClaimed(before: stop, on: machine)
         switch stop.ground {
         case .priority: count(.priorityPreemption)
         case .share: count(.sharePreemption)

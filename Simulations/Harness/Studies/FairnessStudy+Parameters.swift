@@ -42,6 +42,10 @@ extension FairnessStudy {
             "probe_scale", "factor",
             "makes probes, lease renewals, repairs and housekeeping this many times rarer, so that "
                 + "virtual hours cost less", \.probeScale, in: 1...probeScaleMax),
+        StudyParameter(
+            "fair_share", "yes, no",
+            "with no, Magpie gets all tasks from one submitter, and orders them by age",
+            \.hasFairShare),
     ]
 
     private static let tasks: [StudyParameter] = [

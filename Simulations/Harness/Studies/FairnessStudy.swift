@@ -65,6 +65,8 @@ package struct FairnessStudy: Sendable {
     ///
     /// They are most of what an hour of virtual time costs, and matter only when something fails.
     package var probeScale = 1
+    /// Whether each user is a submitter; if not, Magpie orders tasks by age, as `centralEASY` does.
+    package var hasFairShare = true
     /// How long packets are under way.
     package var delay = DelayRange(.microseconds(100), .microseconds(600))
     /// How long it takes to make a container and to start its program: evenly from 0.3 to 1.7 times
@@ -167,6 +169,9 @@ package struct FairnessStudy: Sendable {
         {
             return StudyError(
                 "fidelity stealing does not support timeouts or preemption; use fidelity whole")
+        }
+        if !hasFairShare, fidelity == .stealing {
+            return StudyError("fidelity stealing always has fair_share; use fidelity whole")
         }
         if probeScale > 1, !incidents.isEmpty {
             return StudyError("probe_scale would slow the recovery from incidents; set it to 1")

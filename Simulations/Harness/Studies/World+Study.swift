@@ -65,7 +65,7 @@ extension World {
         let start = now
         var before = StudyRun.Costs()
         if checker.violation == nil {
-            submit(run.tasks, of: run.users, from: start)
+            submit(run.tasks, of: run.users, areNamed: study.hasFairShare, from: start)
             plan(study, from: start)
             self.run(until: start + run.warmUpEnd)
             before = costs
@@ -92,12 +92,14 @@ extension World {
         run.violation = checker.violation
     }
 
-    private func submit(_ tasks: [StudyRun.Task], of users: [StudyUser], from start: Int64) {
+    private func submit(
+        _ tasks: [StudyRun.Task], of users: [StudyUser], areNamed: Bool, from start: Int64
+    ) {
         for task in tasks {
             let due = start + task.submitted
             var spec = TaskSpec(command: ["sleep", "\(Double(task.service) / 1e9)"])
             spec.resources = task.demand
-            spec.submitter = users[task.user].name
+            spec.submitter = users[areNamed ? task.user : 0].name
             spec.priority = Int32(users[task.user].priority)
             spec.isPreemptible = users[task.user].isPreemptible
             spec.timeout = task.timeout.map { .nanoseconds($0) }

@@ -16,12 +16,14 @@ extension World {
             checkMayClaim(machine)
             checkLimits(ofClaimsBy: machine)
             noteKeptRoom(on: machine)
+            checkRoom(forRanksOf: machine)
             if isStudy { log.asksForClaims(machine.index, at: now) }
         case .claimGranted(let task, let token):
             counts.grants += 1
             noteGrant(ContainerID(task: task, token: token), to: machine)
             noteClaim(ContainerID(task: task, token: token), by: machine)
             noteKeptRoom(at: ContainerID(task: task, token: token), on: machine)
+            noteRankGrant(task)
             checkDataDelay(ofGrant: task, to: machine)
             noteCheckpointGrant(ContainerID(task: task, token: token), to: machine)
             clients.claimed(task, at: now)

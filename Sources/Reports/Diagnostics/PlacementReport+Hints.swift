@@ -7,7 +7,7 @@ import Table
 extension PlacementReport {
     /// Adds to a wait for room the causes that waiting may not cure.
     func addingHints(to wait: WaitReason, _ table: TaskTable) -> WaitReason {
-        guard wait.kind == .noRoom || wait.kind == .keptRoom else { return wait }
+        guard [.noRoom, .keptRoom, .ranks].contains(wait.kind) else { return wait }
         var wait = wait
         if let head = headTask(in: table) {
             wait.reason += "; task \(head) has submitted this one, and holds room itself"

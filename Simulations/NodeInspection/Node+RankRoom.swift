@@ -1,0 +1,31 @@
+package import Model
+
+@testable package import Cluster
+@testable import Gossip
+@testable import Scheduling
+@testable import Table
+
+extension Node {
+    /// A task that the lock is being asked for, although too few nodes have room for its ranks.
+    ///
+    /// It recounts the table, past the plan, and takes all preemptible tasks to give way.
+    package var askedWithoutRoom: TaskID? {
+        let (scheduler, table) = (dispatcher.scheduler, replica.table)
+        return scheduler.stealer.askedTasks.compactMap(table.record).first { task in
+            guard task.needsPlan, !task.isCancelRequested, task.state == .queued
+            else { return false }
+            var used: [NodeID: Resources] = [:]
+            for other in table.records where other.state == .running && !other.spec.isPreemptible {
+                guard let row = other.latestAttempt, !row.isStoringOutputs,
+                    !scheduler.holders.exited.contains(other.id)
+                else { continue }
+                used[row.node] = used[row.node, default: .zero] + other.spec.resources
+            }
+            let roomCount = membership.members.count {
+                (used[$0.id, default: .zero] + task.spec.resources).fits(
+                    within: $0.metadata.capacity)
+            }
+            return roomCount < task.spec.rankCount
+        }?.id
+    }
+}
