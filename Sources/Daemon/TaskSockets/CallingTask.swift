@@ -1,4 +1,5 @@
 import Model
+import Runner
 
 /// A task that uses the API; it reaches no files of a node but those that it has itself.
 struct CallingTask: Sendable {
