@@ -12,18 +12,18 @@ parameters:
     - sixteen(share=1,nodes=16,cpus=4)
   fair_share: no
   cpus: [1, 1, 2, 4]
-  mean: 40min
+  mean: 30min
   service: lognormal(sigma=1)
   timeouts: 5
   nodes: 64
-  tasks: 1500
+  tasks: 1200
   warmup: 0.2
   probe_scale: 30
 sweeps:
   load: [0.7, 0.9]
 policies: [proportional, centralEASY]
 baseline: centralEASY
-seeds: 3
+seeds: 2
 measures:
   [multi_node_wait_mean, multi_node_wait_p95, small_wait_p95, utilisation, gathering_idle, gatherings_abandoned]
 plots:

@@ -188,6 +188,19 @@ import Testing
         #expect(cluster.add(spec, at: 1)?.copies == 3)
     }
 
+    @Test func `a run waits for one from before the start that its node knows`() throws {
+        let cluster = try FileCluster(3, isReadable: true)
+        cluster.loses = { $0 == 2 && $2.contains("\(FileCluster.schedule)") }
+        cluster.add(FileCluster.scheduled(), at: 2)
+        cluster.jump(to: 1)
+        cluster.add(FileCluster.scheduled())
+        cluster.jump(to: 2)
+        #expect(cluster.startedMinutes == [1])
+        try cluster.finish(FileCluster.run(1))
+        cluster.run(for: .seconds(5))
+        #expect(cluster.startedMinutes == [1, 2])
+    }
+
     /// Node 2 is the first to take it in, and is down when the first run is due.
     @Test func `of two starts the earlier counts, and its skip spares the runs of the later`()
         throws

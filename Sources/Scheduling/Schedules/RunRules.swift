@@ -94,9 +94,11 @@ struct RunRules {
                 wasBlocked(since: dueTime) ? .overlap : missed > 0 ? .missed : .deadline
             return skip(cause, count: max(missed, 1), from: run)
         }
-        // Nodes whose time zone data differ do not agree on the place of the second runs.
+        // Nodes whose time zone data differ do not agree on the place of the second runs, nor
+        // on the first run if each took in the schedule itself.
         return waitForOverlap {
             $0.due == nil || $0.due?.isRepeat != due.isRepeat && $0.latestAttempt != nil
+                || $0.id != run.id && !$0.awaitsVerdict && !mutation.isOn(.startsOverlappingRuns)
         }
     }
 
