@@ -1,7 +1,8 @@
 // The notes are records that each end with a NUL byte; `LeftoverNotes` of the runner reads them.
 //
 //     e        the program had exited when the stop came
-//     wPATH    this file was being written
+//     wPATH    this file was being written; without a path, a process was at work
+//     nINDEX   this member has left no result
 //     oPATH    this file was still open for writing when the container was stopped
 #define _GNU_SOURCE
 #include "leftovers.h"
@@ -23,14 +24,19 @@
 // Processes are at work if they are busy for over a tenth of a window.
 enum { window_ms = 200, busy_share = 10 };
 
+// How long a filter may take for its first read, and for its work after the last one.
+enum { filter_pause_ms = 2000 };
+
 // How many open files are noted at a stop.
 enum { open_count_max = 64 };
 
 static const char notes_path[] = "/dev/.magpie-notes";
+static struct stat task_input;
 
 struct process {
     pid_t id, parent, session;
     char state;
+    bool is_sleep;  // the program that uses none of the descriptors that it inherits
     uint64_t ticks;
 };
 
@@ -41,7 +47,7 @@ static bool read_process(pid_t id, struct process *process) {
     // proc(5): "PID (NAME) STATE PARENT GROUP SESSION ...", where the name may hold any character.
     const char *rest = strrchr(text, ')');
     if (rest == NULL || strlen(rest) < 4) return false;
-    *process = (struct process){.id = id, .state = rest[2]};
+    *process = (struct process){.id = id, .state = rest[2], .is_sleep = strstr(text, " (sleep) ") != NULL};
     char *next = (char *)rest + 3;
     for (int field = 4; field <= 17; field++) {
         long long value = strtoll(next, &next, 10);
@@ -69,6 +75,8 @@ static bool next_leftover(DIR *processes, struct process *process) {
     return false;
 }
 
+void remember_task_input(void) { fstat(STDIN_FILENO, &task_input); }
+
 struct leftovers watch_leftovers(uint64_t grace_ms) {
     uint64_t now = now_ms();
     return (struct leftovers){.deadline = now + grace_ms, .window_start = now, .ticks = UINT64_MAX};
@@ -88,41 +96,53 @@ static bool is_output_unread(void) {
     return output > 0 || errors > 0;
 }
 
-// A filter such as `> >(while read ...)` may mostly sleep while it works through its pipe.
-static bool has_unread_input(pid_t id) {
+static int unread_input_size(const struct process *process) {
     char link[32];
-    struct stat input, own = {0};
-    snprintf(link, sizeof link, "/proc/%d/fd/0", id);
-    fstat(STDIN_FILENO, &own);
-    if (stat(link, &input) != 0 || !S_ISFIFO(input.st_mode) || input.st_ino == own.st_ino) return false;
+    struct stat input;
+    snprintf(link, sizeof link, "/proc/%d/fd/0", process->id);
+    if (process->is_sleep || stat(link, &input) != 0 || !S_ISFIFO(input.st_mode) || input.st_ino == task_input.st_ino)
+        return 0;
     int unread = 0, descriptor = open(link, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    if (descriptor < 0) return false;
+    if (descriptor < 0) return 0;
     ioctl(descriptor, FIONREAD, &unread);
     close(descriptor);
-    return unread > 0;
+    return unread;
+}
+
+// A filter such as `> >(while read ...)` may mostly sleep while it works through its pipe.
+static bool is_filtering(struct leftovers *leftovers, int unread_size, uint64_t now) {
+    if (unread_size != leftovers->unread_size) leftovers->read_at = now;
+    if (unread_size < leftovers->unread_size) leftovers->has_read = true;
+    leftovers->unread_size = unread_size;
+    return (leftovers->has_read && unread_size > 0) || now < leftovers->read_at + filter_pause_ms;
 }
 
 bool is_worth_waiting(struct leftovers *leftovers) {
     DIR *processes = opendir("/proc");
     uint64_t ticks = 0;
+    int unread_size = 0;
     bool is_any_left = false, is_busy = false;
     for (struct process process; next_leftover(processes, &process); is_any_left = true) {
+        int size = unread_input_size(&process);
+        if (size > unread_size) unread_size = size;
         ticks += process.ticks;
-        is_busy = is_busy || process.state == 'R' || process.state == 'D' || has_unread_input(process.id);
+        is_busy = is_busy || process.state == 'R' || process.state == 'D';
     }
     if (processes != NULL) closedir(processes);
     if (!is_any_left) {
         *leftovers = (struct leftovers){0};
         return false;
     }
+    uint64_t now = now_ms();
     if (ticks > leftovers->ticks) leftovers->used_ticks += ticks - leftovers->ticks;
     leftovers->ticks = ticks;
     leftovers->look_count++;
-    leftovers->busy_count += is_busy || is_output_unread();
-    uint64_t now = now_ms();
+    leftovers->busy_count += is_filtering(leftovers, unread_size, now) || is_busy || is_output_unread();
     if (now - leftovers->window_start < window_ms) return now < leftovers->deadline;
-    *leftovers = (struct leftovers){.deadline = leftovers->deadline, .window_start = now, .ticks = ticks,
-                                    .was_working = is_window_busy(leftovers)};
+    leftovers->was_working = is_window_busy(leftovers);
+    leftovers->window_start = now;
+    leftovers->used_ticks = 0;
+    leftovers->look_count = leftovers->busy_count = 0;
     return leftovers->was_working && now < leftovers->deadline;
 }
 
@@ -139,6 +159,12 @@ static bool is_log(const char *path) {
     return strcmp(ending, "log") == 0 || (ending != name && (strcmp(ending, "out") == 0 || strcmp(ending, "err") == 0));
 }
 
+static bool is_lock(const char *path) {
+    const char *name = strrchr(path, '/') + 1, *ending = strrchr(name, '.');
+    ending = ending == NULL ? name : ending + 1;
+    return strcasecmp(ending, "lock") == 0 || strcmp(ending, "pid") == 0;
+}
+
 // Whether a descriptor writes a file that outlasts the container: one in /work or in a volume.
 static bool writes_result(const char *link, char *path, size_t size) {
     struct stat mode;
@@ -147,7 +173,8 @@ static bool writes_result(const char *link, char *path, size_t size) {
     ssize_t length = readlink(link, path, size - 1);
     path[length < 0 ? 0 : length] = 0;
     // The link's own mode says how the file was opened.
-    return path[0] == '/' && !is_log(path) && lstat(link, &mode) == 0 && (mode.st_mode & S_IWUSR) != 0 &&
+    return path[0] == '/' && !is_log(path) && !is_lock(path) && lstat(link, &mode) == 0 &&
+           (mode.st_mode & S_IWUSR) != 0 &&
            statx(AT_FDCWD, link, 0, STATX_TYPE | STATX_NLINK | STATX_MNT_ID, &file) == 0 &&
            statx(AT_FDCWD, "/", 0, STATX_MNT_ID, &root) == 0 && S_ISREG(file.stx_mode) && file.stx_nlink > 0 &&
            file.stx_mnt_id != root.stx_mnt_id && statfs(link, &system) == 0 &&
@@ -160,6 +187,7 @@ static int note_results(char letter, int count_max) {
     int count = 0;
     DIR *processes = opendir("/proc");
     for (struct process process; count < count_max && next_leftover(processes, &process);) {
+        if (process.is_sleep && letter == 'w') continue;
         snprintf(link, sizeof link, "/proc/%d/fd", process.id);
         DIR *descriptors = opendir(link);
         if (descriptors == NULL) continue;
@@ -175,9 +203,32 @@ static int note_results(char letter, int count_max) {
     return count;
 }
 
+// Whether one of them sends its output to a log or nowhere, as `server >log &` does.
+static bool has_server(void) {
+    bool is_found = false;
+    DIR *processes = opendir("/proc");
+    for (struct process process; !is_found && next_leftover(processes, &process);) {
+        char link[32], path[PATH_MAX] = "";
+        snprintf(link, sizeof link, "/proc/%d/fd/1", process.id);
+        is_found = readlink(link, path, sizeof path - 1) > 0 && path[0] == '/' &&
+                   (is_log(path) || strcmp(path, "/dev/null") == 0);
+    }
+    if (processes != NULL) closedir(processes);
+    return is_found;
+}
+
 void note_writer(const struct leftovers *leftovers) {
     static bool is_noted;
-    if (!is_noted && (leftovers->was_working || is_window_busy(leftovers))) is_noted = note_results('w', 1) > 0;
+    bool is_any_left = leftovers->deadline != 0;
+    if (is_noted || !is_any_left) return;
+    is_noted = note_results('w', 1) > 0;
+    if (!is_noted && (leftovers->was_working || leftovers->unread_size > 0) && !has_server()) note("w");
+}
+
+void note_no_result(uint32_t index) {
+    char record[16];
+    snprintf(record, sizeof record, "n%u", index);
+    note(record);
 }
 
 void note_open_files(void) { note_results('o', open_count_max); }

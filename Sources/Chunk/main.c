@@ -196,15 +196,22 @@ static bool run_member(char **command) {
 static int run_members(char **command) {
     take_over_signals();
     memory_kills = memory_kill_count();
-    watch_folder(settings.work_folder);
-    int success_count = 0;
+    watch_folder(settings.work_folder, settings.patterns);
+    static uint32_t idle_members[member_count_max];
+    int success_count = 0, idle_count = 0;
+    bool has_results = false;
     for (int position = 0; position < settings.member_count; position++) {
         handle_signals(NULL);
         if (is_stopped) break;
-        next_member();
-        success_count += run_member(command);
-        look_for_overwrites(position == 0 || position == settings.member_count - 1);
+        uint32_t index = next_member();
+        bool is_success = run_member(command);
+        enum result result = look_for_overwrites(position == 0 || position == settings.member_count - 1);
+        success_count += is_success;
+        has_results = has_results || result == result_found;
+        if (is_success && result == result_none) idle_members[idle_count++] = index;
     }
+    // Otherwise the runner judges the whole chunk, whose results may lie behind a link.
+    for (int place = 0; has_results && place < idle_count; place++) note_no_result(idle_members[place]);
     log_overwrites();
     log_summary();
     if (success_count == settings.member_count) return 0;
@@ -218,6 +225,7 @@ int main(int argc, char **argv) {
         fputs("usage: magpie-chunk MEMBERS PROGRAM ARGS...\n", stderr);
         return 125;
     }
+    remember_task_input();
     if (strcmp(argv[1], "--parent") == 0 && argc > 3)
         return run_as_parent(argv + 3, strtoull(argv[2], NULL, 10), argv);
     char **command = argv + 2;

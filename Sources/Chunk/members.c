@@ -1,6 +1,6 @@
-// The file is a sequence of fields that each end with a NUL byte: a version, five settings, in
-// version 2 the work folder, and then each member's index and, if the array has entries, its entry. It
-// is read one member at a time.
+// The file is a sequence of fields that each end with a NUL byte: a version, five settings, from
+// version 2 the work folder, in version 3 a count and that many patterns, and then each member's index
+// and, if the array has entries, its entry. It is read one member at a time.
 #define _GNU_SOURCE
 #include "members.h"
 
@@ -16,12 +16,16 @@
 #define INDEX_PREFIX "MAGPIE_ARRAY_INDEX="
 #define ENTRY_PREFIX "MAGPIE_ENTRY="
 
-enum { number_size_max = 20 };
+enum { number_size_max = 20, pattern_count_max = 1024 };
+
+// What an argument that is exactly {} becomes.
+enum { argument_kept, argument_entry, argument_index };
 
 static FILE *file;
 static bool has_entries;
 // The environment points at these, so a new member allocates nothing.
 static char index_setting[sizeof INDEX_PREFIX + number_size_max] = INDEX_PREFIX;
+static char *const index_text = index_setting + sizeof INDEX_PREFIX - 1;
 static char entry_setting[sizeof ENTRY_PREFIX + entry_size_max];
 static char *const entry = entry_setting + sizeof ENTRY_PREFIX - 1;
 
@@ -54,24 +58,32 @@ struct settings open_members(const char *path, char **command) {
     struct settings settings;
     file = fopen(path, "re");
     if (file == NULL) die("open the list of members");
-    bool has_work_folder = read_number(1, 2) == 2;
+    uint64_t version = read_number(1, 3);
     settings.member_count = (int)read_number(1, member_count_max);
-    has_entries = read_number(0, 1) == 1;
+    uint64_t argument = read_number(argument_kept, argument_index);
+    has_entries = argument == argument_entry;
     settings.stop_signal = (int)read_number(1, NSIG - 1);
     settings.timeout_ms = read_number(0, INT64_MAX / 2);
     settings.grace_ms = read_number(0, INT64_MAX / 2);
     static char work_folder[PATH_MAX];
-    if (has_work_folder) read_field(work_folder, sizeof work_folder - 1);
+    if (version >= 2) read_field(work_folder, sizeof work_folder - 1);
     settings.work_folder = work_folder;
+    static char *patterns[pattern_count_max + 1];
+    for (uint64_t left = version >= 3 ? read_number(0, pattern_count_max) : 0; left > 0; left--) {
+        read_field(entry, entry_size_max);
+        if ((patterns[left - 1] = strdup(entry)) == NULL) die("read the patterns");
+    }
+    settings.patterns = patterns;
     strcpy(entry_setting, ENTRY_PREFIX);
     if (putenv(index_setting) != 0 || (has_entries && putenv(entry_setting) != 0))
         die("set the environment");
-    for (char **word = command; has_entries && *word != NULL; word++)
-        if (strcmp(*word, "{}") == 0) *word = entry;
+    for (char **word = command; argument != argument_kept && *word != NULL; word++)
+        if (strcmp(*word, "{}") == 0) *word = has_entries ? entry : index_text;
     return settings;
 }
 
-void next_member(void) {
-    read_field(index_setting + sizeof INDEX_PREFIX - 1, number_size_max);
+uint32_t next_member(void) {
+    read_field(index_text, number_size_max);
     if (has_entries) read_field(entry, entry_size_max);
+    return (uint32_t)strtoul(index_text, NULL, 10);
 }

@@ -11,10 +11,11 @@ struct settings {
     uint64_t timeout_ms;  // 0 for none
     uint64_t grace_ms;
     const char *work_folder;  // empty if the task keeps no files
+    char **patterns;          // cover at least what --download does; NULL ends them
 };
 
-// Reads the settings, and points each argument that is exactly {} at the current entry.
+// Reads the settings, and points each argument that is exactly {} at the current entry or index.
 struct settings open_members(const char *path, char **command);
 
-// Puts the next member's index and entry into the environment and the command.
-void next_member(void);
+// Puts the next member's index and entry into the environment and the command; returns the index.
+uint32_t next_member(void);

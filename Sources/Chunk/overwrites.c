@@ -7,6 +7,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <stdint.h>
 #include <string.h>
@@ -43,6 +44,8 @@ static char found[found_count_max][overwritten_path_size_max + 1];
 static int found_count;
 
 static const char *folder = "";
+static char **patterns;
+static enum result result;
 static dev_t device;
 static char path[PATH_MAX];
 // By the clock that stamps files. Inputs are older than the watch.
@@ -80,6 +83,14 @@ static bool has_lost_content(const struct file *file, int descriptor, const stru
     return (is_rewritten && file->size > 2 * sample_size) || sample(descriptor, file->size) != file->sample_hash;
 }
 
+// The file at `path` may have changed since the last walk; a journal stands for its database.
+static void count_as_result(void) {
+    char *journal = strrchr(path, '-');
+    if (result == result_none && journal != NULL && strcmp(journal, "-wal") == 0) result = result_found;
+    for (char **pattern = patterns; result == result_none && *pattern != NULL; pattern++)
+        if (fnmatch(*pattern, path, FNM_LEADING_DIR) == 0) result = result_found;
+}
+
 static void compare(int parent, const char *name, const struct stat *status) {
     uint64_t path_hash = hash(hash_start, path, (ssize_t)strlen(path)) | 1;
     size_t slot = (path_hash >> 1) % slot_count;
@@ -89,11 +100,15 @@ static void compare(int parent, const char *name, const struct stat *status) {
     int64_t changed_ns = nanoseconds(status->st_ctim);
     // A change within the clock's tick of the last walk may have left the time as it was.
     bool is_unchanged = changed_ns == file->changed_ns && changed_ns < last_walk_began_ns;
-    if (is_known ? file->is_overwritten || is_unchanged : file_count == file_count_max) return;
+    bool is_followed = is_known ? !file->is_overwritten : file_count < file_count_max;
+    if (is_followed ? changed_ns != file->changed_ns || status->st_size != file->size : changed_ns >= last_walk_began_ns)
+        count_as_result();
+    if (!is_followed || is_unchanged) return;
     int descriptor = openat(parent, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     if (descriptor < 0) return;
     if (is_known && has_lost_content(file, descriptor, status)) {
         file->is_overwritten = true;
+        count_as_result();
         if (found_count < found_count_max && strlen(path) < sizeof *found) strcpy(found[found_count++], path);
     } else {
         file_count += !is_known;
@@ -127,6 +142,8 @@ static void walk(int parent, const char *name, size_t size, int depth) {
         strcpy(path + size, entry->d_name);
         if (S_ISREG(status.st_mode) && nanoseconds(status.st_ctim) >= watch_began_ns) {
             compare(descriptor, entry->d_name, &status);
+        } else if (S_ISLNK(status.st_mode) && nanoseconds(status.st_ctim) >= last_walk_began_ns) {
+            count_as_result();
         } else if (S_ISDIR(status.st_mode) && depth < depth_max && !is_mount_point(descriptor, entry->d_name)) {
             path[end] = '/';
             walk(descriptor, entry->d_name, end + 1, depth + 1);
@@ -135,21 +152,25 @@ static void walk(int parent, const char *name, size_t size, int depth) {
     closedir(listing);
 }
 
-void watch_folder(const char *watched) {
+void watch_folder(const char *watched, char **wanted) {
     struct stat status;
     if (stat(watched, &status) != 0) return;
     folder = watched;
+    patterns = wanted;
     device = status.st_dev;
-    watch_began_ns = read_clock(CLOCK_REALTIME_COARSE);
+    last_walk_began_ns = watch_began_ns = read_clock(CLOCK_REALTIME_COARSE);
 }
 
-void look_for_overwrites(bool is_due) {
+enum result look_for_overwrites(bool is_due) {
     int64_t now_ns = read_clock(CLOCK_REALTIME_COARSE);
-    if (folder[0] == 0 || (!is_due && spent_ns > allowance_ns + (now_ns - watch_began_ns) / time_share)) return;
+    if (folder[0] == 0 || (!is_due && spent_ns > allowance_ns + (now_ns - watch_began_ns) / time_share))
+        return result_unknown;
+    result = patterns[0] == NULL ? result_unknown : result_none;
     int64_t before_ns = read_clock(CLOCK_PROCESS_CPUTIME_ID);
     walk(AT_FDCWD, folder, 0, 0);
     spent_ns += read_clock(CLOCK_PROCESS_CPUTIME_ID) - before_ns;
     last_walk_began_ns = now_ns;
+    return result;
 }
 
 void log_overwrites(void) {

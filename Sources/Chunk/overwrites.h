@@ -1,12 +1,15 @@
-// Notices when a member overwrites a file that an earlier member of the chunk wrote.
+// Notices when a member overwrites a file that an earlier member of the chunk wrote, or leaves no result.
 #pragma once
 #include <stdbool.h>
 
 // Begins to watch a folder, before the first member. With an empty path nothing is watched.
-void watch_folder(const char *path);
+void watch_folder(const char *path, char **patterns);
+
+// Whether a member has made or changed a file that the patterns match.
+enum result { result_unknown, result_none, result_found };
 
 // Looks at the folder after a member. Unless `is_due`, it does nothing when it has taken much time.
-void look_for_overwrites(bool is_due);
+enum result look_for_overwrites(bool is_due);
 
 // Logs the paths that were found.
 void log_overwrites(void);

@@ -121,7 +121,7 @@ extension TaskSpec {
     /// The level that a node needs to understand the task.
     package var requiredFeatures: FeatureLevel {
         guard checkpoint?.isSingleFolder != false, !deletesLocally else { return .release4 }
-        guard !needsClientProgram else { return .release4 }
+        guard !needsClientProgram, !hasIndexArgument else { return .release4 }
         guard software == nil, schedule?.repeatsAfter == nil, due?.isRepeat != true else {
             return .release3
         }

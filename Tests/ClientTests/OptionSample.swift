@@ -278,6 +278,14 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --delete --here true
                 """#),
         OptionSample(
+            testDescription: "the index as an argument",
+            request: #"{"command":["echo","{}"],"array":{"indices":"1-2"},"index_argument":true}"#,
+            wire: "WIRE",
+            shown: #"""
+                SHOWN
+                """#,
+            line: "client run --array 1-2 echo '{}'"),
+        OptionSample(
             testDescription: "array with dependencies",
             request: #"""
                 {"command":["true"],"array":{"indices":"7,1-5:2","chunk":2,"max_parallel":3,\#

@@ -56,6 +56,7 @@ import Testing
         "local_home":% | "/a" null | "a" ""
         "local_variables":% | ["a="] null | ["a"] ["="]
         "delete":% | true false null | 1
+        "index_argument":% | true false null | 1
         "desk":% | true false null true,"checkpoint_every_seconds":5 | 1 false,"checkpoint_every_seconds":5 true,"array":{"indices":"1-2","chunk":2}
         "checkpoint":"a","checkpoint_every_seconds":% | 1 604800 null | 0.9 604801
         "checkpoint_every_seconds":% | null | 60

@@ -38,6 +38,19 @@ struct ArrayTests {
             client list --name sweep | grep -F '[200 complete] ./sim.sh'
             """#),
         FileScenario(
+            "{} is the index, unless the command has its own use for it or reads the variable",
+            #"""
+            for chunk in 1 2; do
+                [ "$(exits 0 client run --array 0,7,4000000 --chunk $chunk --keep-order echo {} | xargs)" = '0 7 4000000' ]
+                [ ! -s "$OWN/errors" ]
+            done
+            [ "$(client run --array 3 sh -c 'echo "d={}" $0' {})" = 'd={} 3' ]
+            [ "$(client run --array 3 find /dev/null -exec echo {} +)" = /dev/null ]
+            printf '#!/bin/sh\necho $MAGPIE_ARRAY_INDEX $1\n' >fit; chmod +x fit
+            [ "$(exits 0 client run --array 3 ./fit {})" = '3 {}' ]; said 'stays as it is'
+            exits 0 client run --array 3 echo out/{}; said 'stays as it is in'
+            """#),
+        FileScenario(
             "entries stay text, and files come back without loss",
             #"""
             printf '#!/bin/sh\ncp "$1" "$1.mp3"; echo "$MAGPIE_ENTRY" >last\n' >encode

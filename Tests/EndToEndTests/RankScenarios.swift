@@ -36,6 +36,12 @@ enum RankScenarios {
             [ "$(echo typed | client run -i --tag --nodes 2 cat | xargs)" = '0 typed' ]
             """#),
         FileScenario(
+            "every rank with stray files is named",
+            #"""
+            exits 0 client run --here --nodes 3 sh -c 'echo 1 >/r$MAGPIE_RANK'
+            said "rank 0: new files .*'/r0'.*likewise ranks 1, 2"
+            """#),
+        FileScenario(
             "a failed rank gives the exit code, and restarts, retries and schedules have all ranks",
             #"""
             exits 7 client run --name fails --nodes 2 --restart on-failure:1 \

@@ -28,6 +28,13 @@ import Testing
         #expect(cluster.state(1) == (hadExited ? .complete : .failed))
     }
 
+    @Test func `an older node is given no array whose index it would not pass`() {
+        var spec = TaskSpec(command: ["fit", "{}"])
+        #expect(spec.requiredFeatures < .release4)
+        spec.hasIndexArgument = true
+        #expect(spec.requiredFeatures == .release4)
+    }
+
     @Test(arguments: [FeatureLevel.release3, .release4])
     func `marks are kept on two nodes, unless a member is old`(level: FeatureLevel) throws {
         let cluster = try FileCluster(3)

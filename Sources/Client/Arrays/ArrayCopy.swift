@@ -47,37 +47,46 @@ struct ArrayCopy: Sendable {
         Output.error("client: the array has not ended; copied the files of the chunks that have")
     }
 
-    /// The tree of the only chunk that has files at the path.
+    /// The tree of the only chunk that has made a file at the path, or else of one that has kept it.
     func onlyTree() async throws -> BlobDigest {
         var found: BlobDigest?
+        var kept: [TreePath: BlobDigest] = [:]
         let retry = try await retryChunks()
         if retry?.isIncomplete == true { throw ExitCode(1) }
         let replacements = try retry?.replacements() ?? [:]
         try await forEachBatch(of: retry) { chunks in
-            for files in chunks.compactMap(\.outputs?.files) {
-                let download = TreeDownload(api: api, tree: try files.tree().digest, task: array)
-                let count = try await download.read { manifest, source in
-                    let selection = try FileSelection(request, in: manifest, from: source)
-                    guard selection.fileCount == 1, let file = selection.lastFile else {
-                        return selection.fileCount
-                    }
-                    let later = replacements[manifest.tree.digest] ?? []
-                    let replaced = try manifest.files(replacedBy: later) {
-                        BlobDownloader(api, tree: $0)
-                    }
-                    return replaced.contains(file.path) ? 0 : 1
-                }
-                guard count > 0 else { continue }
-                guard found == nil else {
+            for outputs in chunks.compactMap(\.outputs) {
+                guard let tree = try outputs.files?.tree().digest,
+                    let (file, isMade) = try await file(
+                        in: tree, of: outputs, replacedBy: replacements[tree] ?? [])
+                else { continue }
+                kept[file] = tree
+                guard kept.count == 1, !isMade || found == nil else {
                     throw ClientFailure(
                         "cp: '-' takes one file, but several chunks have one; name a member, as in "
                             + "ID_17:PATH, or copy them to a folder")
                 }
-                found = download.tree
+                if isMade { found = tree }
             }
         }
-        guard let found else { throw TaskTree.absence(of: path, in: array) }
+        guard let found = found ?? kept.values.first else {
+            throw TaskTree.absence(of: path, in: array)
+        }
         return found
+    }
+
+    /// The last selected file of a chunk, unless a retry has replaced its only one.
+    private func file(in tree: BlobDigest, of outputs: OutputsView, replacedBy later: [BlobDigest])
+        async throws -> (path: TreePath, isMade: Bool)?
+    {
+        try await TreeDownload(api: api, tree: tree, task: array).read { manifest, source in
+            let selection = try FileSelection(request, in: manifest, from: source)
+            guard let file = selection.lastFile?.path else { return nil }
+            guard selection.fileCount == 1 else { return (file, true) }
+            let replaced = try manifest.files(replacedBy: later) { BlobDownloader(api, tree: $0) }
+            guard !replaced.contains(file) else { return nil }
+            return (file, try LocalComparison.marks(of: outputs, api).isMade(file))
+        }
     }
 
     /// All chunks of a retry and of the arrays before it; `nil` for any other array.

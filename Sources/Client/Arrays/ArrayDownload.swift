@@ -36,7 +36,6 @@ final class ArrayDownload: @unchecked Sendable {
     private let cache: UploadCache?
     private let local: LocalMerge
     private let unchangedSince: Int64?
-    private var conflictCount = 0
     private var retried = PathTally()
     /// The chunks of an array mostly have the same ones.
     private var latestMarks: (tree: TreeView?, marks: OutputMarks) = (nil, OutputMarks())
@@ -109,11 +108,6 @@ final class ArrayDownload: @unchecked Sendable {
             Output.error(
                 "client: took the retry's version, and not its failed chunk's, of \(files)")
         }
-        if conflictCount > Self.messagesMax {
-            Output.error(
-                "client: saved \(conflictCount - Self.messagesMax) more files as NAME.task-INDEX; "
-                    + "give each \(noun)'s files their own names")
-        }
         if failureCount > Self.messagesMax {
             Output.error(
                 "client: the files of \(failureCount - Self.messagesMax) more "
@@ -166,6 +160,7 @@ final class ArrayDownload: @unchecked Sendable {
         if selection.omitsGit { local.noteOmittedGit() }
         guard selection.entryCount > 0 else { return }
         var options = local.options(for: selection, into: destination, hasEnded: hasEnded)
+        options.group = options.author
         options.author += " \(chunk.indices)"
         options.heed(latestMarks.marks, patterns: patterns, comparison)
         options.isExcluded = try excluding(retriedFilesOf: manifest, and: options.isExcluded)
@@ -214,12 +209,9 @@ final class ArrayDownload: @unchecked Sendable {
     }
 
     private func report(_ conflict: MergeConflict, _ chunk: ChunkView) {
-        conflictCount += 1
-        guard conflictCount <= Self.messagesMax else { return }
-        Output.error(
-            TreeDownload.message(
-                conflict, change: "another \(noun) wrote too, or which has changed here",
-                version: "the version of \(name(of: chunk))"))
+        local.conflicts.add(
+            conflict, change: "another \(noun) wrote too, or which has changed here",
+            version: "the version of \(name(of: chunk))")
     }
 
     private func fail(_ chunk: ChunkView, _ cause: String) {

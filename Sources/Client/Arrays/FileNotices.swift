@@ -47,16 +47,24 @@ extension TaskView {
         let isEmpty = { (remark: RemarkView) in remark.cause == OutputRemark.Cause.noResult.rawValue
         }
         let hasResults = ranks.contains { $0.outputs?.remarks?.contains(where: isEmpty) != true }
+        let all = ranks.flatMap { rank in
+            (rank.outputs?.remarks ?? []).map { (rank: rank.rank, remark: $0) }
+        }
         var causes: Set<String> = []
-        return ranks.flatMap { rank in
-            (rank.outputs?.remarks ?? [])
-                .filter { !(hasResults && isEmpty($0)) && causes.insert($0.cause).inserted }
-                .map {
-                    isEmpty($0)
-                        ? $0 : .init(cause: $0.cause, message: "rank \(rank.rank): \($0.message)")
-                }
+        return all.map(\.remark).filter { causes.insert($0.cause).inserted }.compactMap { first in
+            guard !isEmpty(first) else { return hasResults ? nil : first }
+            let same = all.filter { $0.remark.cause == first.cause }.map { "\($0.rank)" }
+            let others =
+                same.prefix(Self.namedRanksMax).dropFirst().joined(separator: ", ")
+                + (same.count > Self.namedRanksMax
+                    ? " and \(same.count - Self.namedRanksMax) more" : "")
+            let more = same.count > 1 ? "; likewise rank\(same.count > 2 ? "s" : "") \(others)" : ""
+            return RemarkView(
+                cause: first.cause, message: "rank \(same[0]): \(first.message)\(more)")
         }
     }
+
+    private static let namedRanksMax = 5
 }
 
 extension RemarkView {

@@ -28,6 +28,11 @@ struct ServerError: Error {
     /// Whether the node refuses the field of `--delete`, which is new in 0.4.0.
     var lacksDelete: Bool { ReleasedError.unknownField("delete").isSaid(by: message) }
 
+    /// The same for the field that has `{}` become a member's index.
+    var lacksIndexArgument: Bool {
+        ReleasedError.unknownField("index_argument").isSaid(by: message)
+    }
+
     /// The same for those that describe the submitter's folder and shell.
     var lacksLocalFields: Bool { ReleasedError.unknownLocalField.isSaid(by: message) }
 

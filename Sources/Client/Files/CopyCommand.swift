@@ -185,6 +185,10 @@ struct CopyCommand: AsyncParsableCommand {
             let target = String(decoding: file.linkTarget, as: UTF8.self)
             throw ClientFailure("cp: \(file.path) is a link to \(target), not a regular file")
         }
+        if selection.hasRowsInJournal {
+            Output.error(
+                "client: part of \(file.path) is in its journal; to get both, copy it to a folder")
+        }
         try manifest.readFile(file.path, from: source) { bytes in
             // A failure to write is reported at the exit.
             (try? Output.deliver(bytes, to: 1)) != nil

@@ -26,6 +26,9 @@ struct FileSelection {
     /// How many of them are not folders, and the last of those.
     private(set) var fileCount = 0
     private(set) var lastFile: TreeEntry?
+    /// The journals of the selected files, which come along, and whether any has data.
+    private var journals: Set<TreePath> = []
+    private(set) var hasRowsInJournal = false
     /// Whether entries were left out because they are in the top-level `.git`.
     private(set) var omitsGit = false
 
@@ -74,6 +77,7 @@ struct FileSelection {
         var options = MergeOptions()
         options.subpath = subpath
         options.name = name
+        options.journals = journals
         options.namedPaths = namedPaths
         options.takesContent = takesContent
         options.isExcluded = excludes
@@ -83,7 +87,7 @@ struct FileSelection {
     /// Whether an entry at or below `subpath` is left out, with all that is below it.
     private func excludes(_ path: TreePath) -> Bool {
         if isHidden(path) || omission.contains(path) { return true }
-        guard let globs, !path.contains(subpath) else { return false }
+        guard let globs, !path.contains(subpath), !journals.contains(path) else { return false }
         return !folders.contains(path) && !globs.matches(path, isFolder: false)
     }
 
@@ -120,7 +124,15 @@ struct FileSelection {
 
     private mutating func collect(_ manifest: TreeManifest, _ source: some BlobSource) throws {
         var parents: [TreePath] = []
+        // The selected files whose paths begin the current one, as that of its database would.
+        var files: [TreePath] = []
         try manifest.forEachEntry(from: source) { entry in
+            files.removeAll { !entry.path.bytes.starts(with: $0.bytes) }
+            if !files.isEmpty, entry.kind == .file, entry.path.database.map(files.contains) == true
+            {
+                journals.insert(entry.path)
+                if entry.path.holdsRows(sizeBytes: entry.sizeBytes) { hasRowsInJournal = true }
+            }
             guard subpath.contains(entry.path), !omission.contains(entry.path) else { return }
             while parents.last?.contains(entry.path) == false { parents.removeLast() }
             if entry.kind == .folder { parents.append(entry.path) }
@@ -132,7 +144,10 @@ struct FileSelection {
             guard !isHidden(entry.path) else { return omitsGit = true }
             if globs != nil { folders.formUnion(parents) }
             entryCount += 1
-            if entry.kind == .file { sizeBytes += entry.sizeBytes }
+            if entry.kind == .file {
+                sizeBytes += entry.sizeBytes
+                files.append(entry.path)
+            }
             if entry.kind != .folder { (fileCount, lastFile) = (fileCount + 1, entry) }
         }
     }

@@ -8,7 +8,6 @@ import Model
 /// The merges of one download feed it in turn.
 final class LocalComparison: @unchecked Sendable {
     let comparison: FolderComparison
-    private let task: String
     private let deletes: Bool
     private let knowsUpload: Bool
 
@@ -21,10 +20,10 @@ final class LocalComparison: @unchecked Sendable {
         records: UploadCacheFolder?
     ) {
         let origins = records?.origins(for: task) ?? FileOrigins()
-        (self.task, self.deletes, knowsUpload) = (task, deletes, origins.knowsUpload)
+        (self.deletes, knowsUpload) = (deletes, origins.knowsUpload)
         comparison = FolderComparison(
             of: folder, origins, downloads: patterns.isEmpty ? nil : try? DownloadGlobs(patterns),
-            isWhole: isWhole)
+            isWhole: isWhole, deletes: deletes, since: TreeDownload.nanoseconds(of: task) ?? .min)
     }
 
     /// For `client cp` of all outputs; `nil` unless the task has ended, and was sent that folder.
@@ -51,15 +50,15 @@ final class LocalComparison: @unchecked Sendable {
 
     /// Deletes and reports, once all files have come back.
     func finish() throws {
-        let start = TreeDownload.nanoseconds(of: task) ?? .min
-        let findings = try comparison.finish(deletes: deletes, since: start)
+        let findings = try comparison.finish()
         for line in lines(about: findings) { Output.error("client: \(line)") }
     }
 
     private func lines(about findings: FolderComparison.Findings) -> [String] {
         let obstacle =
             knowsUpload
-            ? "it has changed here, has content that was not sent, or lies behind a link"
+            ? "it or its journal has changed here, is in use, has content that was not sent, "
+                + "or lies behind a link"
             : "this machine does not remember what was sent"
         return [
             Self.names(findings.moved).map {

@@ -20,6 +20,8 @@ final class LocalMerge {
         }
     }
 
+    var conflicts = ConflictLines()
+
     private let task: String
     private let author: String
     private let origins: FileOrigins
@@ -106,7 +108,7 @@ final class LocalMerge {
         }
         (replaced, dangling, untouched) = (Examples(), Examples(), [:])
         (withdrawn, companions, isBackdated, omitsGit) = (Examples(), Examples(), false, false)
-        return lines
+        return conflicts.take() + lines
     }
 
     /// Says that the task's `.git` was not copied.

@@ -19,9 +19,6 @@ struct TreeDownload: Sendable {
     var comparison: LocalComparison?
     let interruption = Interruption()
 
-    /// How many kept files get a message of their own.
-    private static let conflictsShownMax = 20
-
     /// Reads the manifest and hands it to `body`, which runs on a thread that may block.
     ///
     /// - Throws: `ClientFailure` with the signal's exit code after an interruption.
@@ -57,23 +54,13 @@ struct TreeDownload: Sendable {
             bar?.finish()
             local.report()
         }
-        var conflictCount = 0
         options.unchangedSinceNanoseconds = TreeDownload.nanoseconds(of: task.id)
         options.force = force
         options.cache = cache
         options.progress = { bar?.update(doneBytes: $0.sizeBytes) }
         options.isCanceled = { interruption.signal != nil }
-        options.conflict = { conflict in
-            guard desk?.isNews(conflict) != false else { return }
-            conflictCount += 1
-            if conflictCount <= Self.conflictsShownMax { Output.error(Self.message(conflict)) }
-        }
+        options.conflict = { if desk?.isNews($0) != false { local.conflicts.add($0) } }
         try TreeUnpacker.merge(tree, from: source, into: destination, options: options)
-        if conflictCount > Self.conflictsShownMax {
-            Output.error(
-                "client: kept \(conflictCount - Self.conflictsShownMax) more local files; the "
-                    + "task's versions are beside them, as NAME\(options.conflictSuffix)")
-        }
     }
 
     /// The Unix time at which a task's ID was drawn; `nil` for an ID that holds none.
@@ -82,22 +69,5 @@ struct TreeDownload: Sendable {
         else { return nil }
         let time = Int64(high >> 16).multipliedReportingOverflow(by: 1_000_000)
         return time.overflow ? nil : time.partialValue
-    }
-
-    /// Says which local file was kept, and where the other version is.
-    static func message(
-        _ conflict: MergeConflict, change: String = "has changed since the task was submitted",
-        version: String = "the task's version"
-    ) -> String {
-        let shown = LocalMerge.shown
-        let reason =
-            switch conflict.reason {
-            case .changedLocally: change
-            case .differentKind: "is a different kind of file"
-            case .setInUse:
-                "goes with a journal or an index, and one of them is locked or has changed"
-            }
-        return "client: kept \(shown(conflict.path)), which \(reason); \(version) is "
-            + shown(conflict.savedAs)
     }
 }

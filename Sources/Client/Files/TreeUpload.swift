@@ -12,6 +12,8 @@ struct TreeUpload: Sendable {
     var label = "uploading"
     /// The time that every folder gets instead of its own.
     var folderNanoseconds: Int64?
+    /// The local paths that lead to `/work` in the task.
+    var rootPaths: [String] = []
 
     /// How long packing runs before a second walk adds up the total; quick uploads are spared it.
     private static let measureDelay: Duration = .milliseconds(LiveLine.isAvailable ? 300 : 3_000)
@@ -64,6 +66,7 @@ struct TreeUpload: Sendable {
                 var options = PackOptions()
                 options.cache = cache
                 options.presentBlobs = present
+                options.rootPaths = rootPaths
                 options.auditsLinks = true
                 options.folderNanoseconds = folderNanoseconds
                 options.progress = { bar.update(doneBytes: $0.sizeBytes) }

@@ -84,6 +84,14 @@ struct UploadPlan: Sendable {
         return sources.contains { $0.destination.isRoot && LocalPath($0.path).resolved == folder }
     }
 
+    /// Tells whether an input comes from the same path in the current folder.
+    var inPlaceTest: @Sendable (TreePath) -> Bool {
+        let moved = sources.filter {
+            LocalPath($0.path).resolved != LocalPath("./\($0.destination)").resolved
+        }
+        return { path in !moved.contains { $0.destination.contains(path) } }
+    }
+
     /// Whether nothing is sent to a path in `/work`.
     func lacks(_ name: String) -> Bool {
         guard let path = try? TreePath(name),

@@ -7,7 +7,8 @@ struct ArrayArguments: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "Run the command once for each index, such as 1-1000 or 0-90:10,95. Each member "
-                + "gets its index in MAGPIE_ARRAY_INDEX.", valueName: "indices"))
+                + "gets its index in MAGPIE_ARRAY_INDEX, and in place of each argument that is "
+                + "exactly {}.", valueName: "indices"))
     var array: String?
     @Option(
         help: ArgumentHelp(
@@ -44,9 +45,6 @@ struct ArrayArguments: ParsableArguments {
 
     /// An array with the default limits.
     static let defaults = ArraySpec(indices: MemberIndices(1...1))
-
-    /// Programs to which `{}` means something of its own.
-    private static let placeholderUsers: Set = ["find", "fd", "xargs", "parallel", "jq", "client"]
 
     var isGiven: Bool { array != nil || eachLine != nil }
 
@@ -94,20 +92,25 @@ struct ArrayArguments: ParsableArguments {
         return entries
     }
 
+    /// Whether the index replaces each argument that is exactly `{}`.
+    func passesIndex(to command: [String]) -> Bool {
+        let use = PlaceholderUse(command: command)
+        return array != nil && eachLine == nil && use.isArgument && !use.isOwn && !use.readsIndex
+    }
+
     /// Advice for a command in which `{}` is not replaced as its user may expect.
-    func hint(for command: [String]) -> String? {
-        let mark = ArrayEntries.placeholder
-        let names = command.compactMap { $0.fields(separatedBy: "/").last }
-        guard !names.contains(where: Self.placeholderUsers.contains) else { return nil }
-        guard eachLine != nil else {
-            guard command.contains(mark) else { return nil }
+    func hint(for spec: SpecView, isJob: Bool) -> String? {
+        let use = PlaceholderUse(command: spec.command)
+        guard !use.isOwn else { return nil }
+        if eachLine == nil, use.isArgument, spec.indexArgument != true {
             return "{} stays as it is without --each-line"
                 + (array == nil ? "" : "; a member's index is in $MAGPIE_ARRAY_INDEX")
         }
-        guard let word = command.first(where: { $0 != mark && $0.contains(mark) }) else {
-            return nil
-        }
+        guard let word = use.longerWord(skipsScripts: spec.indexArgument == true),
+            eachLine != nil || array != nil && !isJob && !use.readsIndex
+        else { return nil }
+        let variable = eachLine == nil ? PlaceholderUse.indexVariable : "MAGPIE_ENTRY"
         return "{} stays as it is in \(RunLine.quoted(word)), since only an argument that is "
-            + "exactly {} is replaced; use sh -c with \"$MAGPIE_ENTRY\" to build other words"
+            + "exactly {} is replaced; use sh -c with \"$\(variable)\" to build other words"
     }
 }

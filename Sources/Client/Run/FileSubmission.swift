@@ -17,6 +17,7 @@ struct FileSubmission {
     /// The request as it is without the files.
     private var plain: SubmitRequest
     private(set) var request: SubmitRequest
+    private let wasSentInPlace: @Sendable (TreePath) -> Bool
     private var cache: UploadCache?
     /// Why the program was not sent along.
     private var omission: String?
@@ -27,6 +28,7 @@ struct FileSubmission {
     ) {
         (self.api, self.plan, self.files, self.entries) = (api, plan, files, entries)
         (plain, self.request) = (request, request)
+        wasSentInPlace = plan.inPlaceTest
     }
 
     /// Whether the task waits for others.
@@ -41,9 +43,11 @@ struct FileSubmission {
 
     private var comparison: LocalComparison? {
         guard files.returnsFiles, let id = plain.id else { return nil }
-        return LocalComparison(
+        let local = LocalComparison(
             of: id, patterns: plain.spec.files?.download ?? [], isWhole: files.here,
             deletes: files.delete, records: UploadCacheFolder())
+        local.comparison.wasSentInPlace = wasSentInPlace
+        return local
     }
 
     /// What brings the task's files back while it runs, if it was submitted as a desk.
@@ -106,6 +110,9 @@ struct FileSubmission {
             return try await Submission(connection: api.connection, request: request).submit()
         } catch let failure as ClientFailure where failure.refusal?.lacksDelete == true {
             throw ClientFailure(api.connection.upgradeAdvice(for: "apply --delete"), code: 125)
+        } catch let failure as ClientFailure where failure.refusal?.lacksIndexArgument == true {
+            throw ClientFailure(
+                api.connection.upgradeAdvice(for: "put a member's index in place of {}"), code: 125)
         } catch let failure as ClientFailure
             where failure.refusal?.lacksLocalFields == true && request.spec.hasLocalFields
         {
@@ -166,7 +173,9 @@ struct FileSubmission {
     {
         cache = caches?.cache(for: plan.sources)
         defer { caches?.prune() }
-        let result = try await TreeUpload(api: api, sources: plan.sources, cache: cache).store()
+        let result = try await TreeUpload(
+            api: api, sources: plan.sources, cache: cache, rootPaths: request.spec.localPaths ?? []
+        ).store()
         for line in notices.lines(about: result) { Output.error("client: \(line)") }
         if let cache, let id = plain.id { caches?.record(cache, for: id) }
         guard result.tree.entryCount > 0 else { return nil }

@@ -109,8 +109,7 @@ struct RunCommand: AsyncParsableCommand {
                 )
             }
             // Before signals are caught: Ctrl-C ends the client, and with it the pull or the upload.
-            var (id, submission) = try await prepare(spec, connection)
-            submission.linkFolder(logicalPath: ProcessInfo.processInfo.environment["PWD"])
+            var (id, submission) = try await prepare(spec, connection, linksFolder: true)
             if let notice = unreadInputNotice { Output.error("client: \(notice)") }
             let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
             let interrupts =
@@ -141,7 +140,8 @@ struct RunCommand: AsyncParsableCommand {
     }
 
     /// Finds the parents, reads the entries, pulls the image and uploads the files.
-    func prepare(_ given: SpecView, _ connection: Connection) async throws
+    func prepare(_ given: SpecView, _ connection: Connection, linksFolder: Bool = false)
+        async throws
         -> (id: String, submission: FileSubmission)
     {
         var spec = given
@@ -151,7 +151,7 @@ struct RunCommand: AsyncParsableCommand {
         // First: the program that writes the entries may also write the files.
         let entries = try array.readEntries(into: &spec)
         try Self.check(spec)
-        if let hint = array.hint(for: spec.command) { Output.error("client: \(hint)") }
+        if let hint = array.hint(for: spec, isJob: isJob) { Output.error("client: \(hint)") }
         if let hint = JobScript.hint(for: spec.command) { Output.error("client: \(hint)") }
         let api = BlobAPI(connection: connection)
         let plan = try await RunPlan(
@@ -166,6 +166,9 @@ struct RunCommand: AsyncParsableCommand {
             SubmitRequest(id: id, spec: plan.spec, ack: ack), plan.uploads, files, entries: entries,
             to: api)
         submission.leftBehind = plan.leftBehind
+        if linksFolder {
+            submission.linkFolder(logicalPath: ProcessInfo.processInfo.environment["PWD"])
+        }
         try await submission.upload(caches: UploadCacheFolder())
         return (id, submission)
     }
@@ -184,6 +187,12 @@ struct RunCommand: AsyncParsableCommand {
         guard !task.stdin, fstat(STDIN_FILENO, &status) == 0, status.st_mode & S_IFMT == S_IFREG,
             status.st_size > 0, lseek(STDIN_FILENO, 0, SEEK_CUR) == 0
         else { return nil }
+        var list = stat()
+        if let path = array.eachLine, stat(path, &list) == 0,
+            (list.st_dev, list.st_ino) == (status.st_dev, status.st_ino)
+        {
+            return nil
+        }
         return "the file on standard input does not reach the task; "
             + (detach || array.isGiven
                 ? "-i is only for one attached task, so send it with --upload"
@@ -242,6 +251,7 @@ struct RunCommand: AsyncParsableCommand {
         try container.read(into: &spec)
         try files.read(into: &spec)
         try array.read(into: &spec, isDetached: detach)
+        if !isJob, array.passesIndex(to: spec.command) { spec.indexArgument = true }
         // Checked here as well as by the node: the error comes sooner, and without a network.
         _ = try Self.reading("--ack", ack, Quantities.ack)
         try Self.check(spec)

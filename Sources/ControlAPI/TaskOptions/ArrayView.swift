@@ -105,3 +105,10 @@ extension OptionType<ArrayView, ArraySpec> {
         read: { (view) throws(InvalidInput) in try view.array() }, show: { ArrayView($0) }
     ).accepting("properties", #"{"entries": {"required": ["digest"]}}"#)
 }
+
+extension SpecView {
+    static let indexArgumentOption = TaskOption(
+        "index_argument", nil, view: \.indexArgument, spec: \.hasIndexArgument, type: .flag,
+        help: "In an array without entries, replace each argument that is exactly {} by the "
+            + "member's index.")
+}

@@ -56,6 +56,8 @@ package struct SpecView: Hashable, Sendable {
     package var localVariables: [String]?
     /// Whether the inputs that the task deletes are removed from that folder too.
     package var delete: Bool?
+    /// Whether each argument that is exactly `{}` becomes a member's index.
+    package var indexArgument: Bool?
     /// The folder of `/work` that is stored, and put back for the next attempt.
     package var checkpoint: String?
     /// Further such folders.

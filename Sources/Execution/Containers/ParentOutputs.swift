@@ -28,6 +28,9 @@ package struct ParentOutputs {
                 throw .unknown("the results of task \(dependency.parent) are not on its node")
             }
             var imported = ImportedFiles(parent: parent.id, parts: [], path: path)
+            if parent.spec.deletesLocally {
+                imported.deletions = ImportedDeletions(patterns: parent.spec.files?.downloads ?? [])
+            }
             if let array = parent.spec.array {
                 var chunks: [ChunkFiles] = []
                 for earlier in parent.spec.retried {
@@ -42,7 +45,7 @@ package struct ParentOutputs {
                     imported.checkpoint = take(checkpointOf: parent, for: path)
                 }
                 if imported.checkpoint?.folders.contains(where: path.isAtOrBelow) != true {
-                    imported.parts = try parts(of: parent, outcome, table)
+                    imported.parts = try parts(of: parent, outcome, table, for: &imported)
                 }
             }
             imports.append(imported)
@@ -65,7 +68,10 @@ package struct ParentOutputs {
     }
 
     /// The files of a task that is no array: its own, and those of its other ranks.
-    private mutating func parts(of parent: TaskRecord, _ outcome: TaskOutcome, _ table: TaskTable)
+    private mutating func parts(
+        of parent: TaskRecord, _ outcome: TaskOutcome, _ table: TaskTable,
+        for imported: inout ImportedFiles
+    )
         throws(Failure) -> [OutputPart]
     {
         var all = [outcome.reason.outputs]
@@ -77,6 +83,7 @@ package struct ParentOutputs {
         } else if !parent.otherRanks.isEmpty, parent.hasStarted {
             notice = "took only rank 0's files from task \(parent.id), which lost a rank"
         }
+        imported.deletions?.marks.formUnion(all.compactMap(\.marks?.digest))
         var parts: [OutputPart] = []
         for (number, outputs) in all.enumerated() {
             guard let tree = try take(outputs, parent.id) else { continue }
@@ -112,6 +119,9 @@ package struct ParentOutputs {
             let indices = array.indices(ofChunks: chunk.number...chunk.number)
             let failed = chunk.incompleteMembers(among: indices)
             completeCount += indices.count - failed.count
+            if failed != indices, let marks = chunk.outputs.marks {
+                imported.deletions?.marks.insert(marks.digest)
+            }
             let hasFiles = chunk.outputs.files != nil || chunk.outputs.failure != nil
             if hasFiles, failed != indices { found.append((chunk.outputs, indices, failed)) }
         }

@@ -4,6 +4,7 @@ extension TreeManifest {
     /// The files and links of this tree of which one of some later trees has another version.
     ///
     /// It reads only pages. An entry with the same size and time is an input that both have kept.
+    /// Journals go with their database.
     package func files(
         replacedBy trees: [BlobDigest], sourceOf: (BlobDigest) throws -> any BlobSource
     ) throws -> Set<TreePath> {
@@ -21,6 +22,6 @@ extension TreeManifest {
                 replaced.insert(entry.path)
             }
         }
-        return replaced
+        return replaced.union(own.keys.filter { $0.database.map(replaced.contains) == true })
     }
 }

@@ -63,7 +63,8 @@ package struct TreePath: Hashable, Comparable, Sendable, CustomStringConvertible
 
     var nameStart: Int { bytes.lastIndex(of: .slash).map { $0 + 1 } ?? 0 }
 
-    var parent: TreePath { TreePath(unchecked: Array(bytes[..<max(nameStart - 1, 0)])) }
+    /// The folder that holds it; the root is its own.
+    package var parent: TreePath { TreePath(unchecked: Array(bytes[..<max(nameStart - 1, 0)])) }
 
     /// FNV-1a with a final mix; it decides where packs and pages end, so it must not vary.
     var stableHash: UInt64 {

@@ -13,15 +13,20 @@ struct BesideNames {
 
     /// The names to try; a companion first tries to follow its main file, as in `db.task-wal`.
     func candidates(for name: [UInt8], in folder: OutputFolder) -> some Sequence<[UInt8]> {
-        let following = CompanionSet.split(name).flatMap { main, ending in
-            given[folder.localPath(of: main)].map { $0 + ending }
-        }
+        let following = self.name(following: name, in: folder)
         return (0...Self.countMax).lazy.compactMap { [suffix] number -> [UInt8]? in
             guard number > 0 else {
                 return following?.count ?? 0 <= TreeLimits.nameSizeBytesMax ? following : nil
             }
             let ending = suffix + (number == 1 && !suffix.isEmpty ? "" : ".\(number)").utf8
             return Array(name.prefix(TreeLimits.nameSizeBytesMax - ending.count)) + ending
+        }
+    }
+
+    /// The name for a companion whose main file went beside; `nil` for any other.
+    func name(following name: [UInt8], in folder: OutputFolder) -> [UInt8]? {
+        CompanionSet.split(name).flatMap { main, ending in
+            given[folder.localPath(of: main)].map { $0 + ending }
         }
     }
 

@@ -12,8 +12,8 @@ struct CompanionSet {
         var isJournal: Bool { suffix.first == UInt8(ascii: "-") }
     }
 
-    private static let suffixes = ["-wal", "-shm", "-journal", ".bai", ".csi", ".tbi"]
-        .map { Array($0.utf8) }
+    static let journalSuffixes = ["-wal", "-shm", "-journal"].map { Array($0.utf8) }
+    private static let suffixes = journalSuffixes + [".bai", ".csi", ".tbi"].map { Array($0.utf8) }
 
     /// The companions that exist.
     let companions: [Companion]
@@ -67,4 +67,17 @@ extension TreePath {
 
     /// Whether it has the name of a database's journal, which comes and goes with ordinary use.
     package var isJournal: Bool { CompanionSet.split(name)?.suffix.first == UInt8(ascii: "-") }
+
+    /// The file whose journal it is, going by its name.
+    package var database: TreePath? { isJournal ? mainFile : nil }
+
+    /// The paths that its journals would have.
+    package var journals: [TreePath] {
+        CompanionSet.journalSuffixes.map { TreePath(unchecked: bytes + $0) }
+    }
+
+    /// Whether it is a journal that, at this size, has part of the data; a reader leaves only others.
+    package func holdsRows(sizeBytes: UInt64) -> Bool {
+        isJournal && sizeBytes > 0 && !bytes.suffix(4).elementsEqual("-shm".utf8)
+    }
 }

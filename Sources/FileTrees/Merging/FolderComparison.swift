@@ -21,15 +21,21 @@ package final class FolderComparison {
 
     /// Takes the old versions of all merges, and the deleted files.
     package let replaced = ReplacedFiles()
+    /// Whether an input was sent from the same path in the folder.
+    package var wasSentInPlace: (TreePath) -> Bool = { _ in false }
 
     /// How many entries are looked at in the search for leftovers.
     private static let searchedCountMax = 200_000
+    /// How programs, objects and their archives begin.
+    private static let compiledMarks = ["\u{7F}ELF", "!<ar"].map { Array($0.utf8) }
 
     private let folder: String
     private let origins: FileOrigins
     private let downloads: DownloadGlobs?
     /// Whether all of the folder was sent but what is ignored, and it is known what that was.
     private let isWhole: Bool
+    private let deletes: Bool
+    private let startNanoseconds: Int64
     private lazy var sentFolders = origins.sentFolders
     private var deleted: Set<TreePath> = []
     /// The hashes of the paths that the task has made or changed, and of the folders above them.
@@ -49,9 +55,13 @@ package final class FolderComparison {
     ///   - origins: What the run was sent.
     ///   - downloads: Its patterns, if it has any; what they do not match is not compared.
     ///   - isWhole: Whether all of the folder was sent, but for what is ignored.
+    ///   - deletes: Whether deleted files move to `replaced`, if they are as they were sent.
+    ///   - nanoseconds: When the run began, since 1970.
     package init(
-        of folder: String, _ origins: FileOrigins, downloads: DownloadGlobs?, isWhole: Bool
+        of folder: String, _ origins: FileOrigins, downloads: DownloadGlobs?, isWhole: Bool,
+        deletes: Bool, since nanoseconds: Int64
     ) {
+        (self.deletes, startNanoseconds) = (deletes, nanoseconds)
         (self.folder, self.origins, self.downloads) = (folder, origins, downloads)
         self.isWhole = isWhole && origins.knowsUpload
     }
@@ -64,25 +74,22 @@ package final class FolderComparison {
 
     /// Compares, once all files have come back.
     ///
-    /// - Parameters:
-    ///   - deletes: Whether deleted files move to `replaced`, if they are as they were sent.
-    ///   - nanoseconds: When the run began, since 1970.
     /// - Returns: What differs, or was done.
     /// - Throws: If a file could not be kept, and has therefore stayed.
-    package func finish(deletes: Bool, since nanoseconds: Int64) throws(FileTreeError) -> Findings {
+    package func finish() throws(FileTreeError) -> Findings {
         var last: TreePath?
         for path in deleted.sorted() where last?.contains(path) != true {
             last = path
             guard !liesInUncopiedRepository(path) else { continue }
             if let parent = OutputFolder.parent(of: path, in: folder) {
-                findings.staying += try remove(path, in: parent, deletes: deletes)
+                findings.staying += try remove(path, in: parent)
             } else if MergeHistory.exists(path, in: folder), isCovered(path, isFolder: true) {
                 findings.staying.append(path)
             }
         }
         for path in remade.sorted() where !isCache(path) {
             guard let parent = OutputFolder.parent(of: path, in: folder) else { continue }
-            findLeftovers(at: path, in: parent.file, before: nanoseconds)
+            findLeftovers(at: path, in: parent.file)
         }
         findings.unsent = unsent.filter { !isCache($0) }.sorted()
         return findings
@@ -101,27 +108,66 @@ package final class FolderComparison {
     }
 
     /// A local file that was not sent has been replaced with other content.
-    func noteUnsent(_ path: TreePath) {
-        guard isWhole, !path.isBytecode else { return }
+    ///
+    /// Compiled code is the same whether or not its old version was there.
+    func noteUnsent(_ path: TreePath, _ file: OpenFile?) {
+        guard isWhole, !path.isBytecode, !Self.compiledMarks.contains(file?.read(count: 4) ?? [])
+        else { return }
         var top = path
         while !sentFolders.contains(top.parent) { top = top.parent }
         unsent.insert(top)
     }
 
+    /// The unchanged uploads in a tree that are gone here, and the folders that hold nothing else.
+    func removedHere(_ marks: OutputMarks, in manifest: TreeManifest, from source: some BlobSource)
+        throws -> Set<TreePath>
+    {
+        var gone = OutputMarks()
+        gone.unchanged = marks.unchanged.filter {
+            wasSentInPlace($0)
+                && OutputFolder.parent(of: $0, in: folder)?.file.status(of: FileName($0.name))
+                    == nil
+        }
+        var paths = gone.unchangedWithFolders
+        guard !paths.isEmpty else { return [] }
+        try manifest.forEachEntry(from: source) { entry in
+            guard !paths.contains(entry.path) else { return }
+            var above = entry.path.parent
+            while paths.remove(above) != nil { above = above.parent }
+        }
+        return paths
+    }
+
+    /// Deletes a sent folder in whose place the task has a file or a link, as far as it may be.
+    func clearFolder(at path: TreePath, for parent: OutputFolder) throws(FileTreeError) {
+        let name = FileName(path.name)
+        guard deletes, parent.file.status(of: name)?.kind == .folder,
+            path.name != LocalOnlyFolder.gitName,
+            let outer = OutputFolder.parent(of: path, in: folder),
+            let file = outer.file.openFolder(name)
+        else { return }
+        let inner = OutputFolder(file: file, path: path, localPath: outer.localPath(of: path.name))
+        // If anything stays, the merge reports the folder.
+        for child in Self.content(of: file, at: path).sorted() { _ = try remove(child, in: inner) }
+        unlinkat(outer.descriptor, name.text, AT_REMOVEDIR)
+    }
+
     // MARK: Deletions
 
     /// Returns what stays although the task has deleted it; a folder stands for its content.
-    private func remove(_ path: TreePath, in parent: OutputFolder, deletes: Bool)
+    private func remove(_ path: TreePath, in parent: OutputFolder)
         throws(FileTreeError) -> [TreePath]
     {
         let name = FileName(path.name)
         guard let status = parent.file.status(of: name),
-            downloads?.decision(on: path, isFolder: status.kind == .folder) != .skip
+            [path, path.database ?? path].contains(where: {
+                downloads?.decision(on: $0, isFolder: status.kind == .folder) != .skip
+            })
         else { return [] }
         let isWritten = written.contains(path.stableHash)
         guard status.kind == .folder else {
             guard !isWritten, !belongsToStayingFile(path, in: parent) else { return [] }
-            guard deletes, wasSent(status),
+            guard deletes, wasSent(status), !isSetNeeded(around: path, in: parent),
                 let place = try replaced.move(
                     path.name, being: status, in: parent, as: path.names, below: folder)
             else { return [path] }
@@ -136,7 +182,7 @@ package final class FolderComparison {
         let inner = OutputFolder(file: file, path: path, localPath: parent.localPath(of: path.name))
         var staying: [TreePath] = []
         for child in Self.content(of: file, at: path).sorted() {
-            staying += try remove(child, in: inner, deletes: deletes)
+            staying += try remove(child, in: inner)
         }
         guard isGone else { return staying }
         return unlinkat(parent.descriptor, name.text, AT_REMOVEDIR) == 0 ? [] : [path]
@@ -156,6 +202,16 @@ package final class FolderComparison {
         return parent.file.status(of: FileName(main.name)) != nil
     }
 
+    /// Whether the file belongs with others that are in use, or that have rows which were not sent.
+    private func isSetNeeded(around path: TreePath, in parent: OutputFolder) -> Bool {
+        guard let set = CompanionSet(around: path.name, in: parent.file) else { return false }
+        return set.isInUse { wasSent($0) || $0.changedNanoseconds < startNanoseconds }
+            || set.companions.contains {
+                TreePath(unchecked: $0.name).holdsRows(sizeBytes: $0.status.sizeBytes)
+                    && !wasSent($0.status)
+            }
+    }
+
     private func wasSent(_ status: FileStatus) -> Bool {
         var twin = movedFiles[status.inode]
         twin?.changedNanoseconds = status.changedNanoseconds
@@ -168,16 +224,16 @@ package final class FolderComparison {
 
     // MARK: Leftovers
 
-    private func findLeftovers(at path: TreePath, in parent: OpenFile, before nanoseconds: Int64) {
+    private func findLeftovers(at path: TreePath, in parent: OpenFile) {
         searchedCount += 1
         guard searchedCount <= Self.searchedCountMax, !path.isBytecode,
             let status = parent.status(of: FileName(path.name))
         else { return }
         if status.kind == .folder, let inner = parent.openFolder(FileName(path.name)) {
             for child in Self.content(of: inner, at: path) {
-                findLeftovers(at: child, in: inner, before: nanoseconds)
+                findLeftovers(at: child, in: inner)
             }
-        } else if status.changedNanoseconds < nanoseconds, !written.contains(path.stableHash),
+        } else if status.changedNanoseconds < startNanoseconds, !written.contains(path.stableHash),
             isCovered(path, isFolder: false), origins.wasDownloaded(status)
         {
             findings.leftovers.append(path)

@@ -33,12 +33,13 @@ struct MergeDestination {
 
     /// The local name of an entry.
     func name(of entry: TreePath) -> [UInt8] {
-        entry == subpath ? name : entry.name
+        isTop(entry) ? name + entry.bytes.dropFirst(subpath.bytes.count) : entry.name
     }
 
     /// The names that lead from `folder` to an entry.
     func names(of entry: TreePath) -> [ArraySlice<UInt8>] {
-        (name.isEmpty ? [] : [name[...]]) + entry.names.dropFirst(subpath.names.count)
+        guard !isTop(entry) else { return [name(of: entry)[...]] }
+        return (name.isEmpty ? [] : [name[...]]) + entry.names.dropFirst(subpath.names.count)
     }
 
     /// The local path of an entry below the selected one.
@@ -56,6 +57,9 @@ struct MergeDestination {
         }
         return try .destination(folder)
     }
+
+    /// Whether it is the selected entry, or a journal of that.
+    private func isTop(_ entry: TreePath) -> Bool { entry == subpath || !subpath.contains(entry) }
 
     private static func joined(_ path: [UInt8], _ name: ArraySlice<UInt8>) -> [UInt8] {
         path.last == .slash ? path + name : path + [.slash] + name

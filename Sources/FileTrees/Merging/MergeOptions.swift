@@ -14,12 +14,16 @@ package struct MergeOptions {
     package var history: MergeHistory?
     /// What the task has deleted, and which of the tree's files are no results.
     package var marks = OutputMarks()
+    /// The journals that come with their databases, also from beside `subpath`.
+    package var journals: Set<TreePath> = []
     /// The patterns by which the tree's files were chosen, if there were any.
     package var downloads: DownloadGlobs?
     /// Learns what the task has written, if the destination is the folder that it was sent.
     package var comparison: FolderComparison?
     /// Names the task or chunk that wrote the tree: its files take the place of its own earlier ones.
     package var author = ""
+    /// Names the array or task, if the tree is one of several; only then do carried files give way.
+    package var group: String?
     /// The paths that the user asked for; a `LocalOnlyFolder` that holds one is written to.
     package var namedPaths: [TreePath] = []
     /// The mtime of a local edit that the task did not have; entries are dated before it.
@@ -64,6 +68,8 @@ package struct MergeConflict: Hashable, Sendable {
         case differentKind
         /// It, or a file that belongs with it such as a journal, is locked or has changed.
         case setInUse
+        /// It is a journal that the task was not sent, and the task's has no data.
+        case unsentJournal
     }
 
     /// The local entry, beginning with the destination.

@@ -115,8 +115,14 @@ final class MergeWriter {
 
     /// Whether a local file or link gives way however new it is.
     private func isSuperseded(_ local: FileStatus) -> Bool {
-        options.force || isEarlierVersion(local)
+        options.force || isFromThisRun(local)
             || options.origins.wasDownloaded(local, by: Self.uploadAuthor)
+    }
+
+    /// Whether a local file is an earlier version, or one that another chunk has only carried.
+    private func isFromThisRun(_ local: FileStatus) -> Bool {
+        isEarlierVersion(local)
+            || options.group.map { options.origins.wasDownloaded(local, by: $0) } == true
     }
 
     private func isOld(_ local: FileStatus) -> Bool {
@@ -136,13 +142,32 @@ final class MergeWriter {
     {
         guard CompanionSet.split(path.name) == nil else { return [] }
         return (set?.companions ?? []).filter { companion in
-            let path = TreePath(unchecked: path.bytes + companion.suffix)
-            if options.marks.deleted.contains(path) { return true }
-            guard companion.isJournal, !isEarlierVersion(companion.status) else { return false }
-            // What the task has made of one that no pattern matches is not known.
-            return !options.origins.wasSent(companion.status)
-                || options.downloads?.matches(path, isFolder: false) == false
+            let own = TreePath(unchecked: path.bytes + companion.suffix)
+            if options.marks.deleted.contains(own) { return true }
+            guard companion.isJournal else { return false }
+            let isBrought = options.journals.contains(own)
+            // A desk withdraws its own.
+            if isFromThisRun(companion.status) { return !isBrought && options.history == nil }
+            guard options.origins.wasSent(companion.status) else { return true }
+            // An older node does not tell what became of one that was not asked for.
+            return !isBrought
+                && (path == options.subpath
+                    || options.downloads?.matches(own, isFolder: false) == false)
         }
+    }
+
+    /// Whether the entry's journals would replace others, which can only be kept with their database.
+    private func displacesJournals(_ incoming: Incoming) -> Bool {
+        let entry = incoming.new.entry
+        guard options.marks.isMade(entry.path),
+            entry.path.journals.contains(where: options.journals.contains)
+        else { return false }
+        let set = CompanionSet(around: incoming.name, in: incoming.new.folder.file)
+        return isInUse(set) || staleCompanions(in: set, of: entry.path).contains(where: \.isJournal)
+    }
+
+    private func isCarried(_ entry: TreeEntry) -> Bool {
+        options.group != nil && options.marks.carried.contains(entry.path)
     }
 
     private func isResult(_ entry: TreeEntry) -> Bool {
@@ -247,19 +272,15 @@ final class MergeWriter {
     private func place(_ incoming: Incoming) throws(FileTreeError) {
         let (new, name) = (incoming.new, incoming.name)
         let (target, path, folder) = (FileName(name), new.entry.path, new.folder.file)
-        guard let local = folder.status(of: target) else {
-            let isCompanion = CompanionSet.split(name) != nil
-            guard !isCompanion || !isInUse(CompanionSet(around: name, in: folder)) else {
-                return isResult(new.entry) ? try placeBeside(incoming, .setInUse) : ()
-            }
-            try complete(incoming)
-            guard try rename(new, to: name, replaces: false) else {
-                return try renameBeside(new, name, .changedLocally)
-            }
-            return updateCache(name, in: folder)
+        if path.isJournal, isResult(new.entry), beside.name(following: name, in: new.folder) != nil
+        {
+            return try placeBeside(incoming, .setInUse)
         }
+        if isResult(new.entry) { try options.comparison?.clearFolder(at: path, for: new.folder) }
+        guard let local = folder.status(of: target) else { return try placeAsNew(incoming) }
         let isFree = mayReplace(local)
         guard isResult(new.entry) || isFree && local.kind == new.entry.kind else { return }
+        if !isFree, isCarried(new.entry), options.origins.wasDownloaded(local) { return }
         // The user has gone on from this very version.
         if !isFree, let earlier = options.history?.content(of: path), earlier == incoming.content {
             return result.identicalCount += 1
@@ -270,13 +291,28 @@ final class MergeWriter {
         let isEarlier =
             !isFree && !written.contains(local.fingerprint)
             && options.history?.wasMerged(local, named: target, in: folder, as: path) == true
-        guard !new.isIdentical(to: target, status: local) else {
+        guard !new.isIdentical(to: target, status: local) || isFree && displacesJournals(incoming)
+        else {
             result.identicalCount += 1
             return (isFree || isEarlier) && isResult(new.entry)
                 ? try adopt(local, for: incoming) : ()
         }
         guard isFree || isEarlier else { return try placeBeside(incoming, .changedLocally) }
         try overwrite(local, with: incoming, isEarlier: isEarlier)
+    }
+
+    private func placeAsNew(_ incoming: Incoming) throws(FileTreeError) {
+        let (new, name, folder) = (incoming.new, incoming.name, incoming.new.folder.file)
+        guard CompanionSet.split(name) == nil || !isInUse(CompanionSet(around: name, in: folder))
+        else {
+            return isResult(new.entry) && !isCarried(new.entry)
+                ? try placeBeside(incoming, .setInUse) : ()
+        }
+        try complete(incoming)
+        guard try rename(new, to: name, replaces: false) else {
+            return try renameBeside(new, name, .changedLocally)
+        }
+        updateCache(name, in: folder)
     }
 
     /// Gives a local file with the task's content the task's mode and time; it keeps its inode if it can.
@@ -305,14 +341,23 @@ final class MergeWriter {
         guard !isInUse(set) else {
             return isResult(new.entry) ? try placeBeside(incoming, .setInUse) : ()
         }
-        let isKnown = !options.keepsAllReplaced && (isEarlier || origins.isKnown(local))
-        let isUnsent = !isEarlier && !origins.wasSent(local) && !isEarlierVersion(local)
+        let isUnsent = !isEarlier && !origins.wasSent(local) && !isFromThisRun(local)
+        let isUnsentJournal =
+            isUnsent && set != nil && new.entry.path.holdsRows(sizeBytes: local.sizeBytes)
+        // The task has only read the database, without the rows that are here.
+        if isUnsentJournal, !new.entry.path.holdsRows(sizeBytes: new.sizeBytes) {
+            return try placeBeside(incoming, .unsentJournal)
+        }
+        let isKnown =
+            !options.keepsAllReplaced && !isUnsentJournal && (isEarlier || origins.isKnown(local))
         let stale = staleCompanions(in: set, of: new.entry.path)
         try complete(incoming)
         guard try replace(local, at: name, by: new, keeps: !isKnown, along: stale) else {
             return try renameBeside(new, name, .changedLocally)
         }
-        if isUnsent { options.comparison?.noteUnsent(new.entry.path) }
+        if isUnsent {
+            options.comparison?.noteUnsent(new.entry.path, new.folder.file.openFile(FileName(name)))
+        }
         updateCache(name, in: new.folder.file)
     }
 
@@ -409,8 +454,8 @@ final class MergeWriter {
 
     private func noteWritten(_ status: FileStatus, as entry: TreeEntry) {
         written.insert(status.fingerprint)
-        options.origins.recordDownload(
-            status, by: isResult(entry) ? options.author : Self.uploadAuthor)
+        let author = (isCarried(entry) ? options.group : nil) ?? options.author
+        options.origins.recordDownload(status, by: isResult(entry) ? author : Self.uploadAuthor)
     }
 
     // MARK: Conflicts

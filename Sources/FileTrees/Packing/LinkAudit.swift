@@ -13,6 +13,7 @@ package struct LooseLink: Hashable, Sendable {
 
 /// Finds the links of a tree whose targets are not in it.
 struct LinkAudit {
+    private let roots: [[UInt8]]
     /// The hashes of all paths; a collision only costs a warning.
     private var paths: Set<UInt64> = []
     private var linkPaths: Set<UInt64> = []
@@ -20,6 +21,10 @@ struct LinkAudit {
 
     /// Further links are not checked.
     private static let linkCountMax = 100_000
+
+    init(rootPaths: [String]) {
+        roots = rootPaths.map { $0.utf8 + [.slash] }
+    }
 
     /// Notes an entry of the tree.
     mutating func add(_ entry: TreeEntry, from item: WalkItem) {
@@ -43,6 +48,9 @@ struct LinkAudit {
     }
 
     private func isInTree(_ target: [UInt8], from folder: TreePath) -> Bool {
+        if let root = roots.first(where: (target + [.slash]).starts) {
+            return isInTree(Array(target.dropFirst(root.count)), from: .root)
+        }
         guard target.first != .slash else { return false }
         var path = folder
         for name in target.split(separator: .slash) where name != [.dot] {

@@ -84,7 +84,7 @@ extension PathTally {
 
 extension WalkItem {
     /// Compares a file or link with one of the same kind in another folder.
-    fileprivate func hasSameContent(asNamesakeIn other: OpenFile) -> Bool {
+    func hasSameContent(asNamesakeIn other: OpenFile) -> Bool {
         if status.kind == .link { return folder.linkTarget(of: name) == other.linkTarget(of: name) }
         guard let ours = folder.openFile(name), let theirs = other.openFile(name) else {
             return false

@@ -93,6 +93,8 @@ package struct PackOptions {
     package var folderNanoseconds: Int64?
     /// Whether the result lists `looseLinks`.
     package var auditsLinks = false
+    /// The absolute paths that lead to the top of the tree where it is unpacked.
+    package var rootPaths: [String] = []
     /// Called for each entry, and about once per MiB.
     package var progress: (TreeProgress) -> Void = { _ in }
     /// Asked as often as `progress` is called, and for entries that are left out.

@@ -72,7 +72,7 @@ private final class EntryPacker {
     init(builder: TreeBuilder, outlet: BlobOutlet, options: PackOptions) {
         self.builder = builder
         self.outlet = outlet
-        links = options.auditsLinks ? LinkAudit() : nil
+        links = options.auditsLinks ? LinkAudit(rootPaths: options.rootPaths) : nil
         cache =
             options.presentBlobs.isEmpty ? nil : options.cache.map { StampReader(path: $0.path) }
         presentBlobs = options.presentBlobs

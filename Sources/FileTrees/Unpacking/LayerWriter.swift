@@ -2,7 +2,8 @@ import Glibc
 
 /// Writes a tree into a folder that holds other trees and that nobody else uses yet.
 ///
-/// What is there stays. Folders are merged, and equal files count as one.
+/// What is there stays. Folders are merged, and equal files count as one. A journal shares the fate of its
+/// database.
 final class LayerWriter {
     private let folders: FolderStack
     private let owner: FileOwner?
@@ -11,6 +12,8 @@ final class LayerWriter {
     private var current: (new: NewEntry, isNameTaken: Bool)?
     /// A folder that is left out with all below it.
     private var skipped: TreePath?
+    /// The names of the files that could not have their own; empty for one that was left out.
+    private var otherNames: [TreePath: [UInt8]] = [:]
 
     /// How many names beside an entry are tried.
     private static let besideCountMax = 10_000
@@ -49,7 +52,15 @@ final class LayerWriter {
         guard skipped?.contains(entry.path) != true else { return }
         let parent = try folders.parent(of: entry.path)
         guard entry.kind != .folder else { return try enter(entry, in: parent) }
-        let name = FileName(entry.path.name)
+        var name = FileName(entry.path.name)
+        if let database = entry.path.database, let other = otherNames[database] {
+            let following = other + entry.path.bytes.dropFirst(database.bytes.count)
+            guard !other.isEmpty, following.count <= TreeLimits.nameSizeBytesMax,
+                parent.file.status(of: FileName(following)) == nil
+            else { return clashed(entry.path) }
+            name = FileName(following)
+            clashed(entry.path.parent.appending(following[...]))
+        }
         let isTaken = parent.file.status(of: name) != nil
         current = (try NewEntry(entry, in: parent, named: isTaken ? .temporary() : name), isTaken)
     }
@@ -78,6 +89,7 @@ final class LayerWriter {
         let (path, parent) = (new.entry.path, new.folder)
         for other in names(for: path.name) {
             let name = FileName(other)
+            if other != path.name { otherNames[path] = other }
             if let status = parent.file.status(of: name) {
                 if new.isIdentical(to: name, status: status) { return }
                 continue
@@ -88,6 +100,7 @@ final class LayerWriter {
             new.keep()
             return clashed(path.parent.appending(other[...]))
         }
+        otherNames[path] = []
         try leaveOut(new.entry, in: parent)
     }
 

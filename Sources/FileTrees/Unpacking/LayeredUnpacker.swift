@@ -25,9 +25,9 @@ package final class LayeredUnpacker {
     ///
     /// - Parameters:
     ///   - manifest: The tree.
-    ///   - path: The part to take, which keeps its place; if it is a link, its target comes too.
+    ///   - path: The part to take, which keeps its place; a link's target and a file's journals come too.
     ///   - exclusions: Files and links to leave out.
-    ///   - omitted: Folders to leave out without counting them, since another tree brings them.
+    ///   - omitted: What to leave out with all below it, without counting it.
     ///   - defers: Whether a file or link of the part is left to `fill`.
     ///   - suffix: Is added to the name of an entry that differs from the one in its place. Without
     ///     a suffix, such an entry is left out.
@@ -38,7 +38,7 @@ package final class LayeredUnpacker {
     @discardableResult
     package func add(
         _ manifest: TreeManifest, below path: TreePath = .root,
-        except exclusions: Set<TreePath> = [], omitting omitted: [TreePath] = [],
+        except exclusions: Set<TreePath> = [], omitting omitted: Set<TreePath> = [],
         deferring defers: (TreePath) -> Bool = { _ in false }, suffix: String?,
         from source: some BlobSource, admit: (TreeProgress) throws -> Void = { _ in }
     ) throws -> Bool {
@@ -56,13 +56,18 @@ package final class LayeredUnpacker {
             ? TreeProgress(manifest.tree) : try size(of: part, in: manifest, from: source)
         guard size.entryCount > 0 else { return false }
         try admit(size)
+        for journal in path.journals where size.entryCount == 1 { part.add(journal) }
         var reader = TreeReader(manifest, source: source)
         let writer = try LayerWriter(folder: folder, owner: options.owner, suffix: suffix) {
             [self] clash in
             if suffix == nil { displaced.add(clash) } else { renamed.add(clash) }
         }
+        var skipped: TreePath?
         try reader.read { entry in
-            guard !omitted.contains(where: { $0.contains(entry.path) }),
+            if omitted.contains(entry.path), skipped?.contains(entry.path) != true {
+                skipped = entry.path
+            }
+            guard skipped?.contains(entry.path) != true,
                 path.isRoot
                     || part.decision(on: entry.path, isFolder: entry.kind == .folder) != .skip
             else { return false }

@@ -34,14 +34,18 @@ package enum TreeUnpacker {
         _ root: BlobDigest, from source: some BlobSource, into destination: String,
         options: MergeOptions = MergeOptions()
     ) throws -> MergeResult {
-        var reader = TreeReader(try TreeManifest(root: root, from: source), source: source)
+        let manifest = try TreeManifest(root: root, from: source)
+        let removed = try options.comparison?.removedHere(options.marks, in: manifest, from: source)
+        var reader = TreeReader(manifest, source: source)
         var meter = ProgressMeter(report: options.progress, isCanceled: options.isCanceled)
         let writer = MergeWriter(destination: destination, options: options)
         defer { options.origins.save() }
         var excluded: TreePath?
         var excludedCount = 0
         try reader.read { entry in
-            guard options.subpath.contains(entry.path) else { return false }
+            guard options.subpath.contains(entry.path) || options.journals.contains(entry.path),
+                removed?.contains(entry.path) != true
+            else { return false }
             if excluded?.contains(entry.path) != true {
                 guard options.isExcluded(entry.path) || writer.leavesUntouched(entry) else {
                     return true

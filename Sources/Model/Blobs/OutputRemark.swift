@@ -4,7 +4,7 @@ package struct OutputRemark: Hashable, Sendable {
     package enum Cause: String, Hashable, Sendable, CaseIterable {
         /// The kernel killed a process for lack of memory, and the program did not fail.
         case memoryKill = "memory_kill"
-        /// A process that the program had left behind was killed while it wrote a file.
+        /// A process that the program had left behind was killed at work, or while it wrote a file.
         case killedWriter = "killed_writer"
         /// There are new files outside `/work`.
         case strayFiles = "stray_files"
@@ -44,13 +44,15 @@ package struct OutputRemark: Hashable, Sendable {
         return switch cause {
         case .memoryKill:
             "a process was killed for lack of memory, so results may be incomplete; raise --memory"
+        case .killedWriter where detail.isEmpty:
+            "a background process was killed before it had finished; let the program wait for it"
         case .killedWriter:
             "a background process was killed while it wrote a file\(paths); let the program wait "
                 + "for it"
         case .strayFiles:
             "new files outside \(TaskFiles.directory) were discarded\(paths); write results "
                 + "inside the folder that is sent"
-        case .noResult: "no new or changed file matches --download"
+        case .noResult: "no new or changed file matches --download\(paths)"
         case .deletedInputs:
             "files that were sent were deleted\(paths); copying the results home removes them "
                 + "there only if the task has --delete"

@@ -29,6 +29,17 @@ package struct TaskFiles: Hashable, Sendable {
     }
 }
 
+/// What a parent with `--delete` has deleted; its dependents get no upload of that from before it.
+package struct ImportedDeletions: Hashable, Sendable {
+    /// The `AttemptOutputs.marks` of all its chunks or ranks, also of those that left no files.
+    package var marks: Set<BlobDigest> = []
+    /// Its `TaskFiles.downloads`, which bound the deletions if there are any.
+    package let patterns: [String]
+
+    /// Begins without marks.
+    package init(patterns: [String]) { self.patterns = patterns }
+}
+
 /// What a task takes from the outputs of one parent.
 package struct ImportedFiles: Hashable, Sendable {
     /// The parent.
@@ -45,6 +56,8 @@ package struct ImportedFiles: Hashable, Sendable {
     package var overwritten: String?
     /// The parent's newest checkpoint, which replaces that folder of `parts`.
     package var checkpoint: ImportedCheckpoint?
+    /// What the parent has deleted, if it has `--delete`.
+    package var deletions: ImportedDeletions?
 
     /// Describes an import.
     package init(parent: TaskID, parts: [OutputPart], path: String) {
@@ -53,9 +66,14 @@ package struct ImportedFiles: Hashable, Sendable {
         self.path = path
     }
 
+    /// The trees of all marks, each once.
+    package var marks: [BlobDigest] {
+        Set(parts.compactMap(\.marks)).union(deletions?.marks ?? []).sorted()
+    }
+
     /// The trees of all parts with their marks, and that of the checkpoint.
     package var trees: [BlobDigest] {
-        parts.map(\.tree) + Set(parts.compactMap(\.marks)).sorted()
+        parts.map(\.tree) + marks
             + (checkpoint.map { [$0.tree] } ?? [])
     }
 }

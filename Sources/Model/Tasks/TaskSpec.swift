@@ -54,6 +54,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var checkpoint: CheckpointSpec?
     /// What the record is to an array; `nil` for a task that has nothing to do with one.
     package var arrayRole: ArrayRole?
+    /// Whether each argument that is exactly `{}` becomes the index, in an array without entries.
+    package var hasIndexArgument = false
     /// The tasks that must end first.
     package var dependencies: [Dependency] = []
     /// The arrays that this one is a retry of, oldest first; only those that have files to give.
@@ -122,6 +124,7 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(95, \.localHome, .text(max: TaskFiles.pathSizeBytesMax)),
         .list(97, \.localVariables, of: text, max: listCountMax),
         .optional(101, \.submittingTask, .codable),
+        .flag(112, \.hasIndexArgument),
     ]
 
     /// The longest name of a submitter, in bytes.

@@ -29,7 +29,9 @@ struct ChunkStager: Sendable {
         let program = try usableProgram(for: plan)
         let file = MemberFile(
             chunk: chunk, stopSignal: paths.stopSignal(chosen: plan.spec.options.stopSignal),
-            grace: plan.spec.grace, workFolder: plan.work == nil ? nil : TaskFiles.directory)
+            grace: plan.spec.grace, workFolder: plan.work == nil ? nil : TaskFiles.directory,
+            downloads: plan.spec.files?.downloads ?? [],
+            hasIndexArgument: plan.spec.hasIndexArgument)
         try file.write(to: paths.memberFile) { try members(of: chunk, $0) }
         if chunk.hasSeveralMembers {
             try Files.write(text: "\(chunk.indices.count)", to: paths.memberCountMark)

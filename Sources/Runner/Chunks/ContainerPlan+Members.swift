@@ -16,9 +16,9 @@ extension ContainerPlan {
     func runningMember(of chunk: ChunkSpec, entry: String?) -> ContainerPlan {
         var plan = self
         var settings = ["MAGPIE_ARRAY_ID=\(chunk.array)", "MAGPIE_ARRAY_INDEX=\(chunk.indices[0])"]
-        if let entry {
-            settings.append("MAGPIE_ENTRY=\(entry)")
-            plan.spec.command = spec.command.map { $0 == ArrayEntries.placeholder ? entry : $0 }
+        if let entry { settings.append("MAGPIE_ENTRY=\(entry)") }
+        if let word = entry ?? (spec.hasIndexArgument ? "\(chunk.indices[0])" : nil) {
+            plan.spec.command = spec.command.map { $0 == ArrayEntries.placeholder ? word : $0 }
         }
         plan.spec.environment = BundleWriter.merge(spec.environment, settings)
         return plan

@@ -1,3 +1,4 @@
+import FileTrees
 import Glibc
 import Model
 
@@ -11,6 +12,9 @@ struct MemberFile {
     let grace: Duration
     /// The folder in which to look for files that members overwrite, as the container sees it.
     var workFolder: String?
+    /// The patterns of `--download`.
+    var downloads: [String] = []
+    var hasIndexArgument = false
 
     private static let bufferSizeBytes = 256 << 10
 
@@ -21,7 +25,10 @@ struct MemberFile {
         defer { close(file) }
         guard fchmod(file, 0o444) == 0 else { throw Files.failure("set the mode of", path) }
         var buffer = Array(header.map { "\($0)\0" }.joined().utf8)
-        if let workFolder { buffer += "\(workFolder)\0".utf8 }
+        if let workFolder {
+            let fields = [workFolder, "\(downloads.count)"] + downloads.map(Self.widened)
+            buffer += fields.map { "\($0)\0" }.joined().utf8
+        }
         try members { index, entry in
             buffer += "\(index)\0".utf8
             if let entry { buffer += entry + [0] }
@@ -32,12 +39,21 @@ struct MemberFile {
         try Files.write(buffer, to: file, named: path)
     }
 
+    /// A pattern that matches at least as much, with `*` for any bytes as its only wildcard.
+    private static func widened(_ pattern: String) -> String {
+        guard let path = try? TreePath(pattern), !path.isRoot else { return "*" }
+        let text = path.description.replacing("**/", with: "*").replacing("?", with: "*")
+        let start = String(text.prefix { $0 != "[" && $0 != "\\" })
+        return start == text ? text : start + "*"
+    }
+
     private var header: [Int64] {
         // 0 stands for no timeout.
         let timeout = chunk.memberTimeout.map { max($0.nanoseconds / 1_000_000, 1) } ?? 0
-        let version: Int64 = workFolder == nil ? 1 : 2
+        let version: Int64 = workFolder == nil ? 1 : 3
+        let argument: Int64 = chunk.entries != nil ? 1 : hasIndexArgument ? 2 : 0
         return [
-            version, Int64(chunk.indices.count), chunk.entries == nil ? 0 : 1,
+            version, Int64(chunk.indices.count), argument,
             Int64(stopSignal), timeout, max(grace.nanoseconds / 1_000_000, 0),
         ]
     }

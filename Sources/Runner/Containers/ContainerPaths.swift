@@ -61,6 +61,8 @@ struct ContainerPaths: Sendable {
     var parentMark: String { "\(bundle)/parent" }
     /// Exists if `/work` is the submitter's folder, as with `--here`.
     var hereMark: String { "\(bundle)/here" }
+    /// Exists if the task has `--delete`.
+    var deleteMark: String { "\(bundle)/delete" }
     /// Names the submitter's locale, if the container has another in its place.
     var missingLocaleFile: String { "\(bundle)/missing-locale" }
     /// The exit code of a program whose exit a stop holds back.

@@ -9,21 +9,38 @@ struct LeftoverNotes {
 
     /// Whether the program had exited when the container was asked to stop.
     private(set) var hasExitedBeforeStop = false
-    /// A file that a process was writing when it was killed, as the container names it.
+    /// A file that a process was writing when it was killed, as the container names it; empty for none.
     private(set) var writtenFile: String?
     /// The files that processes still had open for writing when a stop ended them with the program.
     private(set) var openFiles: [[UInt8]] = []
+    /// The members of a chunk that succeeded and changed nothing that `--download` matches.
+    private var idleMembers: [UInt32] = []
 
     private static let sizeBytesMax = 256 << 10
+    private static let namedMembersMax = 3
 
     init(of paths: ContainerPaths) {
         let bytes = Files.readInside(Self.upper(of: paths), Self.target, limit: Self.sizeBytesMax)
         for record in (bytes ?? []).split(separator: 0) {
             if record.elementsEqual("e".utf8) { hasExitedBeforeStop = true }
             if record.first == UInt8(ascii: "o") { openFiles.append(Array(record.dropFirst())) }
+            if record.first == UInt8(ascii: "n"),
+                let index = UInt32(String(decoding: record.dropFirst(), as: UTF8.self))
+            {
+                idleMembers.append(index)
+            }
             guard record.first == UInt8(ascii: "w") else { continue }
             writtenFile = String(decoding: record.dropFirst(), as: UTF8.self)
         }
+    }
+
+    /// Names the members without a result, if others of the chunk have one.
+    var membersWithoutResult: String? {
+        guard !idleMembers.isEmpty else { return nil }
+        let names = idleMembers.prefix(Self.namedMembersMax).map { "\($0)" }
+        return (names.count > 1 ? "members " : "member ") + names.joined(separator: ", ")
+            + (idleMembers.count > names.count
+                ? " and \(idleMembers.count - names.count) more" : "")
     }
 
     /// The file's path on the host, without links.

@@ -127,6 +127,7 @@ struct ContainerWork {
         try bundles.checkProgram(plan)
         try paths.work.finish(plan)
         if !plan.spec.localPaths.isEmpty { try Files.write([], to: paths.hereMark) }
+        if plan.spec.deletesLocally { try Files.write([], to: paths.deleteMark) }
         return plan
     }
 

@@ -18,6 +18,8 @@ struct ImportUnpacker {
     private var outdated: Set<TreePath> = []
     /// Those of them that another parent or the task's own upload has.
     private var leftOut: Set<TreePath> = []
+    /// The uploads that a parent with `--delete` has deleted: the task's own, and all that are missing.
+    private var deleted: (own: Set<TreePath>, missing: Set<TreePath>) = ([], [])
     private var latestMarks: (tree: BlobDigest, marks: OutputMarks)?
 
     /// How much of a task's ID names it, as in the client's tables.
@@ -49,13 +51,23 @@ struct ImportUnpacker {
                 if deferred.contains($0.path) || outdated.contains($0.path) { own.insert($0.path) }
             }
         }
+        let deletions = try ParentDeletions(imports, blobs)
+        if let inputs { deleted.own = try deletions.paths(in: inputs, blobs) }
+        var gone = deleted.own
         for (tree, files) in unchanged {
             let reader = try blobs.reader(of: tree)
-            try layers.fill(
-                with: files.filter { !own.contains($0) && !outdated.contains($0) },
-                of: TreeManifest(root: tree, from: reader), from: reader)
+            let removed = try deletions.paths(in: tree, blobs).intersection(files)
+            gone.formUnion(removed.subtracting(own))
+            let wanted = files.subtracting(removed).filter { path in
+                !own.contains(path) && !outdated.contains(path)
+                    && path.database.map {
+                        own.contains($0) || layers.has($0) && files.contains($0)
+                    } != true
+            }
+            try layers.fill(with: wanted, of: TreeManifest(root: tree, from: reader), from: reader)
         }
-        return own.isDisjoint(with: outdated)
+        deleted.missing = gone.filter { !layers.has($0) }
+        return own.isDisjoint(with: outdated) && deleted.own.isDisjoint(with: deleted.missing)
     }
 
     private mutating func add(_ imported: ImportedFiles, admit: (TreeProgress) throws -> Void)
@@ -81,9 +93,13 @@ struct ImportUnpacker {
                 .ignoredText
             }
         }
+        let remade = try remadeFiles(in: imported.parts)
         for part in imported.parts {
             let suffix = ".task-" + (part.firstIndex.map { "\($0)" } ?? shortID)
-            if try add(part, below: path, omitting: folders, suffix: suffix, admit: admit) {
+            if try add(
+                part, below: path, omitting: Set(folders), yielding: remade, suffix: suffix,
+                admit: admit)
+            {
                 hasMatch = true
             }
         }
@@ -96,11 +112,27 @@ struct ImportUnpacker {
         overwritten = overwritten ?? imported.overwritten
     }
 
+    /// The paths that one part has only carried, and another has made.
+    private mutating func remadeFiles(in parts: [OutputPart]) throws -> Set<TreePath> {
+        var (carried, remade): (Set<TreePath>, Set<TreePath>) = ([], [])
+        for part in parts where parts.count > 1 { carried.formUnion(try marks(of: part).carried) }
+        for part in parts where !carried.isEmpty {
+            let (marks, reader) = (try marks(of: part), try blobs.reader(of: part.tree))
+            try TreeManifest(root: part.tree, from: reader).forEachEntry(from: reader) {
+                guard marks.isMade($0.path) else { return }
+                remade.formUnion(([$0.path] + $0.path.journals).filter(carried.contains))
+            }
+        }
+        return remade
+    }
+
     /// Unpacks the task's own inputs, except for the names that parents have brought.
     ///
     /// The user still has those files, and a stale copy beside a parent's would match `out/*` too.
     mutating func add(inputs: BlobDigest, admit: (TreeProgress) throws -> Void) throws {
-        _ = try add(OutputPart(tree: inputs), below: .root, suffix: nil, admit: admit)
+        _ = try add(
+            OutputPart(tree: inputs), below: .root, omitting: deleted.own, suffix: nil, admit: admit
+        )
     }
 
     /// Writes the baseline, if the options ask for one.
@@ -119,6 +151,8 @@ struct ImportUnpacker {
                 .map {
                     "left out \($0), which a parent deleted when it changed the file beside it"
                 },
+            deleted.missing.sorted().reduce(into: PathTally()) { $0.add($1) }.text
+                .map { "left out \($0), which a parent with --delete has deleted" },
             layers.excluded.text.map { "a retry replaced its failed chunk's \($0)" },
         ]
         return clauses.compactMap { $0 }.joined(separator: "; ")
@@ -136,8 +170,8 @@ struct ImportUnpacker {
     }
 
     private mutating func add(
-        _ part: OutputPart, below path: TreePath, omitting omitted: [TreePath] = [],
-        suffix: String?,
+        _ part: OutputPart, below path: TreePath, omitting omitted: Set<TreePath> = [],
+        yielding remade: Set<TreePath> = [], suffix: String?,
         admit: (TreeProgress) throws -> Void
     ) throws -> Bool {
         let reader = try blobs.reader(of: part.tree)
@@ -153,6 +187,7 @@ struct ImportUnpacker {
             manifest, below: path, except: replaced, omitting: omitted,
             deferring: { [outdated] in
                 if outdated.contains($0) { return leftOut.insert($0).inserted }
+                if remade.contains($0), marks.carried.contains($0) { return true }
                 return marks.unchanged.contains($0) && files.insert($0).inserted
             }, suffix: suffix, from: source, admit: admit)
         self.leftOut.formUnion(leftOut)

@@ -75,7 +75,7 @@ struct InputLayers {
     /// All parents' outputs are one layer, apart from the task's own inputs.
     private func merged(_ imports: [ImportedFiles], above own: BlobDigest?) throws -> String {
         // Only marks make the layer depend on them.
-        let inputs = imports.contains { $0.parts.contains { $0.marks != nil } } ? own : nil
+        let inputs = imports.contains { !$0.marks.isEmpty } ? own : nil
         var name = ByteWriter()
         name.string(inputs?.hex ?? "")
         name.list(imports) { writer, imported in
@@ -84,6 +84,7 @@ struct InputLayers {
             writer.list(imported.checkpoint.map { $0.folders + [$0.tree.hex] } ?? []) {
                 $0.string($1)
             }
+            writer.list(imported.marks) { $1.encode(into: &$0) }
             writer.varint(UInt64(imported.omittedMemberCount))
             writer.list(imported.parts) { writer, part in
                 writer.signed(part.firstIndex.map(Int64.init) ?? -1)
@@ -113,6 +114,16 @@ struct InputLayers {
     private func hidden(_ tree: BlobDigest, _ inputs: [String], by parents: String) throws -> String
     {
         let kept = try layers(named: "hidden \(tree) \(parents)") { draft, _ in
+            let reader = try blobs.reader(of: tree)
+            try TreeManifest(root: tree, from: reader).forEachEntry(from: reader) {
+                // An uploaded journal must not show beside a parent's database.
+                if let database = $0.path.database,
+                    MergeHistory.exists(database, in: "\(parents)/root"),
+                    !MergeHistory.exists($0.path, in: "\(parents)/root")
+                {
+                    throw NeedsCopy()
+                }
+            }
             let hidden = try Overlay(layers: inputs).read {
                 try PathTally(of: $0, hiddenBy: "\(parents)/root")
             }

@@ -19,7 +19,7 @@ struct MarkFinder {
         var marks = OutputMarks()
         // The files, links and empty folders among the outputs.
         var kept: [TreePath: TreeEntry] = [:]
-        if globs != nil, let tree = outputs?.digest {
+        if let tree = outputs?.digest {
             var previous = TreePath.root
             try forEachEntry(in: tree) {
                 if previous.contains($0.path) { kept[previous] = nil }
@@ -27,20 +27,15 @@ struct MarkFinder {
             }
         }
         let keptFiles = kept.values.filter { $0.kind != .folder }.map(\.path)
-        if let inputs = files.inputs?.digest {
+        if files.inputs != nil || !files.imports.isEmpty {
+            var same = kept
             // Most members of an array change nothing, which takes no mount to see.
             if folder.inputLayers.isEmpty || !Files.names(in: folder.root).isEmpty {
-                marks.deleted = try compare(&kept, hidden: hidden + folder.mountPoints)
+                marks = try compare(&same, of: outputs, hidden: hidden + folder.mountPoints)
             }
-            // The others have come from parents, and are their results.
-            if !kept.isEmpty {
-                try forEachEntry(in: inputs) { input in
-                    guard let entry = kept[input.path],
-                        entry == input || entry.kind == .folder && input.kind == .folder
-                    else { return }
-                    marks.unchanged.insert(input.path)
-                }
-            }
+            try sort(
+                globs == nil ? same.filter { $1.kind != .folder } : same, of: kept, into: &marks)
+            Self.markDatabases(among: kept, in: &marks)
         }
         var remarks: [OutputRemark] = []
         if globs != nil, keptFiles.allSatisfy(marks.unchanged.contains) {
@@ -53,21 +48,75 @@ struct MarkFinder {
         return (marks, remarks)
     }
 
-    /// Takes the changed files out of `kept`, and returns the deleted inputs.
-    private func compare(_ kept: inout [TreePath: TreeEntry], hidden: [TreePath]) throws
-        -> Set<TreePath>
-    {
+    /// Takes the changed files out of `same`, and marks the deleted inputs and the touched ones.
+    private func compare(
+        _ same: inout [TreePath: TreeEntry], of outputs: FileTree?, hidden: [TreePath]
+    ) throws -> OutputMarks {
         try folder.view { top, changes in
-            if !kept.isEmpty {
+            var marks = OutputMarks()
+            if let outputs {
                 var options = PackOptions()
                 options.selection = changes
-                try TreePacker.forEachFile(
-                    of: [PackSource(path: top)], options: folder.confined(options)
-                ) { kept[$0] = nil }
+                var changed = try ChangedFiles(in: top, options: folder.confined(options)) {
+                    same[$0] != nil
+                }
+                let parents = files.imports.reversed().flatMap(\.parts).map(\.tree)
+                try changed.compare(
+                    outputs.digest, with: parents + [files.inputs?.digest].compactMap { $0 }
+                ) {
+                    try blobs.reader(of: $0)
+                }
+                for path in changed.paths { same[path] = nil }
+                marks.carried = changed.touched
             }
+            guard files.inputs != nil else { return marks }
             let countMax = Int(TreeLimits.entryCountMax)
             let deleted = try DeletedInputs(in: top, changes: changes, countMax: countMax).paths
-            return Set(deleted.filter { path in !hidden.contains { $0.contains(path) } })
+            marks.deleted = Set(deleted.filter { path in !hidden.contains { $0.contains(path) } })
+            return marks
+        }
+    }
+
+    /// Tells the unchanged uploads among the untouched outputs from parents' files.
+    ///
+    /// An uploaded companion that was left out for a parent's sake counts as deleted.
+    private func sort(
+        _ same: [TreePath: TreeEntry], of kept: [TreePath: TreeEntry], into marks: inout OutputMarks
+    ) throws {
+        let mayLackInputs = !kept.isEmpty && !files.imports.isEmpty && folder.inputLayers.isEmpty
+        if let inputs = files.inputs?.digest, mayLackInputs || !same.isEmpty {
+            try forEachEntry(in: inputs) { input in
+                if let entry = same[input.path],
+                    entry == input || entry.kind == .folder && input.kind == .folder
+                {
+                    marks.unchanged.insert(input.path)
+                } else if mayLackInputs, let main = input.path.mainFile, kept[main] != nil,
+                    !MergeHistory.exists(input.path, in: folder.root)
+                {
+                    marks.deleted.insert(input.path)
+                }
+            }
+        }
+        for (path, entry) in same where entry.kind != .folder && !marks.unchanged.contains(path) {
+            marks.carried.insert(path)
+        }
+    }
+
+    /// A database and its journals are made together or not at all; a mere reader makes none.
+    private static func markDatabases(
+        among kept: [TreePath: TreeEntry], in marks: inout OutputMarks
+    ) {
+        for database in Set(kept.keys.compactMap(\.database)) {
+            let set = ([database] + database.journals).compactMap { kept[$0] }
+            let made = set.filter { marks.isMade($0.path) }
+            if made.contains(where: {
+                $0.path == database || $0.path.holdsRows(sizeBytes: $0.sizeBytes)
+            }) {
+                marks.unchanged.subtract(set.map(\.path))
+                marks.carried.subtract(set.map(\.path))
+            } else {
+                marks.carried.formUnion(made.map(\.path))
+            }
         }
     }
 

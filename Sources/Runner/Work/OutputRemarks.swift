@@ -26,9 +26,13 @@ struct OutputRemarks {
         {
             remarks.append(OutputRemark(.memoryKill))
         }
-        if let file = LeftoverNotes(of: paths).writtenFile {
+        let notes = LeftoverNotes(of: paths)
+        if let members = notes.membersWithoutResult, !stored.contains(OutputRemark(.noResult)) {
+            remarks.append(OutputRemark(.noResult, detail: members))
+        }
+        if let file = notes.writtenFile {
             var tally = PathTally()
-            tally.add(Array(file.utf8))
+            if !file.isEmpty { tally.add(Array(file.utf8)) }
             remarks.append(OutputRemark(.killedWriter, detail: tally.text ?? ""))
         }
         if isHere, let files = strayFiles().text {
@@ -41,7 +45,9 @@ struct OutputRemarks {
         }
         return remarks
             + stored.filter {
-                $0.cause == .noResult ? isSuccess : $0.cause != .deletedInputs || isHere
+                $0.cause == .noResult
+                    ? isSuccess
+                    : $0.cause != .deletedInputs || isHere && !Files.exists(paths.deleteMark)
             }
     }
 

@@ -115,13 +115,18 @@ struct WorkFolder: Sendable {
         case .below?: break
         default: options.filter = RestoredFiles(in: self)?.decide
         }
+        // Most members of an array change nothing, which takes no mount to see.
+        let isUntouched = selection == nil && Files.names(in: root).isEmpty
         func pack(_ top: String, changes: PackSelection) throws -> FileTree {
             options.selection = try LinkTargets(in: top, changes: changes)
                 .adding(to: selection ?? changes)
+            if !isUntouched {
+                options = confined(options)
+                try options.completeDatabases(in: top)
+            }
             return try self.pack(top, into: writer, options)
         }
-        // Most members of an array change nothing, which takes no mount to see.
-        guard selection != nil || !Files.names(in: root).isEmpty else {
+        guard !isUntouched else {
             return try pack(root, changes: .changed(baseline: baseline))
         }
         return try view(pack)

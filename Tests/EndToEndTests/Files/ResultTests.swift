@@ -17,6 +17,7 @@ struct ResultTests {
         db.executemany("insert into t values (?)", [("x" * 99,)] * int(sys.argv[1]))
         print(db.execute("select count(*) from t").fetchone()[0], flush=True)
         os._exit(0) if sys.argv[2:] else db.close()' "$@"; }
+        adder() { printf '%s\nsql "$@"\n' "$HELPERS" >add; }
 
         """#
 
@@ -46,6 +47,30 @@ struct ResultTests {
                 [ "$(cat out/* | xargs)" = 'new new new kept' ]; [ "$(stat -c %i out/notes)" = "$inode" ]
                 silent client cp again: ../copy; [ "$(cat ../copy/out/* | xargs)" = 'new new new kept' ]
                 [ "$(client run --upload-from again sh -c 'cat out/*' | xargs)" = 'new new new kept' ]
+                """#),
+            FileScenario(
+                "content outranks a new mode or time, and a copy of what a parent made",
+                #"""
+                new='echo new >out/$MAGPIE_ARRAY_INDEX'; mkdir out
+                for more in '' '--download out'; do
+                    # The long name has the inputs copied, as on a rootless node.
+                    echo old | tee out/1 >out/2; [ -z "$more" ] || touch $(printf %0230d 0)
+                    silent client run --id-file ../id --here $more --array 1-2 sh -c "$new; chmod g+w out/*; touch out/*"
+                    [ "$(cat out/* | xargs)" = 'new new' ]; id=$(cat ../id); rm ../id
+                    silent client cp $id: .; [ "$(client cp $id:out/2 -)" = new ]
+                    [ "$(client run --upload-from $id sh -c 'cat out/*' | xargs)" = 'new new' ]
+                done
+                exits 0 client run --upload-from $id --download out --array 2-3 sh -c "$new; sed -i s/n/N/ out/\$MAGPIE_ARRAY_INDEX"
+                [ "$(cat out/* | xargs)" = 'new New New' ]
+                """#),
+            FileScenario(
+                "one that is deleted at home meanwhile stays away",
+                #"""
+                mkdir -p out/sub; echo 1 | tee out/old out/sub/old >../far
+                client run --here --upload ../far --download out --download far -v "$SHARED:/s" sh -c \
+                    'touch /s/began; until [ -e /s/removed ]; do sleep 0.05; done; touch out/new' &
+                await test -e "$SHARED/began"; rm -r out/*; touch "$SHARED/removed"; wait $!
+                [ "$(ls out)" = new ]; holds far 1
                 """#),
             FileScenario(
                 "an edit at home displaces it",
@@ -79,6 +104,10 @@ struct ResultTests {
                     '[ $MAGPIE_ARRAY_INDEX = 2 ] || echo 1 >$MAGPIE_ARRAY_INDEX.csv')
                 exits 0 client wait $id; said 'member 2: no new or changed file matches'; lines 1
                 shows $id 'member 2: no new'
+                exits 0 client run --array 1-3 --chunk 3 --download '**/?.tsv' sh -c \
+                    'i=$MAGPIE_ARRAY_INDEX; echo 1 >$i.tmp; [ $i = 2 ] || echo 1 >$i.tsv'
+                said 'matches --download: member 2$'; lines 1
+                silent client run --array 1-9 --chunk 9 --download ./rows sh -c 'echo 1 >>rows'
                 """#),
         ])
     }
@@ -124,6 +153,22 @@ struct ResultTests {
                 exits 0 client run --here --delete --array 1-3 --chunk 1 sh -c \
                     'if [ $MAGPIE_ARRAY_INDEX = 2 ]; then echo 2 >a; else rm a b; fi'
                 holds a 2; [ ! -e b ]; lines 1
+                """#),
+            FileScenario(
+                "a dependent lacks what its parent has deleted with the option",
+                #"""
+                mkdir in tmp; touch -d yesterday in/good in/bad in/again tmp/a
+                id=$(client run -d --here --delete rm -r in/bad in/again tmp); silent client wait $id
+                touch -d tomorrow in/again
+                [ "$(exits 0 client run --here --upload-from $id sh -c 'echo * */*')" = 'in in/again in/good' ]
+                said "left out 'in/bad' and 2 more"
+                """#),
+            FileScenario(
+                "a folder gives way to a link, unless it has local work",
+                #"""
+                mkdir d e; echo '*.log' >.gitignore; echo 1 | tee d/f >e/x.log
+                exits 0 client run --here --delete sh -c 'mv d d2; ln -s d2 d; rmdir e; echo 2 >e'
+                [ "$(readlink d)" = d2 ]; holds d/f 1; holds e/x.log 1; holds e.task 2
                 """#),
             FileScenario(
                 "a retry deletes too",
@@ -174,7 +219,7 @@ struct ResultTests {
             FileScenario(
                 "one that the task has deleted, or that was not sent, moves aside",
                 #"""
-                printf '%s\nsql "$@"\n' "$HELPERS" >add
+                adder
                 for rules in '' 'db-*'; do
                     rm -rf db* .magpie; echo "$rules" >.gitignore
                     sql 1; client run --here sh add 10 crash; [ -s db-wal ]
@@ -186,7 +231,7 @@ struct ResultTests {
             FileScenario(
                 "a gather gets none that its parent has deleted",
                 #"""
-                printf '%s\nsql "$@"\n' "$HELPERS" >add
+                adder
                 sql 0; sql 1 crash
                 id=$(client run -d --here --download 'db*' --array 1-3 --chunk 1 sh -c \
                     '[ $MAGPIE_ARRAY_INDEX != 2 ] || sh add 5000'); client wait $id
@@ -199,12 +244,48 @@ struct ResultTests {
             FileScenario(
                 "a local commit during the run keeps the whole set",
                 #"""
-                printf '%s\nsql "$@"\n' "$HELPERS" >add
+                adder
                 sql 1; sql 1 crash
                 id=$(client run -d --here sh -c 'sh add 500; sh add 7 crash'); client wait $id
                 sql 10 crash; exits 0 client cp $id: .; said 'kept db, which'
                 [ "$(sql 0)" = 12 ]
                 mkdir task; mv db.task task/db; mv db.task-wal task/db-wal; [ "$(cd task; sql 0)" = 509 ]
+                """#),
+            FileScenario(
+                "--delete takes the whole set or nothing",
+                #"""
+                sql 1; id=$(client run -d --here --delete rm db); client wait $id
+                sql 10 crash; exits 0 client cp $id: .; said 'kept db, which the task deleted'
+                [ "$(sql 0 crash)" = 11 ]
+                exits 0 client run --here --delete sh -c 'rm db*'; [ -z "$(ls)" ]
+                """#),
+            FileScenario(
+                "rows in an ignored journal outlast a reader, and move aside with their database",
+                #"""
+                adder; echo 'db-*' >.gitignore; sql 1; client run --here sh add 10 crash
+                exits 0 client run --here sh add 0 crash; said 'kept db-wal, which was not sent'
+                exits 0 client run --here sh add 2 crash; said 'with the old db'
+                [ "$(sql 0) $(cd .magpie/replaced/*; sql 0)" = '3 11' ]
+                """#),
+            FileScenario(
+                "naming the database brings its journals",
+                #"""
+                adder; sql 1 crash
+                silent client run --name named --here --download db sh add 10 crash; [ "$(sql 5 crash)" = 16 ]
+                exits 0 client cp --force named:db .; [ "$(sql 0)" = 11 ]
+                exits 0 client cp named:db other; [ -s other-wal ]
+                exits 0 client cp named:db - >/dev/null; said 'in its journal'
+                [ "$(client run --upload-from named:db sh add 0)" = 11 ]
+                """#),
+            FileScenario(
+                "no database gets another task's journal",
+                #"""
+                adder; sql 1 crash
+                a=$(client run -d --here sh add 2 crash); b=$(client run -d --upload-from $a sh add 100)
+                [ "$(client run --upload-from $a --upload-from $b sh add 0)" = 103 ]
+                exits 0 client run --here --upload-from $b sh add 1; [ "$(sql 0)" = 104 ]
+                id=$(client run -d --here --array 1-2 sh -c '[ $MAGPIE_ARRAY_INDEX = 1 ] && sh add 100 || sh add 1 crash')
+                [ "$(exits 0 client run --upload-from $id sh add 0)" = 204 ]; said "kept as 'db.task-2' and 2 more"
                 """#),
             FileScenario(
                 "so does a lock",
@@ -277,6 +358,15 @@ struct ResultTests {
                 [ "$(wc -l <slow.txt)" = 20 ]
                 """#),
             FileScenario(
+                "a filter ends its last line, a sleeping writer is named, and unread input is no work",
+                #"""
+                silent client run --here --grace 10m bash -c 'seq 3 > >(while read -r x; do sleep 0.4; echo $x; done >slow)'
+                [ "$(xargs <slow)" = '1 2 3' ]
+                exits 0 client run --here sh -c '(sleep 1000; echo 1) >late &'; said "wrote a file: '/work/late'"
+                exits 0 client run --grace 0.3s sh -c '(while :; do :; done) &'; said 'before it had finished'
+                seq 9 | silent timeout 300 client run -i --grace 1h bash -c '(sleep 1000; :) <&0 & echo | sleep 1000 &'
+                """#),
+            FileScenario(
                 "a server costs no wait and no message",
                 #"""
                 silent timeout 300 client run --here --grace 1h sh -c 'sleep 1000 >log & sleep 1000 >data &'
@@ -332,6 +422,15 @@ struct ResultTests {
                 silent client run -i wc -l <rows; silent client run true <empty
                 { read -r first; silent client run true; } <rows
                 silent client run --each-line - true <rows
+                """#),
+            FileScenario(
+                "one line for all clashes, and none that is untrue",
+                #"""
+                exits 0 client run --here --array 1-4 sh -c 'echo $MAGPIE_ARRAY_INDEX >>r'; said likewise; lines 1
+                silent client run --each-line /dev/stdin true <r
+                echo app >.gitignore; ln -s "$PWD/r" link
+                for program in true false; do silent client run --here cp /bin/$program app; done
+                ln -s "$PWD/app" loose; exits 0 client run --here true; said "the link 'loose'"
                 """#),
             FileScenario(
                 "a new attempt",

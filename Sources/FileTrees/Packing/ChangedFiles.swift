@@ -1,0 +1,60 @@
+package import Model
+
+/// Tells which of a task's outputs it has changed, and which of those still have the content of the input.
+package struct ChangedFiles {
+    /// The files and links that are new, or differ in any way.
+    package private(set) var paths: Set<TreePath> = []
+    /// Those of them that have their old content.
+    package private(set) var touched: Set<TreePath> = []
+    /// Those that have their old size, where the old content is left only in a tree.
+    private var undecided: Set<TreePath> = []
+
+    /// Walks the changes that the options select at `top`; reads only files that have kept their size.
+    package init(in top: String, options: PackOptions, among isOutput: (TreePath) -> Bool) throws {
+        var baseline: StampReader?
+        if case .changed(let path) = options.selection { baseline = StampReader(path: path) }
+        try SelectedWalk([PackSource(path: top)], options: options).run { item in
+            guard item.status.kind != .folder, isOutput(item.path) else { return }
+            paths.insert(item.path)
+            func isAlike(_ old: FileStatus?) -> Bool {
+                old?.kind == item.status.kind && old?.sizeBytes == item.status.sizeBytes
+            }
+            if isAlike(baseline?.stamp(of: item.path)?.status) { undecided.insert(item.path) }
+            if case .overlaid(let inputs, _) = options.selection,
+                let old = OutputFolder.parent(of: item.path, in: inputs)?.file,
+                isAlike(old.status(of: item.name)), item.hasSameContent(asNamesakeIn: old)
+            {
+                touched.insert(item.path)
+            }
+        }
+    }
+
+    /// Completes `touched` for inputs that were copied, from the trees in the order of their rank.
+    package mutating func compare(
+        _ outputs: BlobDigest, with inputs: [BlobDigest],
+        sourceOf: (BlobDigest) throws -> any BlobSource
+    ) throws {
+        guard !undecided.isEmpty else { return }
+        let made = try identities(in: outputs, from: sourceOf(outputs))
+        for tree in inputs where !undecided.isEmpty {
+            for (path, identity) in try identities(in: tree, from: sourceOf(tree)) {
+                if made[path] == identity { touched.insert(path) }
+                undecided.remove(path)
+            }
+        }
+    }
+
+    private func identities(in tree: BlobDigest, from source: any BlobSource) throws -> [TreePath:
+        BlobDigest]
+    {
+        var (items, extents): ([FileListing.Item], [Extent]) = ([], [])
+        try TreeManifest(root: tree, from: source).forEachEntry(from: source) {
+            extents.append($0)
+        } entry: {
+            if undecided.contains($0.path) { items.append(.init(entry: $0, extents: extents)) }
+            extents = []
+        }
+        var reader = ItemReader(source)
+        return try items.reduce(into: [:]) { $0[$1.entry.path] = try reader.identity(of: $1) }
+    }
+}

@@ -1,0 +1,32 @@
+extension PackOptions {
+    /// Widens the selection of a folder, so that no database is packed without its journals.
+    ///
+    /// Among changed files, a journal with data also brings its database. The filter is replaced.
+    package mutating func completeDatabases(in folder: String) throws {
+        let takesDatabases: Bool
+        switch selection {
+        case .all: return
+        case .changed, .overlaid: takesDatabases = true
+        case .matching, .below: takesDatabases = false
+        }
+        var (selected, wanted): (Set<UInt64>, Set<UInt64>) = ([], [])
+        try SelectedWalk([PackSource(path: folder)], options: self).run { item in
+            selected.insert(item.path.stableHash)
+            guard item.status.kind == .file else { return }
+            var others = item.path.journals
+            if takesDatabases, item.path.holdsRows(sizeBytes: item.status.sizeBytes),
+                let database = item.path.database
+            {
+                others = [database] + database.journals
+            }
+            for other in others where item.folder.status(of: FileName(other.name))?.kind == .file {
+                wanted.insert(other.stableHash)
+            }
+        }
+        guard !wanted.isSubset(of: selected) else { return }
+        selection = .all
+        filter = { [all = selected.union(wanted)] path, _ in
+            all.contains(path.stableHash) ? .include : .skip
+        }
+    }
+}
