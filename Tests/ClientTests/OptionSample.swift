@@ -280,9 +280,12 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
         OptionSample(
             testDescription: "the index as an argument",
             request: #"{"command":["echo","{}"],"array":{"indices":"1-2"},"index_argument":true}"#,
-            wire: "WIRE",
+            wire: "MwEJAgRlY2hvAnt9BQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPgsBAQEBAAABgCDoB3ABAQ==",
             shown: #"""
-                SHOWN
+                {"array":{"chunk":1,"indices":"1-2","max_failures":1000,"max_parallel":4096},\#
+                "command":["echo","{}"],"cpus":0.1,"grace_seconds":10,"index_argument":true,\#
+                "memory":67108864,"network":"none","on_partition":"rerun",\#
+                "pids":4096,"restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
                 """#,
             line: "client run --array 1-2 echo '{}'"),
         OptionSample(
