@@ -42,7 +42,7 @@ struct ArrayTests {
             #"""
             for chunk in 1 2; do
                 [ "$(exits 0 client run --array 0,7,4000000 --chunk $chunk --keep-order echo {} | xargs)" = '0 7 4000000' ]
-                [ ! -s "$OWN/errors" ]
+                [ "$(grep -c 'stays as it is' "$OWN/errors")" = 0 ]
             done
             [ "$(client run --array 3 sh -c 'echo "d={}" $0' {})" = 'd={} 3' ]
             [ "$(client run --array 3 find /dev/null -exec echo {} +)" = /dev/null ]

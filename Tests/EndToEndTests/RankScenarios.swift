@@ -92,7 +92,7 @@ enum RankScenarios {
             "outputs are merged, and those that were not stored are reported",
             #"""
             exits 0 client run --name merged --nodes 3 --here sh -c 'echo $MAGPIE_RANK | tee own$MAGPIE_RANK >both; echo x >same'
-            said 'version of rank 2 is both.task-2'
+            said 'version of rank 1 is both.task-1; likewise both.task-2'
             [ "$(ls | xargs)" = 'both both.task-1 both.task-2 own0 own1 own2 same' ]; holds both 0
             client cp merged: ../copy/; diff -r . ../copy
             exits 1 client cp merged:both -; said 'name one with --rank'
