@@ -278,6 +278,17 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --delete --here true
                 """#),
         OptionSample(
+            testDescription: "the index as an argument",
+            request: #"{"command":["echo","{}"],"array":{"indices":"1-2"},"index_argument":true}"#,
+            wire: "MwEJAgRlY2hvAnt9BQVkgICAIAYCgAQIAQELBYCQ38BKOwEHPgsBAQEBAAABgCDoB3ABAQ==",
+            shown: #"""
+                {"array":{"chunk":1,"indices":"1-2","max_failures":1000,"max_parallel":4096},\#
+                "command":["echo","{}"],"cpus":0.1,"grace_seconds":10,"index_argument":true,\#
+                "memory":67108864,"network":"none","on_partition":"rerun",\#
+                "pids":4096,"restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: "client run --array 1-2 echo '{}'"),
+        OptionSample(
             testDescription: "array with dependencies",
             request: #"""
                 {"command":["true"],"array":{"indices":"7,1-5:2","chunk":2,"max_parallel":3,\#
