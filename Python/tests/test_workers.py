@@ -1,7 +1,10 @@
 """What standing workers must do as a local pool does."""
 
+import atexit
 import concurrent.futures
+import functools
 import os
+import pickle
 import random
 import re
 import socket
@@ -214,3 +217,105 @@ def test_a_restart_of_the_daemon_repeats_and_loses_nothing(single, daemon, capsy
     assert [first, *results] == [bytes([n]) * 70_000 for n in range(50)]
     assert late.result() == 1
     assert capsys.readouterr().out.split() == [str(n) for n in range(50)]
+
+
+def test_a_line_says_that_a_preempted_call_runs_again(client, capsys, until):
+    with magpie.Executor(1, cpus=2, preemptible=True, grace=0) as cluster:
+        first = task_of(cluster)
+        future = cluster.submit(
+            lambda: print("begun") or time.sleep(600 * (os.getenv("MAGPIE_TASK_ID") == first))
+        )
+        until(lambda: "begun" in capsys.readouterr().out)
+        client.submit(["true"], cpus=1, priority=1)
+        future.result()
+    assert re.search(f"worker {first} .*runs again: <lambda>", capsys.readouterr().err)
+
+
+def test_a_limit_of_one_task_fails_no_call(cluster, client, until):
+    def limits(*words):
+        subprocess.run(client.command_line("limits", *words, "--default"), check=True)
+
+    until(lambda: all(task.ended for task in client.list()))
+    limits("set", "--tasks=1")
+    try:
+        assert list(cluster.map(abs, [-1, -2])) == [1, 2]
+        # This worker is slow to end, so its successor is refused at first.
+        list(cluster.map(lambda n: atexit.register(time.sleep, n), [1]))
+        Path("data").write_text("new")
+        assert cluster.submit(Path("data").read_text).result() == "new"
+        limits("set", "--tasks=0")
+        Path("data").unlink()
+        with pytest.raises(magpie.ClientError, match="limit"):
+            cluster.submit(abs, 1).result()
+    finally:
+        limits("unset")
+
+
+def test_workers_agree_on_the_hash_of_a_string(single, monkeypatch):
+    monkeypatch.delenv("PYTHONHASHSEED", raising=False)
+    first = single.submit(hash, "word")
+    first.result()
+    Path("change").touch()
+    second = single.submit(hash, "word")
+    assert first.result() == second.result() and first.task_id != second.task_id
+
+
+@pytest.mark.parametrize("size", [0, 100_000])
+def test_a_result_leaves_the_callers_class_as_it_is(single, monkeypatch, size):
+    class Report:
+        count = 0
+
+        def model(self):
+            return model
+
+    def make():
+        class Remote:
+            count = 2
+
+        Report.count = 1
+        return Report(), Remote(), bytes(size)
+
+    report, remote, _ = single.submit(make).result()
+    monkeypatch.setitem(globals(), "model", "later")
+    assert (report.model(), Report.count, remote.count) == ("later", 0, 2)
+
+
+def test_a_cached_function_travels(single):
+    @functools.lru_cache(maxsize=50)
+    def fibonacci(n):
+        return n if n < 2 else fibonacci(n - 1) + fibonacci(n - 2)
+
+    future = single.submit(lambda: (fibonacci(20), fibonacci.cache_info()[1:3]))
+    assert future.result() == (6765, (21, 50))
+
+
+def test_arguments_that_need_one_disk_are_named(single, capsys):
+    for size in (4, 100_000):
+        single.submit(len, numpy.memmap(f"out-{size}", mode="w+", shape=size))
+        assert re.search(f"out-{size}.*not reach", capsys.readouterr().err)
+    Path("in").write_text("data")
+    single.submit(len, numpy.memmap("in", mode="r"))
+    assert "memmap" not in capsys.readouterr().err
+    store = type("File", (), {"__module__": "partd.file", "path": "/tmp/a.partd"})()
+    with pytest.raises(pickle.PicklingError, match=r"dataframe\.shuffle\.method"):
+        single.submit(len, [store])
+
+
+def test_open_and_mapped_files_come_home_whole_and_removed_ones_are_named(single, capsys):
+    def leave_open():
+        sys.rows = open("rows", "w")  # noqa: SIM115
+        sys.rows.write("row")
+
+    def mark(n):
+        if n == 0:
+            sys.marks = numpy.memmap("marks", mode="w+", shape=3)
+        sys.marks[n] = 7
+
+    single.submit(leave_open).result()
+    assert Path("rows").read_text() == "row"
+    single.submit(os.remove, "rows").result()
+    assert "a call removed rows" in capsys.readouterr().err
+    list(single.map(mark, range(3)))
+    single.shutdown()
+    assert Path("marks").read_bytes() == bytes([7] * 3)
+    assert "marks is mapped" in capsys.readouterr().err

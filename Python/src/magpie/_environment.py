@@ -2,6 +2,7 @@
 
 import json
 import os
+import secrets
 import site
 import sys
 import warnings
@@ -14,6 +15,8 @@ from ._worker.protocol import CALLS, WORK
 
 _WORK = Path(WORK)
 _SYSTEM = Path("/usr")
+# The forks of a local pool agree on `hash`, by which programs divide keys among calls.
+_HASH_SEED = str(secrets.randbits(32))
 
 
 class Environment:
@@ -60,10 +63,11 @@ class Environment:
             for entry in entries
             if self.folder in entry.parents and not any(map(entry.is_relative_to, _python_roots()))
         ]
+        variables = {"PYTHONHASHSEED": _HASH_SEED, **os.environ}
         if not inner or not self.sends_folder:
-            return dict(os.environ)
+            return variables
         path = filter(None, [os.environ.get("PYTHONPATH"), *inner])
-        return {**os.environ, "PYTHONPATH": os.pathsep.join(path)}
+        return {**variables, "PYTHONPATH": os.pathsep.join(path)}
 
     def prepare(self, inputs: Path) -> list[str]:
         """Adds the worker to a task's inputs, and returns the options that send everything."""

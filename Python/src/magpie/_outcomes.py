@@ -2,13 +2,13 @@
 
 import contextlib
 import os
-import pickle
 import signal
 from concurrent.futures import InvalidStateError
 from concurrent.futures.process import BrokenProcessPool
 from pathlib import Path
 from typing import Any
 
+from ._pickling import ResultUnpickler, load_result
 from ._worker.protocol import Ending, Outcome, Reference
 from .client import Task
 from .errors import RemoteError, RemoteTraceback, TaskError
@@ -68,7 +68,7 @@ def _crash(code: int, task_id: str) -> TaskError:
 
 def _load(reference: Reference, folder: Path) -> Any:
     if isinstance(reference, bytes):
-        return pickle.loads(reference)
+        return load_result(reference)
     with (folder / reference).open("rb") as file:
         os.unlink(file.name)
-        return pickle.load(file)
+        return ResultUnpickler(file).load()

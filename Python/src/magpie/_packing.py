@@ -3,7 +3,6 @@
 import hashlib
 import io
 import itertools
-import marshal
 import os
 import pickle
 import shutil
@@ -11,11 +10,9 @@ import threading
 import weakref
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from types import CodeType
 from typing import Any, NamedTuple
 
-import cloudpickle
-
+from ._pickling import CallPickler
 from ._worker.loading import TRAILER
 from ._worker.protocol import LARGE_BYTES, PackedCall, Reference
 
@@ -117,7 +114,7 @@ class Packer:
             return pickle.dumps(value)
         if id(value) not in self._parts:
             file, own = io.BytesIO(), set[StoredObject]()
-            pickler = _Pickler(file, protocol=5)
+            pickler = CallPickler(file, protocol=5)
             pickler.persistent_id = lambda inner: self._leaf(inner, own)
             pickler.dump(value)
             reference: Reference = file.getvalue()
@@ -145,20 +142,13 @@ class Packer:
 
     def _put(self, value: object) -> StoredObject:
         buffers: list[pickle.PickleBuffer] = []
-        data = cloudpickle.dumps(value, protocol=5, buffer_callback=buffers.append)
-        return self._store.put([memoryview(data), *(b.raw() for b in buffers)])
+        file = io.BytesIO()
+        CallPickler(file, protocol=5, buffer_callback=buffers.append).dump(value)
+        return self._store.put([memoryview(file.getvalue()), *(b.raw() for b in buffers)])
 
 
 def name_of(function: object) -> str:
     return str(getattr(function, "__name__", type(function).__name__))
-
-
-class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
-    def reducer_override(self, value: object) -> Any:
-        # Newer cloudpickles drop the name of a function's file, which a traceback should show.
-        if isinstance(value, CodeType):
-            return marshal.loads, (marshal.dumps(value),)
-        return super().reducer_override(value)
 
 
 def _is_large(value: Any) -> bool:

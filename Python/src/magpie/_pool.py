@@ -58,6 +58,8 @@ class Pool:
         self._serving: set[Holder] = set()
         self._idle: dict[Holder, None] = {}
         self._starts = self._false_starts = self._outdated = 0
+        # The tasks beside which one more was refused.
+        self._refused_beside: set[str] = set()
         self._will: LastWill | None = None
         self._is_closed = False
         self._is_canceled = False
@@ -128,6 +130,10 @@ class Pool:
         with self._changed:
             return self._queue.shared_objects()
 
+    def tasks(self) -> set[str]:
+        with self._changed:
+            return {runner.task_id for runner in self._threads if runner.task_id}
+
     def measure(self) -> None:
         """Follows the cluster's size."""
         slots = self._cluster.slots()
@@ -193,6 +199,13 @@ class Pool:
         elif self._queue:
             self._cluster.say_once(f"magpie: no more workers are started: {error}", "false start")
 
+    def note_refused(self, error: BaseException, others: set[str]) -> None:
+        """The other tasks may fill the user's limit, so the next try waits until one has ended."""
+        with self._changed:
+            if others <= self.tasks():
+                self._refused_beside = others
+        self._cluster.say_once(f"magpie: no more workers are started for now: {error}", "refused")
+
     def note_broken(self, error: BaseException) -> None:
         if not self.breakage:
             # As in a local pool, since the program may never ask for a result.
@@ -216,6 +229,7 @@ class Pool:
             and len(self._starting) < max(2, len(self._serving))
             and not (self._starting and len(self._threads) >= self._slots)
             and not self._queued
+            and not self._refused_beside
             and not (self._serving and self._false_starts >= _FALSE_STARTS_MAX)
             and (first := self._queue.first())
         ):
@@ -255,6 +269,8 @@ class Pool:
         finally:
             with self._changed:
                 del self._threads[runner]
+                if runner.task_id in self._refused_beside:
+                    self._refused_beside = set()
                 if isinstance(runner, StandingWorker):
                     self._forget(runner)
                 self._finish_if_idle()

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from ._cluster import Abandoned, Cluster
 from ._outcomes import fail, task_error
+from ._processes import show
 from ._session import Session
 from ._task import WorkerTask
 from ._worker.channel import Channel
@@ -60,6 +61,8 @@ class StandingWorker:
         weakref.finalize(self, os.close, self._alarm).atexit = False
         self._is_woken = False
         self._is_retired = False
+        # Why it has left calls without a result.
+        self._fate = "was preempted, or its node was drained or lost"
         # Known once it has answered.
         self._instance: bytes | None = None
         self._begun_at = self._look_at = 0.0
@@ -124,8 +127,15 @@ class StandingWorker:
             self._session.version = self._workspace.home.now().version
             objects = self._pool.shared_objects()
             self._holding.inputs = {stored.name for stored in objects | self._workspace.objects}
-            self._task.submit(self._name, objects, self._is_wanted)
-        self.task_id = self._task.id
+            others = self._pool.tasks()
+            try:
+                self._task.submit(self._name, objects, self._is_wanted)
+            except ClientError as error:
+                if not others:
+                    raise
+                self._pool.note_refused(error, others)
+                raise Abandoned from error
+            self.task_id = self._task.id
         self._look_at = time.monotonic() + _LOOK_SECONDS
 
     def _lead(self) -> None:
@@ -152,8 +162,8 @@ class StandingWorker:
         poll = select.poll()
         poll.register(self._alarm, select.POLLIN)
         heard_at = busy_at = time.monotonic()
-        while not self._session.is_stuck:
-            if self._is_retired:
+        while True:
+            if self._is_retired or self._session.is_stuck:
                 self._pool.note_absent(self)
             elif self._session.is_ready:
                 self._session.send_orders(channel)
@@ -163,6 +173,9 @@ class StandingWorker:
                 self._deliver(self._is_wanted)
                 self._session.flush(channel)
                 busy_at = time.monotonic()
+            # Calls whose files are still there would have to run again.
+            if self._session.is_stuck and not self._holding.ended:
+                break
             if self._is_retired and self._session.is_ready and not self._holding:
                 self._session.order(Order.END)
                 return self._session.flush(channel)
@@ -178,7 +191,6 @@ class StandingWorker:
                 self._watch()
             elif now >= self._look_at:
                 self._review(is_idle=not self._holding and now - busy_at > IDLE_SECONDS)
-        self._pool.note_absent(self)
         self._task.cancel()
 
     def _review(self, is_idle: bool) -> None:
@@ -231,6 +243,7 @@ class StandingWorker:
             is_chance = task.state != "canceled" and task.exit_code in (0, PORT_TAKEN)
             error = task_error(task, self._task.errors(was_unreached=task.exit_code == 0))
             return self._pool.note_false_start(error, is_final=not is_chance)
+        self._fate = f"has ended ({task.reason or task.state})"
         self._collect(task, self._is_wanted)
         calls = self._holding.calls()
         if task.state == "complete" or not calls:
@@ -276,4 +289,13 @@ class StandingWorker:
     def _release(self) -> None:
         """The calls that have no result run again."""
         self._pool.note_absent(self)
-        self._pool.give_back(self._holding.clear())
+        # A worker begins nothing after a canceled call.
+        may_have_begun = self._holding.ended or not self._session.is_stuck
+        calls = [call for call in self._holding.clear() if not call.future.done()]
+        if calls and may_have_begun:
+            more = f" and {len(calls) - 1} more" if calls[1:] else ""
+            show(
+                f"magpie: worker {self.task_id} {self._fate}; what it may have begun runs again: "
+                f"{calls[0].packed.name}{more}\n"
+            )
+        self._pool.give_back(calls)

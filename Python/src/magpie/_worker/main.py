@@ -49,7 +49,7 @@ def call(results: str) -> int:
             files = {
                 path: stamp(f"{WORK}/{path}")
                 for path in written.take()
-                if not f"{WORK}/{path}".startswith(results)
+                if not f"{WORK}/{path}".startswith(results) and os.path.lexists(f"{WORK}/{path}")
             }
             if isinstance(outcome[1], str):
                 files[os.path.relpath(f"{results}/{outcome[1]}", WORK)] = None

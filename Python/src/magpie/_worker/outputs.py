@@ -7,18 +7,21 @@ import os
 import re
 import shutil
 import stat
+import sys
 from collections.abc import Callable
 from typing import NamedTuple
 
 from .protocol import CALLS, WORK, Content
 from .watching import Watch
 
-# How many files get a line when two calls have written them.
-_CLASH_LINES_MAX = 20
+# How many files get a line of each kind.
+_LINES_MAX = 20
+# In place of a call's number, for what processes write as they exit.
+_EXIT = 0
 
 
 class WrittenFiles:
-    """Names what has been written in /work and matches a pattern of `--download`."""
+    """Names what has been written or removed in /work and matches a pattern of `--download`."""
 
     def __init__(self, patterns: list[str]) -> None:
         plain = (re.sub(r"\\(.)", r"[\1]", pattern).replace("[^", "[!") for pattern in patterns)
@@ -36,7 +39,7 @@ class WrittenFiles:
         """The paths since the last time, relative to /work, each folder before its content."""
         if not (changes := self._watch.changes()):
             return []
-        paths = [path for path in changes if path != WORK and os.path.lexists(path)]
+        paths = changes - {WORK}
         wanted = {path for path in paths if self._is_wanted(path)}
         targets = tuple(f"{os.path.realpath(path)}/" for path in wanted if os.path.islink(path))
         wanted.update(path for path in paths if f"{path}/".startswith(targets))
@@ -73,7 +76,9 @@ class Batches:
         self._filling = 1
         self._paths: dict[str, Content | None] = {}
         self._copies: dict[str, _Copy] = {}
-        self._clashes: set[str] = set()
+        self._added: set[str] = set()
+        self._mapped: set[str] = set()
+        self._said: dict[str, set[str]] = {}
         # The version of the caller's folder that first had each batch.
         self._fetched = {0: 0}
 
@@ -84,6 +89,21 @@ class Batches:
             with contextlib.suppress(FileNotFoundError):
                 self._add(path, call, version)
         return self._filling if self._paths else 0
+
+    def add_last(self, paths: list[str]) -> None:
+        """The processes have exited, and their files replace what was copied of them."""
+        for path in self._mapped:
+            with contextlib.suppress(OSError):
+                if _digest(f"{WORK}/{path}", sys.maxsize) != self._copies[path].digest:
+                    paths = [*paths, path]
+        self.add(sorted(set(paths)), _EXIT, version=0)
+
+    def note_mapped(self, files: set[str]) -> None:
+        """Neither inotify nor a file's time shows each write through memory."""
+        for path in {file.removeprefix(f"{WORK}/") for file in files} & self._copies.keys():
+            self._mapped.add(path)
+            line = f"{path} is mapped into memory, so later writes arrive when its worker ends"
+            self._say_once("mapped", path, line)
 
     def offer(self, is_last: bool = False) -> tuple[int, dict[str, Content | None]] | None:
         """Closes the batch, if it is its turn."""
@@ -110,6 +130,9 @@ class Batches:
         content = None
         if not is_link and not is_folder:
             if not os.path.isfile(source):
+                # The node names the inputs that were removed.
+                if path in self._added:
+                    self._say_once("removed", path, f"a call removed {path}; it stays at home")
                 return
             path, content = self._name(path, call, version)
         copy = f"{self._folder}/{self._filling}/{path}"
@@ -125,17 +148,26 @@ class Batches:
         else:
             shutil.copy2(source, copy)
         self._paths[path] = content
+        self._added.add(path)
+
+    def _say_once(self, kind: str, path: str, line: str) -> None:
+        said = self._said.setdefault(kind, set())
+        if path not in said and len(said) < _LINES_MAX:
+            said.add(path)
+            self._say(line)
 
     def _name(self, path: str, call: int, version: int) -> tuple[str, Content]:
         """A file replaces a version that it extends, or that was at home at the submission."""
         source, name = f"{WORK}/{path}", path
         earlier = self._copies.get(path)
-        if earlier and self._fetched.get(earlier.batch, version + 1) > version:
+        if earlier and earlier.batch > 0 and call == _EXIT:
+            name = earlier.name
+        elif earlier and self._fetched.get(earlier.batch, version + 1) > version:
             is_extended = _digest(source, earlier.size) == earlier.digest
             name = earlier.name if is_extended else f"{path}.task-{call}"
-            if name != path and path not in self._clashes and len(self._clashes) < _CLASH_LINES_MAX:
-                self._clashes.add(path)
-                self._say(f"several calls wrote {path}; later versions are beside it, as {name}")
+            if name != path:
+                line = f"several calls wrote {path}; later versions are beside it, as {name}"
+                self._say_once("clash", path, line)
         content = (size := os.path.getsize(source), _digest(source, size))
         self._copies[path] = _Copy(name, self._filling, *content)
         return name, content

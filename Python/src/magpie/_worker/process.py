@@ -2,6 +2,8 @@
 
 import atexit
 import contextlib
+import gc
+import io
 import marshal
 import os
 import pickle
@@ -16,6 +18,7 @@ from .preloading import Preloader
 from .protocol import RESULTS, Ending, Outcome, PackedCall
 
 _SIZE_BYTES = 8
+_BUFFERED = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)
 
 
 class Process:
@@ -41,6 +44,8 @@ class Process:
                 self.close()
                 prepare()
                 atexit._clear()
+                # So that `_finalize` looks only at what the calls have made.
+                gc.freeze()
                 preloader.reseed()
                 self._serve(calls, outcomes, f"{folder}/{RESULTS}", maker, preloader)
                 os._exit(0)
@@ -68,6 +73,12 @@ class Process:
             self.calls_left = 0
             return (Ending.CRASHED, pickle.dumps(self.wait()), ""), []
         return outcome, modules
+
+    def mapped_files(self) -> set[str]:
+        """Those that it can write through memory."""
+        with contextlib.suppress(OSError), open(f"/proc/{self._pid}/maps", "rb") as maps:
+            return {os.fsdecode(line[:-1].split(None, 5)[-1]) for line in maps if b" rw-s " in line}
+        return set()
 
     def has_exited(self) -> bool:
         if self._status is None and (found := os.waitpid(self._pid, os.WNOHANG))[0]:
@@ -116,6 +127,12 @@ def _finalize() -> None:
         for stream in (sys.stdout, sys.stderr):
             with contextlib.suppress(OSError, ValueError, AttributeError):
                 stream.flush()
+    for found in gc.get_objects():
+        if type(found) in _BUFFERED:
+            with contextlib.suppress(OSError, ValueError):
+                # A pipe could block.
+                if found.seekable():
+                    found.flush()
 
 
 def _write(pipe: int, message: Any) -> None:

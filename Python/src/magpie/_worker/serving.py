@@ -177,6 +177,8 @@ class Server:
             try:
                 if paths := self._written.take():
                     batch = self._batches.add(paths, call.number, call.version)
+                    if process.calls_left:
+                        self._batches.note_mapped(process.mapped_files())
             except OSError as error:
                 outcome = (Ending.RAISED, pickle.dumps(error), "while copying the call's files")
             fields = (call.number, seconds, batch, outcome)
@@ -221,6 +223,6 @@ class Server:
             self._printed.poll(_GATHER_SECONDS * 1000)
             self._finish_lines()
         self._finish_lines()
-        self._batches.add(self._written.take(), call=0, version=0)
+        self._batches.add_last(self._written.take())
         self._offer_files(is_last=True)
         self._caller.save()
