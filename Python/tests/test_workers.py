@@ -1,6 +1,5 @@
 """What standing workers must do as a local pool does."""
 
-import atexit
 import concurrent.futures
 import functools
 import os
@@ -20,6 +19,7 @@ import numpy
 import pytest
 
 import magpie
+from magpie._session import Session
 
 model = None
 
@@ -231,16 +231,18 @@ def test_a_line_says_that_a_preempted_call_runs_again(client, capsys, until):
     assert re.search(f"worker {first} .*runs again: <lambda>", capsys.readouterr().err)
 
 
-def test_a_limit_of_one_task_fails_no_call(cluster, client, until):
+def test_a_limit_of_one_task_fails_no_call(cluster, client, capsys, until):
     def limits(*words):
         subprocess.run(client.command_line("limits", *words, "--default"), check=True)
 
     until(lambda: all(task.ended for task in client.list()))
-    limits("set", "--tasks=1")
+    limits("set", "--tasks=1", "--cpus=0")
     try:
-        assert list(cluster.map(abs, [-1, -2])) == [1, 2]
-        # This worker is slow to end, so its successor is refused at first.
-        list(cluster.map(lambda n: atexit.register(time.sleep, n), [1]))
+        results = cluster.map(abs, [-1, -2])
+        last = cluster.submit(abs, -3)
+        until(lambda: last.done() or "no more workers" in capsys.readouterr().err)
+        limits("set", "--cpus=unlimited")
+        assert [*results, last.result()] == [1, 2, 3]
         Path("data").write_text("new")
         assert cluster.submit(Path("data").read_text).result() == "new"
         limits("set", "--tasks=0")
@@ -249,6 +251,25 @@ def test_a_limit_of_one_task_fails_no_call(cluster, client, until):
             cluster.submit(abs, 1).result()
     finally:
         limits("unset")
+
+
+def test_a_cancel_repeats_no_call_whose_files_are_on_their_way(single, monkeypatch, until):
+    def write(name):
+        Path(name).touch()
+        return os.getenv("MAGPIE_TASK_ID")
+
+    def deliver_late(session, wanted):
+        if session.is_stuck or session.token != token:
+            deliver(session, wanted)
+
+    first, deliver = single.submit(os.getenv, "MAGPIE_FENCING_TOKEN"), Session.deliver
+    token = first.result()
+    monkeypatch.setattr(Session, "deliver", deliver_late)
+    futures = [single.submit(write, name) for name in "ab"]
+    stuck = single.submit(lambda: print("begun") or time.sleep(600))
+    until(lambda: "begun" in magpie.Client().logs(first.task_id))
+    stuck.cancel()
+    assert [future.result() for future in futures] == [first.task_id] * 2
 
 
 def test_workers_agree_on_the_hash_of_a_string(single, monkeypatch):
