@@ -30,6 +30,15 @@ extension Node {
     /// The join tokens that this node has issued and that have not expired.
     package func tokens(at now: Instant) -> [TokenStatus] { membership.tokenStatuses(at: now) }
 
+    /// Whether this node is rootless, as are all members that run tasks on the host network.
+    package var isHostNetworkRootless: Bool {
+        !configuration.hasUsersToGive
+            && !membership.members.contains {
+                ![.left, .evicted].contains($0.state)
+                    && NodeAbilities.mayMapNetworkUsers($0.metadata)
+            }
+    }
+
     /// Whether every member has a level of features.
     package func isOpen(_ level: FeatureLevel) -> Bool { content.features.isOpen(level) }
 

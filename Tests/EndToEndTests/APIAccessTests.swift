@@ -123,7 +123,9 @@ struct APIAccessTests {
     {
         try await withStage { stage in
             let (name, text) = try await stage.login("read")
-            #expect(try await stage.daemon("api-token", "revoke", name).code == 0)
+            let notice = try await stage.daemon("api-token", "revoke", name)
+            #expect(notice.code == 0 && notice.errors.contains("limits set NAME --tasks 0"))
+            #expect(notice.errors.contains("cancel --submitter NAME"))
             let revoked = try await stage.client("-N", stage.api, "nodes")
             #expect(revoked.code == 1)
             #expect(revoked.errors.contains("was revoked"), "\(revoked.errors)")

@@ -208,6 +208,33 @@ struct OrdinaryUserTests {
 
     // MARK: Helpers
 
+    @Test func `the owner's head job can submit to the host network, and a guest's cannot`()
+        async throws
+    {
+        let api = LoopbackAddresses.draw(1)[0]
+        try await run(.alone, options: ["--allow-host-network", "--api", api]) { cluster, _ in
+            let script = """
+                head='client run --with-client client run --with-client client run -d --network host'
+                own=$($head true)
+                if client why "$own" | grep 'it is rootless'; then exit 1; fi
+                client wait "$own"
+                umask 077
+                daemon api-token --data-dir "$1" --role user --name guest >"$HOME/token" 2>"$HOME/said"
+                pin=$(grep -om 1 'sha256:[0-9a-f]*' "$HOME/said")
+                client login \(api) --token-file "$HOME/token" --fingerprint "$pin"
+                client why "$(MAGPIE_NODE=\(api) $head true)" | grep 'it is rootless'
+                """
+            let (node, home) = (cluster.nodes[0], cluster.folder.path)
+            let result = try await Program.run(
+                "/bin/sh", ["-exc", script, "sh", node.dataDirectory.path],
+                environment: node.environment.merging([
+                    "PATH": "\(Program.folder.path):/usr/bin:/bin", "HOME": home,
+                    "XDG_CONFIG_HOME": home,
+                ]) { $1 })
+            #expect(result.code == 0, "\(result.output)\(result.errors)")
+        }
+    }
+
     private func run(
         _ kind: TestUser.Kind, options: [String] = [],
         _ body: (TestCluster, TestUser) async throws -> Void

@@ -74,8 +74,8 @@ struct AccessRule: Sendable {
         }
         let owned = try await ownerLookup(controllers, context)
         guard caller.owns(owned.owner) else { throw AccessDenied.notOwner(caller, of: owned) }
-        if forTasks == .entering, let task = caller.task {
-            try await controllers.rules.authorize(entering: owned.id, from: task)
+        if forTasks == .entering {
+            try await controllers.rules.authorize(entering: owned.id, by: caller)
         }
         var context = context
         context.id = owned.id

@@ -40,6 +40,9 @@ struct SubmissionRules: Sendable {
     func authorized(_ requested: TaskSpec, for caller: Caller) async throws -> TaskSpec {
         var spec = requested
         (spec.submitter, spec.submittingTask) = (caller.name, caller.task?.id)
+        spec.hasTrustedSubmitter =
+            spec.options.hasClient
+            && (caller.task?.spec.hasTrustedSubmitter ?? !caller.isRestricted)
         try caller.authorize(priority: spec.priority)
         if caller.isRestricted { try await restrict(&spec, for: caller) }
         if caller.role == .submit, spec.account == nil, try await mayReachSharedFolder(spec) {
@@ -71,21 +74,28 @@ struct SubmissionRules: Sendable {
 
     /// Whom a node's services see in a user's task on the host network.
     private func networkUser(_ caller: Caller) async throws -> UnixAccount? {
-        // An admin's task on that network passes its own rights on.
-        if let parent = caller.task?.spec, parent.options.network == .host, parent.account == nil {
-            return nil
+        if let parent = caller.task?.spec, parent.hasTrustedSubmitter, parent.account == nil {
+            // An admin's task on that network passes its own rights on.
+            if parent.options.network == .host { return nil }
+            // No node could run the task with an account, and none has root's rights to give away.
+            if try await driver.read({ $0.isHostNetworkRootless }) { return nil }
         }
         guard let own = try await caller.unixAccount(), own.user != 0 else { return Self.nobody }
         return UnixAccount(user: own.user, group: own.group)
     }
 
     /// Refuses a task to enter one that it could not have submitted; `id` is a whole ID or a member's.
-    func authorize(entering id: String, from task: CallingTask) async throws {
+    func authorize(entering id: String, by caller: Caller) async throws {
+        guard let task = caller.task else { return }
         let target = try await finder.resolve(MemberID(id)?.array ?? id)
         guard let spec = try await driver.read({ $0.spec(of: target) }) else {
             throw Refusal.removed(target)
         }
         try task.authorize(reaching: spec)
+        guard spec.options.network == .host, !spec.usesHostFiles, spec.account == nil,
+            try await networkUser(caller) != nil
+        else { return }
+        throw AccessDenied.beyondTask("root's rights on the host network")
     }
 
     /// The ID that a client chose for a new task, if it did.

@@ -21,9 +21,7 @@ struct CallingTask: Sendable {
     /// Refuses to submit or enter a task that has more of a node's files than this one.
     func authorize(reaching other: TaskSpec) throws(AccessDenied) {
         guard other.usesHostFiles, let excess = excess(of: other) else { return }
-        throw AccessDenied.forbidden(
-            "a task cannot submit or enter one that has \(excess), since it lacks that itself; give "
-                + "both the same, or use a client outside the task")
+        throw AccessDenied.beyondTask(excess)
     }
 
     private func excess(of other: TaskSpec) -> String? {
@@ -56,5 +54,14 @@ struct CallingTask: Sendable {
             && (wanted.hasUserNamespace || !own.hasUserNamespace)
             && Set(wanted.capabilitiesAdded).isSubset(of: own.capabilitiesAdded)
             && Capabilities.effective(wanted).isSubset(of: Capabilities.effective(own))
+    }
+}
+
+extension AccessDenied {
+    /// A task has asked for another that has more than itself.
+    static func beyondTask(_ excess: String) -> AccessDenied {
+        .forbidden(
+            "a task cannot submit or enter one that has \(excess), since it lacks that itself; give "
+                + "both the same, or use a client outside the task")
     }
 }

@@ -69,6 +69,12 @@ package struct NodeAbilities: Sendable {
         NodeAbilities(member, assuming: false).has(.allowsHostNetwork)
     }
 
+    /// Whether a member may run a task on the host network with its submitter's rights.
+    package static func mayMapNetworkUsers(_ member: NodeMetadata) -> Bool {
+        let abilities = NodeAbilities(member, assuming: true)
+        return [.runsTasks, .allowsHostNetwork, .hasUsersToGive].allSatisfy(abilities.has)
+    }
+
     /// What peers are told.
     package var report: NodeReport {
         var report = NodeReport(abilities: flags.rawValue, grants: nil)

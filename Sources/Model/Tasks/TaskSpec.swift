@@ -62,6 +62,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var submitter: String?
     /// The task or array through whose socket it was submitted; it only explains waits.
     package var submittingTask: TaskID?
+    /// Whether it has a socket, and comes from a role above `user`, directly or through such tasks.
+    package var hasTrustedSubmitter = false
     /// The Unix user whose rights it has on its node's files and network; the submitting node sets it.
     package var account: UnixAccount?
     /// Tasks with a higher priority start first; within `priorities`.
@@ -122,6 +124,7 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(95, \.localHome, .text(max: TaskFiles.pathSizeBytesMax)),
         .list(97, \.localVariables, of: text, max: listCountMax),
         .optional(101, \.submittingTask, .codable),
+        .flag(105, \.hasTrustedSubmitter),
     ]
 
     /// The longest name of a submitter, in bytes.

@@ -31,6 +31,7 @@ struct Submission: Sendable {
         // A repeat may come under another token, and older nodes record no submitter.
         if let known { (resolved.submitter, resolved.account) = (known.submitter, known.account) }
         if let known { resolved.submittingTask = known.submittingTask }
+        if let known { resolved.hasTrustedSubmitter = known.hasTrustedSubmitter }
         // An older node would take a repeat, which has no sketches there, for a different task.
         resolved.sketches = known?.sketches ?? (features.isOpen(.release3) ? resolved.sketches : [])
         if let first = known?.schedule {

@@ -190,6 +190,7 @@ struct TaskRetry: Sendable {
         }
         (stored.submitter, stored.account) = (spec.submitter, spec.account)
         stored.submittingTask = spec.submittingTask
+        stored.hasTrustedSubmitter = spec.hasTrustedSubmitter
         return stored == spec
     }
 }
