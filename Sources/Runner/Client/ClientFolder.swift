@@ -38,10 +38,13 @@ package struct ClientFolder: Sendable {
         plan.mountOwn(Files.realPath(program), at: TaskClient.program)
         plan.mountOwn(Files.realPath(source(of: TaskClient.folder)), at: TaskClient.folder)
         let head = ElfHead(bytes: plan.tree.read(TaskClient.program, limit: 4_096) ?? [])
-        if let problem = head.problem(of: "client", in: plan.tree) {
+        let libraries = plan.spec.rootfs == .host ? nil : ClientLibraries(of: program)
+        if let problem = head.problem(of: "client", in: plan.tree)
+            ?? libraries?.problem(in: plan.tree, environment: plan.spec.environment)
+        {
             throw ContainerFailure(
                 code: 126,
-                message: "--with-client: \(problem); use an image with glibc, such as Debian's")
+                message: "--with-client: \(problem); use an image that has it, such as Debian's")
         }
         try extendPath(of: &plan)
         return plan
