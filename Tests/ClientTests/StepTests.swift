@@ -24,7 +24,8 @@ import Testing
 
     private func progress(_ line: String) throws -> StepProgress {
         StepProgress(
-            name: "7.0", hosts: ["n1"], shares: [2], try StepOptions(arguments(line), variables()),
+            name: "7.0", hosts: ["n1"], shares: [2],
+            try StepOptions(arguments(line), variables(), taskCount: 2),
             at: now)
     }
 
@@ -52,6 +53,19 @@ import Testing
         #expect(step.reached(now + .seconds(60)).last == .signal(SIGTERM))
         #expect(!step.ended(0, ProcessEnd(status: SIGTERM), at: now).contains(.signal(SIGKILL)))
         #expect(step.reached(now + .seconds(90)) == [.signal(SIGKILL)])
+    }
+
+    @Test func `leftover processes go on while they work, up to a bound`() {
+        func left(_ ticks: Int, isBusy: Bool = false) -> [pid_t: ProcessTree.Status] {
+            [9: .init(name: "gzip", isBusy: isBusy, ticks: ticks)]
+        }
+        var wait = StepLeftovers(left(50), at: now)
+        #expect(wait.judge(left(50), at: now) == .wait)
+        #expect(wait.judge(left(53), at: wait.deadline) == .wait)
+        #expect(wait.judge(left(53, isBusy: true), at: wait.deadline) == .wait)
+        var idle = wait
+        #expect(idle.judge(left(55), at: wait.deadline) == .kill(working: []))
+        #expect(wait.judge(left(99), at: now + JobProgram.killWait) == .kill(working: ["gzip"]))
     }
 
     @Test func `MPI_Abort ends the step with its code`() throws {

@@ -18,7 +18,8 @@ struct TaskClientTests {
         async throws
     {
         try await run { node in
-            try await check(node, "rights", "retries", "ending", "waits", "before_restart")
+            try await check(node, "rights", "network", "libraries", "retries")
+            try await check(node, "ending", "waits", "before_restart")
             let log = try String(contentsOfFile: node.dataDirectory.path + ".log", encoding: .utf8)
             #expect(
                 log.contains(

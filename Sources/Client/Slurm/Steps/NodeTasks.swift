@@ -5,7 +5,7 @@ struct NodeTasks: Equatable, Sendable {
     /// Where their standard input comes from, unless each has a file.
     enum Source: Int, Sendable {
         case nothing
-        /// The only task shares that of `srun`.
+        /// The only reader shares that of `srun`.
         case inherited
         /// The same, and its output too.
         case terminal
@@ -21,6 +21,8 @@ struct NodeTasks: Equatable, Sendable {
     /// 0 if each task sees all of `gpus`.
     var gpusPerTask = 0
     var source = Source.nothing
+    /// The only task that has that source; `nil` for all.
+    var reader: Int?
     /// The files that are opened on the node; all else passes through `srun`.
     var output, error, input: OutputPattern?
     /// The width of the rank before each line; 0 for none.
@@ -29,6 +31,8 @@ struct NodeTasks: Equatable, Sendable {
     var hasPMI = false
     /// Whether errors go where the output does, and so can keep their order.
     var mergesErrors = false
+
+    func source(of rank: Int) -> Source { rank == reader ?? rank ? source : .nothing }
 
     /// The step's variables, with those of the task that has this place in `ranks`.
     func variables(ofTask local: Int, from step: Variables) -> Variables {
@@ -64,6 +68,7 @@ extension NodeTasks {
         let files = try (0..<3).map { _ in OutputPattern(try reader.sizedText()) }
         (output, error, input) = (files[0], files[1], files[2])
         (isUnbuffered, hasPMI, mergesErrors) = try (reader.bool(), reader.bool(), reader.bool())
+        self.reader = try reader.numbers().first
     }
 
     func write(to writer: inout ByteWriter) {
@@ -71,5 +76,6 @@ extension NodeTasks {
         for list in [ranks, gpus] { writer.numbers(list) }
         for file in [output, error, input] { writer.string(file?.text ?? "") }
         for flag in [isUnbuffered, hasPMI, mergesErrors] { writer.bool(flag) }
+        writer.numbers(reader.map { [$0] } ?? [])
     }
 }

@@ -16,9 +16,8 @@ struct Step {
     init(_ arguments: SlurmArguments, in site: JobSite) throws {
         Descriptor.fillStandardStreams()
         self.site = site
-        (layout, options) = try (
-            StepLayout(arguments, .own, in: site), StepOptions(arguments, .own)
-        )
+        layout = try StepLayout(arguments, .own, in: site)
+        options = try StepOptions(arguments, .own, taskCount: layout.taskCount)
         // A file's name need not be UTF-8.
         command = UnsafeBufferPointer(start: CommandLine.unsafeArgv, count: Int(CommandLine.argc))
             .suffix(arguments.operands.count).compactMap {
@@ -42,8 +41,8 @@ struct Step {
             throw StepLayout.refusal("Job/step already completing or completed", in: site)
         }
         self.grant = grant
-        if arguments.has("pty"), layout.taskCount > 1 || grant.nodes != [site.node] {
-            Output.error("srun: warning: ignored --pty, which needs -n 1 and the node \(site.host)")
+        if arguments.has("pty"), grant.nodes.first != site.node {
+            Output.error("srun: warning: ignored --pty, which needs task 0 on \(site.host)")
         }
     }
 
@@ -54,7 +53,7 @@ struct Step {
         layout.describe(grant, in: &variables, site)
         let streams = try StepStreams(options, variables)
         let shell = ShellState(command, variables, options.limits, on: site)
-        var tasks = options.tasks(layout, isHere: grant.nodes == [site.node])
+        var tasks = options.tasks(layout, isHere: grant.nodes.first == site.node)
         let links = try grant.nodes.map { try startParent(on: $0, tasks.source, streams) }
         let (reader, writer) = try Descriptor.pipe()
         let events = JobLink(reader, writer)
@@ -115,7 +114,7 @@ struct Step {
         var progress = StepProgress(
             name: "\(site.id).\(grant.number)", hosts: grant.nodes.map { site.hosts[$0] },
             shares: layout.shares, options, at: .now)
-        var (openCount, sources) = (links.count, [supervisor, events])
+        var (openCount, sources, isAtTerminal) = (links.count, [supervisor, events], isAtTerminal)
         while openCount > 0 {
             let ready = Descriptor.ready(
                 reading: sources.map(\.input) + [signals], until: progress.deadline)
@@ -123,7 +122,7 @@ struct Step {
             for number in (ready.contains(signals.number) ? signals.read() ?? [] : []).map(
                 Int32.init)
             {
-                // The terminal has sent these to the task too.
+                // The terminal has sent these to task 0 too.
                 guard !isAtTerminal || ![SIGINT, SIGQUIT].contains(number) else { continue }
                 let isForTasks = [SIGUSR1, SIGUSR2, SIGALRM].contains(number)
                 for link in links { link.send(.signal(number, isForTasks ? .tasks : .families)) }
@@ -131,7 +130,12 @@ struct Step {
             for source in sources where ready.contains(source.input.number) {
                 switch source.receive() {
                 case .done: openCount -= 1
-                case .ended(let task, let end): actions += progress.ended(task, end, at: .now)
+                case .ended(let task, let end):
+                    actions += progress.ended(task, end, at: .now)
+                    guard isAtTerminal, task == 0 else { break }
+                    isAtTerminal = false
+                    // Ctrl-C has reached no other task.
+                    if end.code == 128 + SIGINT { actions.append(.signal(SIGINT)) }
                 case .lines(_, let task, let lines):
                     actions += progress.received(pmi: lines, from: task)
                 case .failed(let cause): actions += progress.fail(cause)

@@ -76,7 +76,8 @@ struct StepLayout {
         variables.setSlurm(
             "STEP_NODELIST", to: grant.nodes.map { site.hosts[$0] }.joined(separator: ","))
         variables.setSlurm(
-            "STEP_TASKS_PER_NODE", to: SlurmText.spread(taskCount, among: shares.count))
+            "TASKS_PER_NODE", "STEP_TASKS_PER_NODE",
+            to: SlurmText.spread(taskCount, among: shares.count))
         variables["SLURM_LAUNCH_NODE_IPADDR"] =
             site.variables["MAGPIE_HOSTS"]?.fields(separatedBy: ",").first
     }

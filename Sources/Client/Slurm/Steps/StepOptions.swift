@@ -10,16 +10,19 @@ struct StepOptions {
     /// How long the other tasks may outlast the first.
     let wait: Duration?
     let timeLimit: Duration?
+    /// The task that `--input` names in place of a file.
+    private let reader: Int?
     private let arguments: SlurmArguments
 
-    init(_ arguments: SlurmArguments, _ own: Variables) throws {
+    init(_ arguments: SlurmArguments, _ own: Variables, taskCount: Int) throws {
         (self.arguments, variables) = (arguments, own)
         limits = try SoftLimits(propagating: arguments["propagate"])
         let files = ["output", "error", "input"].map {
             arguments[$0] == "all" ? nil : OutputPattern(arguments[$0])
         }
-        (output, error, input) = (files[0], files[1] ?? files[0], files[2])
-        killsOnFailure = (arguments["kill-on-bad-exit"] ?? own["SLURM_KILL_BAD_EXIT"] ?? "0") != "0"
+        reader = arguments.inputTask(among: taskCount)
+        (output, error, input) = (files[0], files[1] ?? files[0], reader == nil ? files[2] : nil)
+        killsOnFailure = (arguments["kill-on-bad-exit"] ?? "0") != "0"
         guard let seconds = UInt32(arguments["wait"] ?? "0") else {
             throw ClientFailure(slurmUsage: "Invalid --wait; use a number of seconds")
         }
@@ -32,7 +35,7 @@ struct StepOptions {
         }
     }
 
-    /// What all nodes' tasks have in common; `isHere` says whether they are all on the node of `srun`.
+    /// What all nodes' tasks have in common; `isHere` says whether task 0 is on the node of `srun`.
     func tasks(_ layout: StepLayout, isHere: Bool) -> NodeTasks {
         var tasks = NodeTasks()
         let own = [output, error, input].map { $0?.isPerTask == true ? $0 : nil }
@@ -44,7 +47,8 @@ struct StepOptions {
         tasks.mergesErrors =
             output == error && (output != nil || Descriptor.output.isSameFile(as: .errors))
         if tasks.input == nil {
-            let isAlone = isHere && layout.taskCount == 1
+            tasks.reader = isHere && arguments.has("pty") || layout.taskCount == 1 ? 0 : reader
+            let isAlone = isHere && tasks.reader == 0
             tasks.source = !isAlone ? .sent : arguments.has("pty") ? .terminal : .inherited
         }
         return tasks
@@ -58,5 +62,12 @@ struct StepOptions {
             }
         }
         for (name, value) in list.items { variables[name] = value ?? own[name] }
+    }
+}
+
+extension SlurmArguments {
+    /// The task that alone gets standard input; as in Slurm, a number that no task has is a file.
+    func inputTask(among count: Int) -> Int? {
+        self["input"].flatMap { Int($0) }.flatMap { (0..<count).contains($0) ? $0 : nil }
     }
 }

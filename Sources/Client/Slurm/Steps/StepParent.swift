@@ -5,7 +5,7 @@ import Glibc
 
 /// The parent of a step's tasks on one node.
 ///
-/// It adopts their orphans, so the step is its descendants. None outlives the last task, or `srun`.
+/// It adopts their orphans, so the step is its descendants. None outlives `srun`.
 struct StepParent {
     private let link: JobLink
     private let site: JobSite
@@ -14,6 +14,7 @@ struct StepParent {
     private var running: [pid_t: Int] = [:]
     private var pmiSockets: [Int: Descriptor] = [:]
     private var inputs = TaskInputs()
+    private var leftovers: StepLeftovers?
     /// The way to `srun` through the output's thread, which may be held up; signals must not be.
     private let reports: (queue: DispatchQueue, sender: JobLink, receiver: JobLink)
 
@@ -56,9 +57,10 @@ struct StepParent {
             outputs.run(to: link, control: reports.receiver)
             isSent.signal()
         }
-        while !running.isEmpty {
+        while !running.isEmpty || awaitsLeftovers() {
             let ready = Descriptor.ready(
-                reading: [link.input, signals], writing: inputs.waiting, until: ownStop)
+                reading: [link.input, signals], writing: inputs.waiting,
+                until: [ownStop, leftovers?.deadline].compactMap { $0 }.min())
             if ready.contains(link.input.number) {
                 guard let message = link.receive() else { return }
                 try heed(message)
@@ -80,6 +82,20 @@ struct StepParent {
         isSent.wait()
     }
 
+    /// Whether what the tasks have left behind gets more time.
+    private mutating func awaitsLeftovers() -> Bool {
+        guard waitpid(-1, nil, WNOHANG) >= 0 else { return false }
+        let processes = ProcessTree().ownDescendants
+        leftovers = leftovers ?? StepLeftovers(processes, at: .now)
+        guard case .kill(let working) = leftovers?.judge(processes, at: .now) else { return true }
+        guard !working.isEmpty else { return false }
+        let line =
+            "slurmstepd: warning: killed \(working.joined(separator: ", ")) on \(site.host), still at "
+            + "work after the step's end; make the task wait for its children\n"
+        report(.lines(.errors, task: 0, Array(line.utf8)))
+        return false
+    }
+
     private mutating func start(
         _ local: Int, of tasks: NodeTasks, as model: JobProcess, _ outputs: inout TaskOutputs
     ) throws {
@@ -88,7 +104,8 @@ struct StepParent {
         )
         var process = model
         process.variables = variables
-        if tasks.source == .terminal {
+        let source = tasks.source(of: rank)
+        if source == .terminal {
             process.group = magpie_same_group
         } else {
             process.output = try outputs.add(
@@ -98,8 +115,8 @@ struct StepParent {
                 ? process.output
                 : outputs.add(.errors, of: rank, file: tasks.error?.create(for: variables))
         }
-        if tasks.source == .sent { process.input = try inputs.add() }
-        if tasks.source == .nothing {
+        if source == .sent { process.input = try inputs.add() }
+        if source == .nothing {
             process.input = try Descriptor(
                 reading: tasks.input?.path(for: variables) ?? "/dev/null")
         }

@@ -57,6 +57,12 @@ enum JobOptions {
         output partition qos requeue reservation signal time=TIMELIMIT wait wckey
         """
 
+    /// The same for `srun`, whose variables follow no rule.
+    private static let srunVariables = """
+        cpus-per-task=SRUN_CPUS_PER_TASK export=SLURM_EXPORT_ENV kill-on-bad-exit=SLURM_KILL_BAD_EXIT
+        label=SLURM_LABELIO overlap=SLURM_OVERLAP unbuffered=SLURM_UNBUFFEREDIO wait=SLURM_WAIT
+        """
+
     static func of(_ tool: SlurmTool) -> [SlurmOption] {
         rows.filter { $0.tools.contains(tool) }.flatMap { SlurmOption.list($0.words, $0.support) }
     }
@@ -64,12 +70,17 @@ enum JobOptions {
     /// What variables such as `SBATCH_PARTITION` or `SALLOC_TIMELIMIT` set.
     static func fromVariables(of tool: SlurmTool, _ own: Variables) throws -> SlurmArguments {
         let options = of(tool)
-        let words = variables.split(whereSeparator: \.isWhitespace).compactMap { word -> String? in
+        let (prefix, table) = tool == .srun ? ("", srunVariables) : ("\(tool)_", variables)
+        let words = table.split(whereSeparator: \.isWhitespace).compactMap { word -> String? in
             let names = word.split(separator: "=")
-            let name = "\(tool)_\(names[names.count - 1])".uppercased().map { $0 == "-" ? "_" : $0 }
+            let name = "\(prefix)\(names[names.count - 1])".uppercased().map {
+                $0 == "-" ? "_" : $0
+            }
             guard let value = own[String(name)],
                 let option = options.first(where: { $0.name == names[0] })
             else { return nil }
+            // Scripts copy SLURM_CPUS_PER_TASK, which may be unset.
+            if tool == .srun, value.isEmpty, option.value == .required { return nil }
             guard option.value == .none else { return "--\(option.name)=\(value)" }
             return ["0", "no"].contains(value.lowercased()) ? nil : "--\(option.name)"
         }

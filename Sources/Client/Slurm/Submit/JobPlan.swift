@@ -43,7 +43,7 @@ struct JobPlan {
     private static let requeuesMax = 1_000
     /// What `srun` passes on to the step of the job that it submits; variables tell it the rest.
     private static let stepOptions = [
-        "kill-on-bad-exit", "label", "mpi", "relative", "unbuffered", "wait",
+        "cpus-per-task", "kill-on-bad-exit", "label", "mpi", "relative", "unbuffered", "wait",
     ]
 
     init(_ arguments: SlurmArguments, _ work: Work, name: String, from origin: Origin) throws {
@@ -247,6 +247,8 @@ struct JobPlan {
             command += words
         case .step(let words):
             self[.mode] = JobMode.step.rawValue
+            // The step tells a task's number from a file's name.
+            if arguments.inputTask(among: .max) != nil { files["input"] = arguments["input"] }
             command += files.map { "--\($0.key)=\($0.value)" }.sorted()
             command += arguments.words { Self.stepOptions.contains($0.name) }
             command += ["--"] + words

@@ -8,11 +8,18 @@ struct Srun: SlurmProgram {
 
     private let arguments: SlurmArguments
 
+    private static let mpiKinds = ["none", "pmi2"]
+
     init(_ arguments: SlurmArguments) throws {
+        if arguments["mpi"] == "list" {
+            Output.line("MPI plugin types are...")
+            for kind in Self.mpiKinds { Output.line("    \(kind)") }
+            throw ExitCode.success
+        }
         guard !arguments.operands.isEmpty else {
             throw ClientFailure("No command given to execute.")
         }
-        if let kind = arguments["mpi"], !["none", "pmi2"].contains(kind) {
+        if let kind = arguments["mpi"], !Self.mpiKinds.contains(kind) {
             throw ClientFailure(
                 "--mpi=\(kind) is not supported: MPICH needs no option, or pmi2; start a program "
                     + "of Open MPI with mpirun")
@@ -22,7 +29,7 @@ struct Srun: SlurmProgram {
         {
             throw ClientFailure("--\(other.name) cannot be combined with --pty; omit one of them")
         }
-        self.arguments = arguments
+        self.arguments = arguments.overriding(try JobOptions.fromVariables(of: .srun, .own))
     }
 
     func run() async throws {
@@ -31,6 +38,11 @@ struct Srun: SlurmProgram {
             arguments.warn(as: .srun)
             if let names = arguments.names(with: .honouredForJobs) {
                 Output.error("srun: warning: ignored, since a step has what its job has: \(names)")
+            }
+            if arguments.operands.contains(":") {
+                Output.error(
+                    "srun: warning: ':' and what follows go to \(arguments.operands[0]), since Magpie "
+                        + "has no heterogeneous steps; start one step for each program")
             }
             throw ExitCode(try Step(arguments, in: site).run())
         }

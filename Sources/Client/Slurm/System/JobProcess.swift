@@ -24,6 +24,7 @@ struct JobProcess {
 
     static let extraNumber: Int32 = 3
 
+    /// As in Slurm, a program that is not on `PATH` may be in the current folder.
     func start() throws(NotStarted) -> pid_t {
         var variables = variables
         variables["SLURM_TASK_PID"] = nil
@@ -37,6 +38,11 @@ struct JobProcess {
             words, settings, streams, group, resources, values, values.count)
         let code = errno
         guard id < 0 else { return id }
+        if code == ENOENT || code == EACCES, !command[0].contains(UInt8(ascii: "/")) {
+            var local = self
+            local.command[0] = Array("./".utf8) + command[0]
+            if let id = try? local.start() { return id }
+        }
         throw NotStarted(program: String(decoding: command[0], as: UTF8.self), code: code)
     }
 

@@ -1,0 +1,39 @@
+import Glibc
+
+/// Decides how long the processes that a step's tasks have left behind may go on: while they work.
+///
+/// So `program > >(gzip >out.gz)` gives a whole file, and an idle server holds nothing up.
+struct StepLeftovers {
+    enum Verdict: Equatable {
+        case wait
+        /// With the names of those that are still at work.
+        case kill(working: [String])
+    }
+
+    /// When to look again.
+    private(set) var deadline: ContinuousClock.Instant
+    private let end: ContinuousClock.Instant
+    private var last: [pid_t: ProcessTree.Status]
+
+    /// The wait ends after so long without work.
+    static let window: Duration = .milliseconds(200)
+    /// A tenth of that.
+    private static let idleTicksMax = 2
+
+    /// The last task has ended.
+    init(_ processes: [pid_t: ProcessTree.Status], at now: ContinuousClock.Instant) {
+        (last, deadline, end) = (processes, now + Self.window, now + JobProgram.killWait)
+    }
+
+    mutating func judge(_ processes: [pid_t: ProcessTree.Status], at now: ContinuousClock.Instant)
+        -> Verdict
+    {
+        guard deadline <= now else { return .wait }
+        let working = processes.filter { id, status in
+            status.isBusy || status.ticks - (last[id]?.ticks ?? 0) > Self.idleTicksMax
+        }
+        (last, deadline) = (processes, now + Self.window)
+        return working.isEmpty || end <= now
+            ? .kill(working: working.map(\.value.name).sorted()) : .wait
+    }
+}
