@@ -1,12 +1,12 @@
-"""Adds up the ranks of one MPI job with MPICH's library; rank 0 prints the size and the sum."""
+"""Adds up the ranks of one MPI job with the named MPICH library; rank 0 prints the size and the sum."""
 
 import ctypes
-import time
+import sys
 
 # The handles of MPICH's ABI.
 WORLD, INT, SUM = 0x44000000, 0x4C000405, 0x58000003
 
-mpi = ctypes.CDLL("libmpich.so.12", ctypes.RTLD_GLOBAL)
+mpi = ctypes.CDLL(sys.argv[1], ctypes.RTLD_GLOBAL)
 rank, size, total = ctypes.c_int(), ctypes.c_int(), ctypes.c_int()
 mpi.MPI_Init(None, None)
 mpi.MPI_Comm_rank(WORLD, ctypes.byref(rank))
@@ -14,6 +14,4 @@ mpi.MPI_Comm_size(WORLD, ctypes.byref(size))
 mpi.MPI_Allreduce(ctypes.byref(rank), ctypes.byref(total), 1, INT, SUM, WORLD)
 if rank.value == 0:
     print(size.value, total.value, flush=True)
-# Over TCP, MPICH 4.0 can hang if one rank finalizes while another still communicates.
-time.sleep(1)
 mpi.MPI_Finalize()
