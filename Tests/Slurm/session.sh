@@ -58,7 +58,7 @@ until_prints USR2 cat heard-script
 show scancel "$hearing"
 wait_for_all
 # Scripts/slurm-comparison takes this line out of the transcript.
-submit --wait --mem 200 -o .timing --wrap 'TIMEFORMAT="200 steps: %R s" bash -c "time for _ in {1..200}; do srun true || echo failed; done"' >/dev/null
+submit --wait --mem 200 -o .timing --wrap 'TIMEFORMAT="200 steps: %R s" bash -c "time for _ in {1..200}; do srun -Q true || echo failed; done"' >/dev/null
 cat .timing
 
 long=$(submit -J averylongname -t 1-2:03:04 --mem 64 -o long.out --wrap 'exec sleep 600')
