@@ -19,9 +19,9 @@ import Testing
         return spec
     }
 
-    private func preemptible(on node: Int) -> TaskSpec {
+    private func preemptible(on node: Int, grace: Int = 3_600) -> TaskSpec {
         var spec = whole(on: node)
-        (spec.priority, spec.isPreemptible, spec.grace) = (-1, true, .seconds(3_600))
+        (spec.priority, spec.isPreemptible, spec.grace) = (-1, true, .seconds(grace))
         return spec
     }
 
@@ -63,9 +63,50 @@ import Testing
         #expect(cluster.hasStarted(3))
     }
 
+    @Test func `submitters who waited before have one turn each, and later ones have none`() throws
+    {
+        let cluster = try FileCluster.forRanks(2)
+        let blockers = try [0, 1].map { try cluster.block($0, with: UInt64(2 + $0)) }
+        func submit(_ numbers: ClosedRange<UInt64>, by name: String) {
+            var spec = whole()
+            spec.submitter = name
+            for number in numbers { cluster.submit(number, spec) }
+            cluster.pass(1)
+        }
+        submit(10...12, by: "ann")
+        submit(20...22, by: "bob")
+        cluster.submit(1, FileCluster.ranked(2))
+        cluster.pass(1)
+        submit(30...32, by: "eve")
+        for _ in 0..<3 {
+            cluster.end(try #require(cluster.starts.last { $0.node == 0 }))
+            cluster.pass(2)
+        }
+        #expect((10...32).filter(cluster.hasStarted).map { $0 / 10 } == [1, 2])
+        cluster.end(blockers[1])
+        _ = try cluster.ranks(2, of: 1)
+    }
+
+    @Test func `a submitter who runs on several nodes keeps no room against a small share`() throws
+    {
+        let cluster = try FileCluster.forRanks(3)
+        cluster.submit(2, FileCluster.ranked(2))
+        _ = try cluster.ranks(2, of: 2)
+        cluster.submit(1, FileCluster.ranked(2))
+        cluster.pass(1)
+        var light = whole()
+        light.submitter = "ann"
+        cluster.submit(3, light)
+        cluster.pass(2)
+        #expect(cluster.hasStarted(3))
+    }
+
     @Test func `a preemptible task uses the room until the last node is free`() throws {
         let (cluster, blocker) = try waiting(timeout: nil)
-        let victim = try cluster.launch(preemptible(on: 0), as: FileCluster.task(3))
+        cluster.submit(4, preemptible(on: 0, grace: 3_600))
+        cluster.pass(2)
+        #expect(!cluster.hasStarted(4))
+        let victim = try cluster.launch(preemptible(on: 0, grace: 60), as: FileCluster.task(3))
         cluster.pass(15)
         #expect(!cluster.wasStopped(victim))
         cluster.end(blocker)

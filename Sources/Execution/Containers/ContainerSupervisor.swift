@@ -202,16 +202,8 @@ package struct ContainerSupervisor: Sendable {
     /// What those containers reserve.
     package var stuckResources: Resources { stuck.values.reduce(.zero) { $0 + $1.spec.resources } }
 
-    /// How far each live container's measured use exceeds its reservation.
-    package func overuse(in uses: [MeasuredUse]) -> [MeasuredUse] {
-        uses.compactMap { use in
-            live(use.container).map {
-                MeasuredUse(container: use.container, resources: $0.spec.overuse(at: use.resources))
-            }
-        }
-    }
-
-    private func live(_ id: ContainerID) -> Allocation? {
+    /// The allocation of a claim whose program has not ended.
+    func live(_ id: ContainerID) -> Allocation? {
         allocations[id].flatMap { $0.phase == .ended ? nil : $0 }
     }
 

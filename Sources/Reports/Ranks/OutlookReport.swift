@@ -28,7 +28,7 @@ struct OutlookReport {
         if let rival = outlook.rival {
             return WaitReason(
                 .ranks,
-                "\(room(of: task, outlook)); task \(rival) comes first, and a latest "
+                "the task needs \(count) nodes; task \(rival) comes first, and a latest "
                     + "start is known once that has its nodes")
         }
         guard let possible = outlook.possibleCount else {
@@ -48,10 +48,14 @@ struct OutlookReport {
         else { return nil }
         let (room, meanwhile) = (room(of: task, outlook), "shorter tasks run meanwhile")
         if let (time, node) = reservation.promise {
+            let proviso =
+                outlook.yieldsToShares
+                ? ", unless a submitter with a much smaller share goes first" : ""
             var wait = WaitReason(
                 .ranks,
                 "\(room); \(membership.displayName(of: node)) is free by \(Self.minute(of: time)) "
-                    + "at the latest; \(meanwhile)", timeLeft: now.map { max(time - $0, .zero) })
+                    + "at the latest\(proviso); \(meanwhile)",
+                timeLeft: now.map { max(time - $0, .zero) })
             wait.latestStart = time
             return wait
         }

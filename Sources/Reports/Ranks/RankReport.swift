@@ -78,7 +78,8 @@ package struct RankReport {
             return names { $0.phase == .claimed }.map {
                 WaitReason(
                     .ranks,
-                    "all ranks have a node; inputs, room or containers are not ready on \($0)")
+                    "all ranks have a node; inputs or containers are not ready on \($0), or "
+                        + "preempted tasks are in their grace period there")
             }
         case .started, .stopping: return absentRank(of: task)
         }

@@ -15,6 +15,10 @@ package struct RankPlan: Sendable {
         package var rival: TaskID?
         /// On how many nodes it can ever get room, if those are too few.
         package var possibleCount: Int?
+        /// Whether submitters with a much smaller share may take its room.
+        package var yieldsToShares = false
+        /// Since when room is kept for it, as this node has seen it.
+        var keptSince: Instant?
         /// When it must have started, if it uses room that is kept for another task.
         var startDeadline: Instant?
     }
@@ -89,7 +93,10 @@ extension RankPlan {
         let keepers = RoomKeepers(
             holders: holders, table: table, membership: context.membership, now: wall)
         var planner = RankPlanner(keepers, own, mutation: mutation, at: now)
-        for task in waiting { planner.add(task, context, preemptor) }
+        for task in waiting {
+            let since = scheduler.rankPlan.outlooks[task.id]?.keptSince
+            planner.add(task, keptSince: since, context, preemptor)
+        }
         self = planner.finish()
         // The lock would grant a rank again, with its old token, whose outputs this node still copies.
         offers.removeAll { offer in

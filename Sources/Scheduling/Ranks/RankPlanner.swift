@@ -60,7 +60,9 @@ struct RankPlanner {
     }
 
     /// Adds the next task by priority, submission time and ID; it gets the nodes that no earlier one could use.
-    mutating func add(_ task: TaskRecord, _ context: RankContext, _ preemptor: Preemptor) {
+    mutating func add(
+        _ task: TaskRecord, keptSince: Instant?, _ context: RankContext, _ preemptor: Preemptor
+    ) {
         let attempt = task.isGathering ? task.latestAttempt?.token : nil
         var claims = attempt.map { context.claims(for: $0, of: task) } ?? []
         if claims.first.flatMap({ $0 }) == nil { claims = [] }
@@ -73,7 +75,7 @@ struct RankPlanner {
             precedence: RankPrecedence(
                 of: task, claimCount: claims.count { $0 != nil }, keepers.holders.shares,
                 preemptor.timing, wall: keepers.now, at: now))
-        plan.outlooks[task.id] = reserve(for: &waiter, preemptor)
+        plan.outlooks[task.id] = reserve(for: &waiter, since: keptSince ?? now, preemptor)
         plan.cost += nodes.count
         waiters.append(waiter)
     }
@@ -96,14 +98,14 @@ struct RankPlanner {
             plan.hold = sum
         }
         if let hold = plan.hold, let (record, since) = own.favored {
-            plan.displacesKeptRoom = !hold.precedence.follows(record, since: since)
+            plan.displacesKeptRoom = !hold.precedence.follows(favored: record, since: since)
         }
         return plan
     }
 
     // MARK: Keeping room
 
-    private mutating func reserve(for waiter: inout Waiter, _ preemptor: Preemptor)
+    private mutating func reserve(for waiter: inout Waiter, since: Instant, _ preemptor: Preemptor)
         -> RankPlan.Outlook
     {
         let (task, count) = (waiter.task, waiter.task.spec.rankCount)
@@ -119,6 +121,8 @@ struct RankPlanner {
             $0.spec.submitter == task.spec.submitter && $0.state == .claimed
                 && $0.listedID != task.id
         }
+        waiter.precedence.keptSince = since
+        waiter.precedence.wideShare = wideShare(of: task.spec.submitter)
         let prospects = prospects(of: waiter, among: able)
         guard prospects.count >= count else {
             return RankPlan.Outlook(rival: rival, possibleCount: prospects.count)
@@ -133,7 +137,18 @@ struct RankPlanner {
             else { continue }
             holds[index] = hold(for: waiter, on: index, .waiting, until: end)
         }
-        return RankPlan.Outlook(reservation: reservation)
+        return RankPlan.Outlook(
+            reservation: reservation, yieldsToShares: waiter.precedence.wideShare > 0,
+            keptSince: since)
+    }
+
+    private func wideShare(of submitter: String?) -> Double {
+        nodes.lazy.flatMap(\.held)
+            .filter {
+                $0.spec.rankCount > 1 && $0.spec.submitter == submitter && $0.state == .running
+            }
+            .reduce(Resources.zero) { $0 + $1.spec.resources }
+            .dominantShare(of: keepers.holders.shares.capacity)
     }
 
     /// The nodes that will have room; those that have it come first.
@@ -265,7 +280,9 @@ struct RankPlanner {
     /// The task on one node whose room stays kept; a peer gives that up itself if it comes later.
     private func favored(before waiter: Waiter, on index: Int) -> TaskRecord? {
         guard !isOwn(index) else {
-            return own.favored.flatMap { waiter.precedence.follows($0, since: $1) ? $0 : nil }
+            return own.favored.flatMap {
+                waiter.precedence.follows(favored: $0, since: $1) ? $0 : nil
+            }
         }
         return nodes[index].favored.flatMap {
             $0.spec.priority >= waiter.task.spec.priority ? $0 : nil

@@ -4,8 +4,7 @@ import Table
 
 /// Says which tasks come before one that waits for several nodes, and which may be stopped for it.
 ///
-/// These are the rules of `KeptRoom` and `PreemptionRules`, read from the table: each node must reach
-/// the same verdict on the tasks of all others.
+/// It goes by the table alone: each node must reach the same verdict on the tasks of all others.
 struct RankPrecedence: Sendable {
     private let key: QueueKey
     private let submitted: WallTime
@@ -22,6 +21,10 @@ struct RankPrecedence: Sendable {
     var spared: Set<String>?
     /// Whether none of its submitter's other claims waits for room.
     var mayUseShare = false
+    /// Since when room is kept for it; `nil` if none is.
+    var keptSince: Instant?
+    /// The dominant share of its submitter's running tasks on several nodes.
+    var wideShare = 0.0
 
     /// Waits beyond this count as this long; it keeps a wrong clock's times in range.
     private static let waitMax: Duration = .seconds(365 * 86_400)
@@ -60,6 +63,14 @@ struct RankPrecedence: Sendable {
             && follows(line, shares.share(of: line.submitter), since, lastClaim(of: line))
     }
 
+    /// Whether the room that a node already keeps for a task on one node stays kept.
+    func follows(favored other: TaskRecord, since: Instant) -> Bool {
+        let line = QueueKey(other.spec)
+        return follows(other, since: since)
+            || line.priority >= key.priority && line.submitter != key.submitter
+                && since < keptSince ?? now && shares.share(of: line.submitter) <= share
+    }
+
     /// Whether another task on several nodes comes first.
     func follows(_ other: RankPrecedence) -> Bool {
         let last = other.isGathering ? Instant(nanoseconds: .min) : lastClaim(of: other.key)
@@ -96,11 +107,10 @@ struct RankPrecedence: Sendable {
         -> Bool
     {
         if line.priority > level { return true }
-        let isOlder = since < instant(of: submitted)
-        guard line.submitter != key.submitter else { return isOlder }
-        // Between two tasks that fill the cluster all shares are zero, and submitters take turns.
-        let isTheirTurn = theirs == 0 && max(since, last) < lastClaim(of: key)
-        return 2 * theirs < share || isOlder && theirs <= share || isTheirTurn
+        guard line.submitter != key.submitter else { return since < instant(of: submitted) }
+        // Shares alone would starve it: as the nodes empty, one submitter after another falls to zero.
+        let isTheirTurn = theirs <= share && max(since, last) < keptSince ?? now
+        return isTheirTurn || 2 * theirs < wideShare
     }
 
     private func level(of line: QueueKey, since: Instant) -> Int {

@@ -21,6 +21,8 @@ struct Backfill {
     static let fetchTime: Duration = .seconds(120)
     /// The same, for claiming ranks and starting them together.
     static let rankTime: Duration = .seconds(10)
+    /// The longest grace period of a preemptible task in room that is kept for ranks, which all wait for it.
+    static let graceMax: Duration = .seconds(120)
 
     let kept: KeptRoom
     /// The same room, if it is kept for a task on several nodes.
@@ -52,7 +54,8 @@ struct Backfill {
         let spec = record.spec
         guard spec.isPreemptible else { return false }
         if let hold {
-            return hold.stage == .waiting && hold.precedence.ground(against: record) != nil
+            return hold.stage == .waiting && spec.grace <= Self.graceMax
+                && hold.precedence.ground(against: record) != nil
         }
         guard spec.priority == kept.key.priority else { return spec.priority < kept.key.priority }
         return shares.share(of: kept.key.submitter) <= shares.share(of: QueueKey(spec).submitter)

@@ -37,8 +37,9 @@ package struct RoomReservation: Sendable {
         let limits = surest.compactMap { node, forecast in forecast.limit.map { ($0, node) } }
         if limits.count == count, let (limit, node) = limits.max(by: <) {
             // No victim is stopped before all nodes are claimed.
-            let grace = surest.map(\.forecast.victimGrace).max() ?? .zero
-            promise = (wall + limit + grace, node)
+            let (grace, slowest) =
+                surest.map { ($0.forecast.victimGrace, $0.node) }.max(by: <) ?? (.zero, node)
+            promise = (wall + limit + grace, grace > limit ? slowest : node)
             lendingMax = surest.map(\.forecast.lendingTime).max()
         } else {
             untimedTasks = soonest.flatMap(\.forecast.untimedTasks)

@@ -108,7 +108,7 @@ struct Job: Sendable {
         "array_limit": "JobArrayTaskLimit", "no_eligible_node": "BadConstraints",
         "drained": "ReqNodeNotAvail", "absent_node": "ReqNodeNotAvail",
         "no_quorum": "SystemFailure",
-        "turn": "Priority",
+        "turn": "Priority", "kept_room": "Priority",
     ]
 
     var number: Int { JobID.number(of: task.id) }
