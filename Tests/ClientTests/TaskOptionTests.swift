@@ -72,7 +72,7 @@ import Testing
         let (plainSpec, plainView) = (TaskSpec(command: []), SpecView(command: []))
         let setByNodes = [
             "account", "retried", "scheduleRole", "sketches", "submitter", "submittingTask",
-            "unknownFields",
+            "hasTrustedSubmitter", "unknownFields",
         ]
         // A shown task lacks the digests of its software, so `SoftwareUploadTests` has that sample.
         #expect(unset(in: specs, plainSpec) == (setByNodes + ["software"]).sorted())

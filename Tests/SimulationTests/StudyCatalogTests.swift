@@ -21,7 +21,9 @@ enum StudyCatalog {
     func `a committed study can be run, here at small scale`(name: String) throws {
         let file = try #require(StudyCatalog.files.first { $0.lastPathComponent == name })
         var plan = try StudyFile(path: file.path).plan()
-        for (parameter, value) in [("nodes", "6"), ("tasks", "30"), ("tasks_per_node", "0")] {
+        // Its widest tasks need that many.
+        let nodes = name == "ranks.yaml" ? "16" : "6"
+        for (parameter, value) in [("nodes", nodes), ("tasks", "30"), ("tasks_per_node", "0")] {
             try plan.replace(parameter, by: value)
         }
         plan.seedCount = 1

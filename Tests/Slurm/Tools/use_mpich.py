@@ -1,4 +1,4 @@
-"""Adds up the ranks of one MPI job with the named MPICH library; rank 0 prints the size and the sum."""
+"""Adds up the ranks of one MPI job with the named MPICH library; rank 0 prints size and sum."""
 
 import ctypes
 import sys
