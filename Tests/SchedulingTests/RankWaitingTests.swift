@@ -54,6 +54,20 @@ import Testing
         #expect(!cluster.hasStarted(3) && !cluster.hasStarted(4))
     }
 
+    @Test(arguments: [(72 * 3_600, "71h", 71 * 3_600), (nil, "9m", 540)])
+    func `a task that is held back learns which timeout would let it run`(
+        blocking: Int?, advice: String, seconds: Int
+    ) throws {
+        let (cluster, _) = try waiting(timeout: blocking)
+        cluster.submit(3, whole())
+        cluster.pass(1)
+        let remedy = try #require(try cluster.wait(of: FileCluster.task(3), at: 1)?.remedy)
+        #expect(remedy.contains("--timeout of up to \(advice),"))
+        cluster.submit(4, whole(timeout: seconds))
+        cluster.pass(1)
+        #expect(cluster.hasStarted(4) && !cluster.hasStarted(3))
+    }
+
     @Test func `a higher priority passes`() throws {
         let (cluster, _) = try waiting(timeout: nil)
         var urgent = whole()

@@ -41,7 +41,7 @@ struct RoomReport {
             .keptRoom,
             "room is kept on \(names(keepers)) for task \(other.principalID), which comes first",
             remedy: "wait for that task to start; a task with --preemptible, or with a --timeout "
-                + "that ends before the room is free, may use the room meanwhile",
+                + "\(backfillTimeout(behind: other)), may use the room meanwhile",
             timeLeft: timeUntilRoom(for: other, on: keepers))
     }
 
@@ -80,6 +80,15 @@ struct RoomReport {
         else { return nil }
         let needed = holders[node].resources + other.spec.resources
         return record.spec.resources.fits(within: capacity.left(after: needed)) ? nil : other
+    }
+
+    private func backfillTimeout(behind other: TaskRecord) -> String {
+        let reservation = plan.outlooks[other.id]?.reservation
+        guard let now, let longest = reservation?.timeoutMax(for: record, at: now),
+            longest >= .seconds(60)
+        else { return "that ends before the room is free" }
+        let minutes = longest.components.seconds / 60
+        return "of up to " + (minutes < 180 ? "\(minutes)m" : "\(minutes / 60)h")
     }
 
     private func kept(on node: NodeID) -> TaskID? {

@@ -1,4 +1,5 @@
 package import Model
+package import Table
 
 /// The nodes that keep room for a task on several nodes, and when they will all have it.
 ///
@@ -14,6 +15,8 @@ package struct RoomReservation: Sendable {
     package private(set) var promise: (time: WallTime, node: NodeID)?
     /// Without a promise, the tasks in the way that have no timeout.
     package private(set) var untimedTasks: [TaskID] = []
+    /// Until when every keeper lends its room.
+    private let lendingEnd: WallTime
 
     /// Chooses among at least `count` prospects; of equal ones, the earlier goes first.
     init(
@@ -49,5 +52,11 @@ package struct RoomReservation: Sendable {
             let time = max(lending, forecast.lendingTime)
             backfillEnds[node] = now + min(time, lendingMax ?? time)
         }
+        lendingEnd = wall + min(lending, lendingMax ?? lending)
+    }
+
+    /// The longest timeout with which a task could use the room now; negative if there is none.
+    package func timeoutMax(for task: TaskRecord, at wall: WallTime) -> Duration {
+        lendingEnd - wall - task.spec.grace - Backfill.setUpTime(onSeveralNodes: task)
     }
 }
