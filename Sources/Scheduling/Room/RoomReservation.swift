@@ -28,7 +28,13 @@ package struct RoomReservation: Sendable {
         }
         // These two are the same nodes if all tasks have a timeout, or none has.
         let surest = sorted { ($0.unknownCount, $0.timedWait) }.prefix(count)
-        let soonest = sorted { (0, $0.agelessEstimate) }.prefix(count)
+        var soonest = sorted { (0, $0.agelessEstimate) }.prefix(count)
+        // A node that first serves a queued task only seems to be soon.
+        if soonest.allSatisfy(\.forecast.untimedTasks.isEmpty),
+            surest.allSatisfy({ $0.forecast.limit != nil })
+        {
+            soonest = surest
+        }
         var keepers = Array(surest + soonest)
         if soonest.contains(where: { $0.forecast.limit == nil }) {
             let joined = PassedTask.joinerCount(after: waited)
