@@ -1,4 +1,4 @@
-"""Prints what the package `magpie` offers, one fact per line; see Docs/Upgrading.md."""
+"""Prints what the package `magpie` offers, one fact per line; see Docs/Reference/Upgrading.md."""
 
 import dataclasses
 import inspect

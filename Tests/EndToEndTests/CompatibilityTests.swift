@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Today's programs against what each release stored and offered (`Docs/Upgrading.md`).
+/// Today's programs against what each release stored and offered (`Docs/Reference/Upgrading.md`).
 ///
 /// The scripts in `Tests/Compatibility` do the work, since they must also run the released programs.
 @Suite(

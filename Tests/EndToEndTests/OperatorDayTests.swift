@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Plays the routine steps of `Docs/Operations.md` on five nodes that run arrays all the time.
+/// Plays the steps of `Docs/Guides/Maintenance.md` on five nodes that run arrays all the time.
 ///
 /// The commands and their expected output come from the page. A command that the page gains is
 /// played too, or fails the test.
@@ -18,7 +18,8 @@ import Testing
     func `every node is serviced and one is replaced, and no task is lost or runs twice at once`()
         async throws
     {
-        let page = try String(contentsOfFile: Checkout.path("Docs/Operations.md"), encoding: .utf8)
+        let page = try String(
+            contentsOfFile: Checkout.path("Docs/Guides/Maintenance.md"), encoding: .utf8)
         let sections = page.components(separatedBy: "\n## ")
         let (check, service, replace) = (sections[1], sections[2], sections[3])
         try #require(

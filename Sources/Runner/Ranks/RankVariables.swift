@@ -1,6 +1,6 @@
 import Model
 
-/// The variables from which a rank's programs learn where the others are; `Docs/Guides/MPI.md` lists them.
+/// The variables from which a rank's programs learn where the others are; see `Docs/Reference/MPI.md`.
 struct RankVariables {
     let rank: Rank
     /// The interface with the node's address in the cluster.
