@@ -12,6 +12,16 @@ theme:
     - {media: "(prefers-color-scheme: light)", scheme: default, primary: black}
     - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: black}
 
+hooks: [Scripts/manual_hooks.py]
+extra_css: [Docs/Site/style.css]
+extra_javascript: [Docs/Site/search.js]
+
+plugins:
+  - search:
+      separator: '[\s\-,:;=$/()\[\]{}"]+|\.(?!\d)'
+      # No stop words: `--here`, `--with` and `why` mean something.
+      pipeline: [trimmer]
+
 markdown_extensions:
   - pymdownx.highlight
   - pymdownx.superfences
@@ -30,7 +40,7 @@ validation:
 not_in_nav: /Docs/Internals/Decisions/0*.md
 
 nav:
-  - Magpie: README.md
+  - Overview: README.md
   - Start:
       - Docs/Install.md
       - Docs/Guides/Cluster.md
