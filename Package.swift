@@ -1,5 +1,4 @@
 // swift-tools-version: 6.2
-import Glibc
 import PackageDescription
 
 /// The part of the package to build; the scripts set it (`HANDBOOK.md`, "Building and testing").
@@ -49,21 +48,18 @@ func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String
         swiftSettings: settings + [.unsafeFlags(flags)])
 }
 
-/// Has each start read kilobytes of relocations instead of megabytes, where the C library's loader can.
-let packedRelocations = ["-Xlinker", "-zpack-relative-relocs"].filter { _ in __GLIBC_MINOR__ >= 36 }
-
 /// Links a program with Swift's libraries in it: it runs where there are none, starts sooner, and is
 /// quicker by a tenth or more.
 ///
 /// `Packaging/Static` adds those of C++ and SQLite, which would take a twentieth of a start to bind.
 /// Its names are not exported: nobody looks them up, and each start would read them.
+/// Packed relocations would need glibc 2.36.
 let selfContained: [LinkerSetting] =
     [
         .unsafeFlags([
             "-static-stdlib", "-use-ld=lld", "-Xlinker", "--no-export-dynamic",
             "-L\(Context.packageDirectory)/Packaging/Static",
-        ]),
-        .unsafeFlags(packedRelocations),
+        ])
     ]
     // What Foundation consists of: modules that were compiled to be linked with either kind don't say.
     + ["CoreFoundation", "_FoundationICU", "_FoundationCShims", "_FoundationCollections"].map {

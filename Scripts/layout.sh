@@ -33,18 +33,30 @@ lay_out_help() {
     done
 }
 
-# lay_out PROGRAMS PREFIX DIRECTORY: writes into DIRECTORY the files that will be used from PREFIX.
+# lay_out_programs PROGRAMS DIRECTORY: writes the stripped programs.
 #
 # The daemon looks for its helpers beside its own executable, so all programs share one directory.
-lay_out() {
-    local programs=$1 prefix=$2 directory=$3 program unit
-    install -d -m 755 "$directory"/{bin,lib/magpie,lib/systemd/system,share/magpie,share/doc/magpie}
+lay_out_programs() {
+    local programs=$1 directory=$2 program
+    install -d -m 755 "$directory"
     for program in "${MAGPIE_PROGRAMS[@]}"; do
         # An earlier version, installed to roll back, does not know this helper.
         if [ "$program" = magpie-chunk ] && ! grep -qF "$program" "$programs/daemon"; then continue; fi
         [ -x "$programs/$program" ] || fail "$programs/$program is missing; build it with Scripts/build"
-        install -m 755 -s "$programs/$program" "$directory/lib/magpie/"
+        install -m 755 -s "$programs/$program" "$directory/"
     done
+}
+
+# lay_out PROGRAMS PREFIX DIRECTORY: writes into DIRECTORY the files that will be used from PREFIX.
+lay_out() {
+    lay_out_programs "$1" "$3/lib/magpie"
+    lay_out_around "$@"
+}
+
+# lay_out_around PROGRAMS PREFIX DIRECTORY: writes all of those files but lib/magpie.
+lay_out_around() {
+    local programs=$1 prefix=$2 directory=$3 unit
+    install -d -m 755 "$directory"/{bin,lib/systemd/system,share/magpie,share/doc/magpie}
     ln -s ../lib/magpie/daemon ../lib/magpie/client "$directory/bin/"
     cat "$root/Packaging/NOTICE" "$root/LICENSE" >"$directory/share/doc/magpie/copyright"
     gzip -9n <"$root/CHANGELOG.md" >"$directory/share/doc/magpie/changelog.gz"

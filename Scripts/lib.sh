@@ -4,6 +4,8 @@
 # What a node needs to pull images and run tasks. These are also the Debian package's dependencies.
 MAGPIE_NODE_PACKAGES=(crun conmon golang-github-containers-common skopeo ca-certificates xz-utils zstd tzdata)
 MAGPIE_BUILD_PACKAGES=(libsodium-dev libseccomp-dev libsqlite3-dev libzstd-dev libjemalloc2 binutils jq:jq)
+# What the archive and the wheel are made with, besides those.
+MAGPIE_PORTABLE_PACKAGES=(slirp4netns patchelf gcc:gcc python3:python3)
 # What the demo and the tests cannot do without.
 MAGPIE_PACKAGES=(
     "${MAGPIE_BUILD_PACKAGES[@]}" "${MAGPIE_NODE_PACKAGES[@]}"
@@ -12,6 +14,7 @@ MAGPIE_PACKAGES=(
 
 # What only some tests need. PACKAGE:PROGRAM is not installed where /usr/bin/PROGRAM exists already.
 MAGPIE_TEST_PACKAGES=(
+    patchelf
     podman uidmap slirp4netns chromium mmdebstrap dnsmasq-base curl:curl man-db:man mandoc:mandoc zsh:zsh fish:fish
     python3:python3 nodejs:node maven:mvn default-jre-headless:java runc:runc make:make git:git e2fsprogs
 )

@@ -59,7 +59,8 @@ package struct RunnerConfiguration: Sendable {
     var makeTimeMax = Spawner.stepTimeMax
 
     /// Where the seccomp profile is.
-    static let seccompProfileUsual = "/usr/share/containers/seccomp.json"
+    static let seccompProfileUsual = PortableBuild.hostOrBundled(
+        "/usr/share/containers/seccomp.json")
     /// How many containers are made at a time.
     package static let createsMax = 4
     /// How many segments a log is divided into; the oldest one goes when a new one begins.
@@ -88,7 +89,7 @@ package struct RunnerConfiguration: Sendable {
         self.rootfs = rootfs
         self.volumesAllowed = volumesAllowed
         self.runtime = try Programs.runtime(runtime)
-        conmon = try Programs.find("conmon", package: "conmon")
+        conmon = try Programs.monitor()
         launcher = try Programs.own("magpie-launch")
         guardProgram = try Programs.own("magpie-guard")
         seccompProfile = RunnerConfiguration.seccompProfileUsual

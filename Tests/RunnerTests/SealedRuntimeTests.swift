@@ -25,7 +25,7 @@ struct SealedRuntimeTests {
 
         try install(crun + [0])
         #expect(Files.read(runtime.path) == crun + [0] && runtime.path != file)
-        #expect(RuntimeVersion(of: copy)?.name == "crun")
+        #expect(try RuntimeVersion(of: copy)?.name == "crun")
 
         try install(Array("#!/bin/sh\nexec /usr/bin/crun \"$@\"\n".utf8))
         #expect(runtime.path == file)

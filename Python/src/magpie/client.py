@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ._options import Option, flags
+from ._programs import own_client
 from .errors import ClientError
 
 
@@ -47,11 +48,12 @@ class Task:
 class Client:
     """Runs the `client` program, and so uses its logins and `MAGPIE_NODE`.
 
-    `node` is as `--node`. `program` defaults to `MAGPIE_CLIENT`, or else `client` on the PATH.
+    `node` is as `--node`. `program` defaults to `MAGPIE_CLIENT`, else the wheel's own client,
+    else `client` on the PATH.
     """
 
     def __init__(self, node: str | None = None, *, program: str | None = None) -> None:
-        name = program or os.environ.get("MAGPIE_CLIENT") or "client"
+        name = program or os.environ.get("MAGPIE_CLIENT") or own_client() or "client"
         found = shutil.which(name)
         if not found:
             raise ClientError(

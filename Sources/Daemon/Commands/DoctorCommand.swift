@@ -50,6 +50,7 @@ struct DoctorCommand: AsyncParsableCommand {
         let variables = DaemonSettings.environment(
             inherited.merging(ProcessInfo.processInfo.environment) { $1 })
         var findings = Doctor.examine(Doctor.machine(for: directory))
+        findings += Doctor.examineImageTools()
         findings += try deviceFindings(variables)
         let runtime = runtime ?? variables["runtime"]?.last
         if !findings.contains(where: { $0.level == .error }) {

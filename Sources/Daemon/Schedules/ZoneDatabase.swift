@@ -1,6 +1,7 @@
 import Cron
 import Foundation
 import Model
+import Runner
 
 /// The machine's tz database.
 ///
@@ -15,10 +16,10 @@ struct ZoneDatabase: Sendable {
 
     let folder: String
 
-    /// The database in `TZDIR`, or else in the usual place.
+    /// The database in `TZDIR`, or else in the usual place, or else the portable build's.
     static let system = ZoneDatabase(
         folder: ProcessInfo.processInfo.environment["TZDIR"].flatMap { $0.isEmpty ? nil : $0 }
-            ?? "/usr/share/zoneinfo")
+            ?? PortableBuild.hostOrBundled("/usr/share/zoneinfo"))
 
     /// Files of the database that are no IANA zones, or that differ from machine to machine.
     private static let excluded: Set<Substring> = ["localtime", "posixrules", "posix", "right"]

@@ -58,7 +58,7 @@ struct ContainerLauncher {
                 return try Spawner.spawn(
                     configuration.launcher, launchArguments(plan, paths, sandbox),
                     directory: paths.bundle, output: errors, inherited: writer,
-                    environment: ["_OCI_SYNCPIPE=3"])
+                    environment: ["_OCI_SYNCPIPE=3"] + runtime.environment)
             }
             defer { close(reader) }
             let line = try report(of: launcher, reader, paths)

@@ -23,6 +23,9 @@ struct ContainerRuntime {
             : [root, "--cgroup-manager=\(processes.cgroups.isUsable ? "cgroupfs" : "disabled")"]
     }
 
+    /// The variables of every call.
+    var environment: [String] { PortableBuild.environment(for: configuration.runtime) }
+
     /// Lets the program of a container go; returns the runtime's objection, if it has one.
     func start(_ paths: ContainerPaths) throws(RunnerError) -> ContainerFailure? {
         // A container that dies in this moment leaves the runtime waiting for it.
@@ -32,7 +35,8 @@ struct ContainerRuntime {
             ? -1 : paths.recordedSandbox.map { magpie_pidfd_open($0.process) } ?? -1
         defer { if witness >= 0 { close(witness) } }
         let result = try Spawner.run(
-            sealed.path, options + ["start", "\(paths.id)"], witness: witness)
+            sealed.path, options + ["start", "\(paths.id)"], witness: witness,
+            environment: environment)
         // A short program, and its namespace, may be gone before the runtime has come to its own end.
         return result.code == 0 || paths.wasStarted ? nil : Self.failure(result.output, "start")
     }
@@ -46,7 +50,9 @@ struct ContainerRuntime {
 
     /// Has the runtime remove what it has of a container, and run its `poststop` hooks.
     func delete(_ paths: ContainerPaths) {
-        _ = try? Spawner.run(configuration.runtime, options + ["delete", "--force", "\(paths.id)"])
+        _ = try? Spawner.run(
+            configuration.runtime, options + ["delete", "--force", "\(paths.id)"],
+            environment: environment)
     }
 
     /// Tells a command that can't be run from a runtime that can't run it.

@@ -15,12 +15,12 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
         (name, version) = (words[0], words[2])
     }
 
-    /// Asks a runtime; `nil` when it does not answer in that form.
-    init?(of runtime: String) {
-        guard let result = try? Spawner.run(runtime, ["--version"], within: .seconds(5)) else {
-            return nil
-        }
-        self.init(output: result.output)
+    /// Asks a runtime, or a copy of it; `nil` when it does not answer in that form.
+    ///
+    /// - Throws: `RunnerError` if it cannot run.
+    init?(of runtime: String, copy: String? = nil) throws(RunnerError) {
+        let environment = PortableBuild.environment(for: runtime)
+        self.init(output: try Programs.version(of: copy ?? runtime, environment: environment))
     }
 
     /// Whether it is known to leave read-only mounts writable.
@@ -34,7 +34,7 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
 
     /// A runtime's name and version for messages, or its path when it does not tell.
     static func describe(_ runtime: String) -> String {
-        RuntimeVersion(of: runtime).map { "\($0) (\(runtime))" } ?? runtime
+        (try? RuntimeVersion(of: runtime)).map { "\($0) (\(runtime))" } ?? runtime
     }
 
     /// What to do about a runtime that cannot make read-only mounts.
@@ -42,10 +42,11 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
 
     /// The first of some runtimes that is not too old.
     ///
-    /// - Throws: `RunnerError` that names the first one and its version, when all are.
+    /// - Throws: `RunnerError` that names the first one and its version, when all are, or the
+    ///   first one that cannot run at all.
     static func firstUsable(of runtimes: [String]) throws(RunnerError) -> String {
-        if let usable = runtimes.first(where: { RuntimeVersion(of: $0)?.isTooOld != true }) {
-            return usable
+        for runtime in runtimes where try RuntimeVersion(of: runtime)?.isTooOld != true {
+            return runtime
         }
         throw RunnerError(
             "the container runtime \(describe(runtimes.first ?? "")) cannot make read-only mounts, "
@@ -55,7 +56,7 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
     /// Says that an installed crun was passed over for its age; `nil` if none was.
     static func notice(for configuration: RunnerConfiguration) -> String? {
         guard configuration.isRunc, let crun = Programs.locate("crun", in: Programs.searchPath),
-            let version = RuntimeVersion(of: crun), version.isTooOld
+            let version = try? RuntimeVersion(of: crun), version.isTooOld
         else { return nil }
         return
             "\(version) cannot make read-only mounts, so tasks run under \(configuration.runtime)"

@@ -44,7 +44,7 @@ final class SealedRuntime: @unchecked Sendable {
         guard copy >= 0 else { return nil }
         let path = "/proc/\(Files.linkTarget("/proc/self") ?? "")/fd/\(copy)"
         // The kernel or a security module may forbid executing it.
-        guard RuntimeVersion(of: path)?.name == "crun" else {
+        guard (try? RuntimeVersion(of: runtime, copy: path))?.name == "crun" else {
             close(copy)
             return nil
         }

@@ -74,7 +74,8 @@ extension Doctor {
             let chosen = try Programs.runtime(runtime)
             let result = try Spawner.run(
                 Files.realPath("/proc/self/exe"), arguments(folder) + ["--runtime", chosen],
-                within: trialTimeMax + Spawner.stepTimeMax, path: Programs.searchPath)
+                within: trialTimeMax + Spawner.stepTimeMax,
+                environment: ["PATH=" + Programs.searchPath.joined(separator: ":")])
             let text = result.output.split(separator: "\n").joined(separator: "; ")
             let message = "\(RuntimeVersion.describe(chosen)): \(text)"
             return finding(result.code == 0 && text.hasSuffix(success) ? .ok : .error, message)

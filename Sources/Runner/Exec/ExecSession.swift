@@ -122,7 +122,7 @@ final class ExecSession: SessionEndpoint {
         let process = try Spawner.spawn(
             oci.configuration.launcher,
             oci.priorityOptions + ["--here", oci.configuration.runtime] + arguments,
-            input: input, output: output, errors: errors)
+            input: input, output: output, errors: errors, environment: oci.environment)
         runtime = process
         let witness = magpie_pidfd_open(process)
         guard witness >= 0 else {

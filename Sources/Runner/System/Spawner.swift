@@ -21,12 +21,10 @@ enum Spawner {
     /// that died at the wrong moment.
     static func run(
         _ path: String, _ arguments: [String], within limit: Duration = stepTimeMax,
-        witness: Int32 = -1, path searchPath: [String]? = nil
+        witness: Int32 = -1, environment: [String] = []
     ) throws(RunnerError) -> Result {
         let (id, reader) = try piped { (writer) throws(RunnerError) in
-            try spawn(
-                path, arguments, output: writer,
-                environment: searchPath.map { ["PATH=" + $0.joined(separator: ":")] } ?? [])
+            try spawn(path, arguments, output: writer, environment: environment)
         }
         defer { close(reader) }
         var input = BoundedReader(reader, within: limit, witness: witness)

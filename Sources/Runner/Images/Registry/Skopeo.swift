@@ -76,8 +76,9 @@ struct Skopeo {
             // A pipe, not a file: skopeo must be able to say that the disk is full.
             (id, errors) = try Spawner.piped { (writer) throws(RunnerError) in
                 try Spawner.spawn(
-                    program, Skopeo.commonOptions + arguments, directory: work, output: output,
-                    errors: writer, environment: ["HOME=\(work)/scratch"] + Skopeo.proxies)
+                    program, Skopeo.commonOptions + policyOptions + arguments, directory: work,
+                    output: output, errors: writer,
+                    environment: ["HOME=\(work)/scratch"] + Skopeo.proxies)
             }
         } catch {
             throw ImageError(error)
@@ -109,6 +110,13 @@ struct Skopeo {
             guard count > 0 else { return String(decoding: text, as: UTF8.self) }
             text = (text + buffer[..<count]).suffix(Skopeo.errorsSizeBytesMax)
         }
+    }
+
+    /// skopeo needs a signature policy, which comes with its package. Debian's accepts every image,
+    /// and so does the bundled skopeo on a host that has none.
+    private var policyOptions: [String] {
+        let isAbsent = access("/etc/containers/policy.json", F_OK) != 0 && errno == ENOENT
+        return isAbsent && PortableBuild.contains(program) ? ["--insecure-policy"] : []
     }
 
     private var tooSlow: ImageError {

@@ -1,0 +1,67 @@
+"""The programs that come with the wheel; an install from source has none."""
+
+import os
+import shutil
+import signal
+import sys
+import tempfile
+from pathlib import Path
+
+# Beside the package, so that they do not go along wherever the package is sent.
+_FOLDER = Path(__file__).parent.with_name("magpie_cluster.programs")
+
+
+def own_client() -> str | None:
+    return shutil.which(_FOLDER / "client")
+
+
+def run_daemon() -> None:
+    """The wheel's `daemon`. A node runs from a copy, since its environment may be deleted."""
+    if not (_FOLDER / "BUILD").exists():
+        sys.exit("daemon: Magpie's programs are missing from this environment; install the wheel")
+    words = sys.argv[1:]
+    starts_node = words[:1] in (["start"], ["join"]) and not {"-h", "--help"} & set(words)
+    program = (_lasting_copy() if starts_node else _FOLDER) / "daemon"
+    # Python ignores these, and a program would inherit that.
+    for number in (signal.SIGPIPE, signal.SIGXFSZ):
+        signal.signal(number, signal.SIG_DFL)
+    try:
+        os.execv(program, [program, *words])
+    except OSError as error:
+        sys.exit(f"daemon: could not run {program}: {error.strerror}")
+
+
+def _lasting_copy() -> Path:
+    version, _, digest = (_FOLDER / "BUILD").read_text().split()
+    usual = "/opt/magpie" if os.geteuid() == 0 else os.path.expanduser("~/.local/lib/magpie")
+    copies = Path(os.environ.get("MAGPIE_PROGRAMS_DIR") or usual).absolute()
+    copy = copies / f"wheel-{version}-{digest}"
+    if not copy.exists():
+        try:
+            _copy_to(copy)
+        except OSError as error:
+            # Another daemon may have been faster.
+            if not copy.exists():
+                sys.exit(
+                    f"daemon: could not copy the programs to {copy}: {error.strerror}; "
+                    "set MAGPIE_PROGRAMS_DIR to a writable folder with 250 MB free"
+                )
+    return copy
+
+
+def _copy_to(copy: Path) -> None:
+    """Makes the whole copy or none, and open to all: any user in a task may run the client."""
+    mask = os.umask(0o022)
+    try:
+        copy.parent.mkdir(parents=True, exist_ok=True)
+        with tempfile.TemporaryDirectory(prefix=".draft-", dir=copy.parent) as scratch:
+            draft = Path(scratch, "programs")
+            for source in filter(Path.is_file, _FOLDER.rglob("*")):
+                target = draft / source.relative_to(_FOLDER)
+                target.parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(source, target)
+                if source.stat().st_mode & 0o100:
+                    target.chmod(0o755)
+            draft.rename(copy)
+    finally:
+        os.umask(mask)

@@ -1,0 +1,36 @@
+/// The folder of the archive or the wheel, which brings what the Debian package takes from apt.
+///
+/// `Scripts/portable.sh` writes this layout.
+package struct PortableBuild: Sendable {
+    /// Holds the programs and all shared libraries.
+    let folder: String
+
+    /// The build that this process runs from; `nil` for any other installation.
+    static let current =
+        Files.exists("\(Programs.ownFolder)/BUILD")
+        ? PortableBuild(folder: Programs.ownFolder) : nil
+
+    /// The folder of crun, conmon and the other outside programs.
+    var helpers: String { "\(folder)/helpers" }
+
+    /// A file or folder of the host, which gets updates, or else this build's copy of it.
+    package static func hostOrBundled(_ path: String) -> String {
+        guard let current, !Files.exists(path), let name = path.split(separator: "/").last
+        else { return path }
+        return "\(current.folder)/\(name)"
+    }
+
+    /// Whether a program is one of this build's helpers.
+    static func contains(_ program: String) -> Bool {
+        current.map { Files.realPath(program).hasPrefix("\($0.helpers)/") } ?? false
+    }
+
+    /// The variables that a runtime needs, also when a monitor starts it.
+    ///
+    /// crun runs from a copy in memory, so `$ORIGIN` cannot lead it to its libraries. Neither
+    /// containers nor hooks inherit its environment.
+    static func environment(for runtime: String) -> [String] {
+        guard let current, contains(runtime) else { return [] }
+        return ["LD_LIBRARY_PATH=\(current.folder)"]
+    }
+}
