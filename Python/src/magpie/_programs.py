@@ -26,7 +26,7 @@ def run_daemon() -> None:
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)
     try:
-        os.execv(program, [program, *words])
+        os.execv(program, [str(program), *words])
     except OSError as error:
         sys.exit(f"daemon: could not run {program}: {error.strerror}")
 
@@ -62,6 +62,10 @@ def _copy_to(copy: Path) -> None:
                 shutil.copyfile(source, target)
                 if source.stat().st_mode & 0o100:
                     target.chmod(0o755)
+            # A power cut must not leave a copy that only looks whole.
+            for target in filter(Path.is_file, draft.rglob("*")):
+                with target.open("rb") as file:
+                    os.fsync(file)
             draft.rename(copy)
     finally:
         os.umask(mask)

@@ -43,7 +43,7 @@ struct SoftwareFolder: Sendable {
 
     /// What a conda installation holds for other environments.
     private static let condaStores = ["pkgs", "envs"]
-    /// Where Magpie's wheel has its programs. Its `client` command uses the node's in a task.
+    /// Where Magpie's wheel has its programs; its `client` command uses the node's in a task.
     private static let ownPrograms = "magpie_cluster.programs"
 
     /// Gathers those of the parts that lie at or below `path`.

@@ -112,8 +112,9 @@ struct Skopeo {
         }
     }
 
-    /// skopeo needs a signature policy, which comes with its package. Debian's accepts every image,
-    /// and so does the bundled skopeo on a host that has none.
+    /// Lets the bundled skopeo run on a host that has no signature policy.
+    ///
+    /// It then accepts every image, as it does under the policy that comes with Debian's package.
     private var policyOptions: [String] {
         let isAbsent = access("/etc/containers/policy.json", F_OK) != 0 && errno == ENOENT
         return isAbsent && PortableBuild.contains(program) ? ["--insecure-policy"] : []

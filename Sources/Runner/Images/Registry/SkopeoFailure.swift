@@ -22,7 +22,11 @@ enum SkopeoFailure {
             .untrusted, "the registry does not use TLS, which is required except on loopback",
             [plainHTTP]
         ),
-        (.untrusted, "the registry's certificate is not trusted", ["x509:", "certificate signed"]),
+        (
+            .untrusted,
+            "the registry's certificate is not trusted; check that the node has its CA and the "
+                + "package ca-certificates", ["x509:", "certificate signed"]
+        ),
         (
             .otherPlatform, "the image is not built for \(Platform.current)",
             ["no image found in manifest list", "no image found in image index"]
