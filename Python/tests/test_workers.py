@@ -177,12 +177,20 @@ def test_a_call_that_kills_its_whole_task_fails_alone(single):
 
 
 def test_a_line_says_why_no_worker_starts(project, capsys, until):
+    parts = []
+
+    def errors():
+        parts.append(capsys.readouterr().err)
+        return "".join(parts)
+
     with magpie.Executor(gpus=1) as cluster:
         future = cluster.submit(abs, 1)
         try:
-            until(lambda: re.search("no worker can start.*gpu", capsys.readouterr().err, re.I))
+            until(lambda: re.search("no worker can start.*gpu", errors(), re.I))
         finally:
             future.cancel()
+    reason = re.search("no worker can start yet: ([^;\n]*)", errors())[1]
+    assert errors().count(reason) == 1 and "client:\n" not in errors()
 
 
 def test_a_busy_worker_gives_way(client, monkeypatch):

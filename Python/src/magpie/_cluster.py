@@ -49,6 +49,13 @@ class Cluster:
 
     def run(self, *words: str, wanted: Wanted = lambda: True, **options: Any) -> str:
         """Runs a command of `client` once, shows its notices, and returns its output."""
+        output, notices = self.capture(*words, wanted=wanted, **options)
+        for line in notices:
+            self.say_once(line)
+        return output
+
+    def capture(self, *words: str, wanted: Wanted, **options: Any) -> tuple[str, list[str]]:
+        """Returns a command's output, and those of its notices that have not been shown."""
         with spawn(self.client.command_line(*words), **options) as process:
             while True:
                 with contextlib.suppress(subprocess.TimeoutExpired):
@@ -60,9 +67,8 @@ class Cluster:
         notices = (errors or b"").decode(errors="replace").strip()
         if process.returncode:
             raise ClientError(notices or f"client {words[0]} exited with {process.returncode}")
-        for line in notices.splitlines():
-            self.say_once(line)
-        return output.decode(errors="replace")
+        unsaid = [line for line in notices.splitlines() if line not in self._said]
+        return output.decode(errors="replace"), unsaid
 
     def ask(self, *words: str, wanted: Wanted, **options: Any) -> str:
         return self.patiently(lambda: self.run(*words, wanted=wanted, **options), wanted)

@@ -40,9 +40,10 @@ class WorkerTask:
         self._local_port = 0
 
     def submit(self, name: str, objects: set[StoredObject], wanted: Wanted) -> None:
-        def attempt() -> str:
+        def attempt() -> tuple[str, list[str]]:
+            options = self._workspace.process_options()
             try:
-                return self._cluster.run(*words, wanted=wanted, **self._workspace.process_options())
+                return self._cluster.capture(*words, wanted=wanted, **options)
             except (ClientError, Abandoned):
                 # The node may have taken it all the same.
                 self.cancel()
@@ -51,7 +52,9 @@ class WorkerTask:
         inputs = self.folder / "inputs"
         arguments = self._workspace.worker_arguments(inputs, name, objects, self._secret)
         words = ["run", "--detach", self._label, *arguments, str(self._port)]
-        self.id = self._cluster.patiently(attempt, wanted).strip()
+        output, notices = self._cluster.patiently(attempt, wanted)
+        self.id = output.strip()
+        self._show(notices)
         shutil.rmtree(inputs)
 
     def connect(self, nonce: bytes, waiting: Callable[[], None]) -> tuple[socket.socket, bytes]:
@@ -114,6 +117,15 @@ class WorkerTask:
             self._forward.kill()
             self._forward.wait()
         shutil.rmtree(self.folder, ignore_errors=True)
+
+    def _show(self, notices: list[str]) -> None:
+        """Leaves out why the task waits: the pool says that, if no other worker serves."""
+        with contextlib.suppress(ClientError):
+            if notices and (wait := self.peek().json.get("waiting")):
+                notices = [line.partition(wait["reason"])[0].rstrip("; ") for line in notices]
+        for line in notices:
+            if line != "client:":
+                self._cluster.say_once(line)
 
     def _address(self) -> tuple[str, int]:
         if not self._forward or self._forward.poll() is not None:
