@@ -65,7 +65,9 @@ export function tasksView({ section, query }) {
   const chip = (/** @type {string} */ name, /** @type {string} */ title) => query[name] && h("a.button.chip", {
     href: linkHere({ [name]: null, before: null }), "aria-label": `Remove the filter ${title} ${query[name]}`,
   }, `${title}: ${query[name]} ×`);
+  const failing = state === "failed" && !before && failingArraysPanel({ search: search?.trim(), submitter, node });
   const nothing = () => {
+    if (failing) return empty(`No other ${section} ${isNarrowed ? "match" : "have failed"}.`);
     if (isNarrowed || state || before) return empty(`No ${section} match. Change the search or the filters.`);
     return isArrays
       ? empty("No arrays yet. An array runs one command many times:", "client run --array 1-100 ./sim.sh")
@@ -77,7 +79,7 @@ export function tasksView({ section, query }) {
       searchField("Search name, command, label or ID", search),
       choices("State", [["", "All"], ...options], state, (value) => ({ state: value, before: null })),
       chip("submitter", "User"), chip("node", "Node")),
-    state === "failed" && !before && failingArraysPanel({ search: search?.trim(), submitter, node }),
+    failing,
     h("section.panel.task-list", loaded(page, (tasks) => [
       tasks.length > 0 ? taskTable(tasks) : nothing(),
       (tasks.length > 0 || before) && pager(tasks.length, page.headers, before, isHeld),

@@ -36,6 +36,10 @@ export async function isTrueAtAGlance(page, { api, submit, reaches, program }, i
     await page.click(".choices a", `Failed ${before} + 2 members`);
     await page.shows("[aria-label='Unfinished arrays with failed members'] tbody", /^running limping .*2 failed/);
     await page.shows(".task-list footer", `${before} of ${before}`);
+    await page.go("tasks?state=failed&search=limping");
+    await page.shows(".task-list", /^No other tasks match\.$/);
+    await page.go("tasks?state=failed&search=nothing-has-this-name");
+    await page.shows(".task-list", /^No tasks match\./);
   });
   await step("a long log leaves the charts and its own last line in view", async () => {
     await page.go(`tasks/${talker}`);
