@@ -184,7 +184,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
     package var began: AttemptStartView?
     /// The ID of the task or array for which it was stopped; its state is `lost` then.
     package var preemptedFor: String?
-    /// Whether it gave its nodes back before any rank started; its state is `lost` then.
+    /// Whether its claim was given back before any program started; its state is `lost` then.
     package var abandoned: Bool?
     /// The files that it has left, with an entry for each rank; only where one task is looked at.
     ///

@@ -29,8 +29,7 @@ extension TaskView {
         array = ArrayProgressView(task)
         (submitter, priority) = (task.spec.submitter, task.spec.priority)
         schedule = task.spec.owningSchedule?.description
-        guard !task.ranks.isEmpty else { return }
-        ranks = task.ranks.map(RankView.init)
+        if !task.ranks.isEmpty { ranks = task.ranks.map(RankView.init) }
         // A claim that was not counted has the number of the one before.
         for (index, claim) in task.attempts.enumerated()
         where claim.phase == .lost && claim.started == nil {
