@@ -22,6 +22,7 @@ import Testing
         Row(words: ["-d", "--cpus", "2", "sh", "-c", "x -d"], command: ["sh", "-c", "x -d"]),
         Row(words: ["git", "log", "--", "f"], command: ["git", "log", "--", "f"]),
         Row(words: ["ls", "--help"], command: ["ls", "--help"]),
+        Row(words: ["python", "-h"], command: ["python", "-h"]),
         Row(words: ["echo", "-N", "x"], command: ["echo", "-N", "x"]),
         Row(words: ["--", "-x", "y"], command: ["-x", "y"]),
         Row(words: ["echo", "", ""], command: ["echo", "", ""]),

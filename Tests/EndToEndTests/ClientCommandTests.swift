@@ -83,6 +83,20 @@ struct ClientCommandTests {
         }
     }
 
+    @Test(arguments: ["run", "run --cpus 2", "schedule add", "schedule add nightly"])
+    func `-h fits one screen, and names only options that --help has`(line: String) async throws {
+        let words = line.components(separatedBy: " ")
+        let short = try await Program.run("client", words + ["-h"])
+        let full = try await Program.run("client", words + ["--help"]).output
+        let lines = short.output.components(separatedBy: "\n")
+        #expect(short.code == 0 && short.output.contains("USAGE: client \(words[0])"))
+        #expect(lines.count <= 24 && lines.allSatisfy { $0.count <= 80 })
+        for option in short.output.matches(of: /\s--?[a-z][a-z-]*[ ,]/) {
+            #expect(full.contains(option.output.dropLast()))
+        }
+        #expect(full.contains("RESTART AND TIMEOUT OPTIONS:") && full.contains("--ulimit"))
+    }
+
     @Test(arguments: [("run", 125), ("exec", 125), ("wait", 125), ("cancel", 64)])
     func `a command line that can't be passed on as it is does nothing`(
         command: String, code: Int32

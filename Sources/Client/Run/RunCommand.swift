@@ -77,6 +77,8 @@ struct RunCommand: AsyncParsableCommand {
     @OptionGroup(title: "Array options") var array: ArrayArguments
     @OptionGroup(title: "Dependency options") var dependencies: DependencyArguments
     @OptionGroup(title: "Task options") var task: TaskArguments
+    @OptionGroup(title: "Resource and scheduling options") var placement: PlacementArguments
+    @OptionGroup(title: "Restart and timeout options") var lifetime: LifetimeArguments
     @OptionGroup(title: "Container options") var container: ContainerArguments
 
     @Argument(
@@ -91,9 +93,8 @@ struct RunCommand: AsyncParsableCommand {
 
     func run() async throws {
         // What follows no known option counts as the command, a wish for help too.
-        if let first = command.first, ["-h", "--help"].contains(first) {
-            throw CleanExit.helpRequest(self)
-        }
+        if command.first == "-h" { throw CleanExit.message(ShortHelp.run) }
+        if command.first == "--help" { throw CleanExit.helpRequest(self) }
         try await reporting(code: 125) {
             guard !dryRun else { return try await describe() }
             let connection = try Connection(common.node)
@@ -248,6 +249,8 @@ struct RunCommand: AsyncParsableCommand {
             throw ClientFailure(run: "--pull needs an image; add --image NAME")
         }
         try task.read(into: &spec)
+        try placement.read(into: &spec)
+        try lifetime.read(into: &spec)
         try container.read(into: &spec)
         try files.read(into: &spec)
         try array.read(into: &spec, isDetached: detach)

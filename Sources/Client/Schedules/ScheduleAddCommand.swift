@@ -44,6 +44,8 @@ struct ScheduleAddCommand: AsyncParsableCommand {
     @Option(help: .ack) var ack: String?
     @OptionGroup(title: "File options") var files: FileArguments
     @OptionGroup(title: "Task options") var task: TaskArguments
+    @OptionGroup(title: "Resource and scheduling options") var placement: PlacementArguments
+    @OptionGroup(title: "Restart and timeout options") var lifetime: LifetimeArguments
     @OptionGroup(title: "Container options") var container: ContainerArguments
     @Argument(
         parsing: .captureForPassthrough,
@@ -95,6 +97,7 @@ struct ScheduleAddCommand: AsyncParsableCommand {
         }
         var run = try RunCommand.parse([])
         (run.files, run.task, run.container) = (files, task, container)
+        (run.placement, run.lifetime) = (placement, lifetime)
         (run.pull, run.ack, run.command) = (pull, ack, command)
         var request = AddScheduleRequest(cron: cron, spec: try run.spec())
         (request.timeZone, request.overlap, request.ack) = (zone, overlap, ack)
@@ -146,7 +149,8 @@ struct ScheduleAddCommand: AsyncParsableCommand {
     /// The parser takes an option that it does not know for the command.
     private func refuseUnknownOption() throws {
         guard let word = command.first, word.hasPrefix("-"), word != "--" else { return }
-        if ["-h", "--help"].contains(word) { throw CleanExit.helpRequest(self) }
+        if word == "-h" { throw CleanExit.message(ShortHelp.scheduleAdd) }
+        if word == "--help" { throw CleanExit.helpRequest(self) }
         let isOfRun = (try? RunCommand.parse([word, "1", "true"]))?.command.first != word
         if isOfRun { throw Self.misuse("\(word) cannot be used with a schedule") }
         let option = UnknownOption(command, of: Self.self)
@@ -174,10 +178,10 @@ struct ScheduleAddCommand: AsyncParsableCommand {
         let refusals = [
             (task.stdin, "--stdin", "nobody is attached to a run"),
             (task.tty, "--tty", "nobody is attached to a run"),
-            (task.notBefore != nil, "--at", "--cron sets the times"),
+            (placement.notBefore != nil, "--at", "--cron sets the times"),
             (!files.uploadFrom.isEmpty, "--upload-from", "runs cannot depend on other tasks"),
             (files.delete, "--delete", "the files of a run do not come back by themselves"),
-            (task.restart == "always", "--restart always", "the first run would never end"),
+            (lifetime.restart == "always", "--restart always", "the first run would never end"),
         ]
         for (isGiven, flag, cause) in refusals where isGiven {
             throw ClientFailure(

@@ -1,0 +1,21 @@
+import ArgumentParser
+import ControlAPI
+
+/// The flags that say when a task is stopped, run again and forgotten.
+struct LifetimeArguments: ParsableArguments {
+    @Option(for: \.restart) var restart: String?
+    @Option(for: \.maxAttempts) var maxAttempts: String?
+    @Option(for: \.onPartition) var onPartition: String?
+    @Option(for: \.timeoutSeconds) var timeout: String?
+    @Option(for: \.graceSeconds) var grace: String?
+    @Option(for: \.retainSeconds) var retain: String?
+
+    func read(into spec: inout SpecView) throws {
+        try spec.set(\.restart, from: restart)
+        try spec.set(\.maxAttempts, from: maxAttempts)
+        try spec.set(\.onPartition, from: onPartition)
+        try spec.set(\.timeoutSeconds, from: timeout)
+        try spec.set(\.graceSeconds, from: grace)
+        try spec.set(\.retainSeconds, from: retain)
+    }
+}
