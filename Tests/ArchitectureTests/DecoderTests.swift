@@ -48,7 +48,7 @@ import Testing
     private static let onlyWritten: Set<String> = [
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
         "APITokenStore", "DeviceRecord", "UnpackedTrees.Record", "GrowingFiles.Mark",
-        "WorkerRecord", "WorkerRecord.Loss",
+        "WorkerRecord", "WorkerRecord.Loss", "StartRecord",
         // The client's own description of its options.
         "UnknownOption.Tool", "UnknownOption.Command", "UnknownOption.Parameter",
         "UnknownOption.Name",
@@ -85,6 +85,7 @@ import Testing
         "Daemon/APICertificate": "",
         "Daemon/APITokenService": "",
         "Daemon/LocalAPI": "TokenView.self",
+        "Daemon/StartRecord": "",
         "FileTrees/ManifestPage": "FileTrees.ManifestPage",
         "FileTrees/StampFile": "FileTrees.StampFrame",
         "FileTrees/StampFrame": "FileTrees.StampFrame",

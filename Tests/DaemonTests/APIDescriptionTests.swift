@@ -176,7 +176,7 @@ import Testing
                 submitter: "s", limits: amounts, own: [], used: amounts),
             "Health": health,
             "HealthFinding": HealthFindingView(
-                isFailure: true, code: "c", message: "m", remedy: "r", nodes: []),
+                isFailure: true, code: "c", message: "m", remedy: "r", nodes: [], option: "o"),
             "AddSchedule": add, "Schedule": schedule, "ScheduleRun": run,
             "ScheduleAdded": AddScheduleReply(schedule: schedule, copies: 1, notice: "n"),
             "ArraySpec": ArrayView(

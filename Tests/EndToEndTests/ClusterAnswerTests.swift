@@ -44,6 +44,31 @@ struct ClusterAnswerTests {
         }
     }
 
+    @Test func `a restart without an option warns, and health names the difference`() async throws {
+        try await TestCluster.run(of: 2, ownOptions: [0: ["--retain", "30d"]]) { cluster in
+            let node = cluster.nodes[1]
+            let operatorShell = shell(at: cluster.nodes[0], in: cluster)
+            let directory = node.dataDirectory.path
+            await node.stop()
+            try await node.start(["start", "--retain", "720h"])
+            try await operatorShell.run(
+                """
+                agree() { client health >health && ! grep -E 'differ|not answering' health; }
+                await agree
+                exits 1 grep 'lacks options' \(directory).log
+                """)
+            await node.stop()
+            try await node.start(["start"])
+            try await operatorShell.run(
+                """
+                await grep 'lacks options that the last one had: --retain 720h (' \(directory).log
+                await sh -c 'client health >health &&
+                    grep "^note: .* --retain: 30d on node node1; the default on node node2" health'
+                await sh -c 'client health -o json | grep "option. *: *.retain"'
+                """)
+        }
+    }
+
     @Test func `the only backup is restored, and the advice brings it back to work`() async throws {
         try await TestCluster.run(of: 3) { cluster in
             let node = cluster.nodes[1]

@@ -164,6 +164,7 @@ extension NodeMetadata {
         guard let drain else { return self }
         var metadata = self
         (metadata.isEligible, metadata.drain) = (false, drain)
+        if !metadata.isWithinBounds { metadata.report?.options = nil }
         if !metadata.isWithinBounds { metadata.report?.grants = nil }
         while !metadata.isWithinBounds, metadata.drain?.reason.popLast() != nil {}
         if !metadata.isWithinBounds { metadata.drain?.since = nil }

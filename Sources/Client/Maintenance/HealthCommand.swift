@@ -13,8 +13,8 @@ struct HealthCommand: AsyncParsableCommand {
             runtime, memory or file store.
 
             Notes do not change the exit code: drained nodes, also while they are down, suspect \
-            nodes, nodes with --no-tasks, mixed versions, older nodes whose state is unknown, and \
-            fewer than three nodes.
+            nodes, nodes with --no-tasks, options in which nodes differ, mixed versions, older \
+            nodes whose state is unknown, and fewer than three nodes.
             """)
 
     /// How the report is shown.

@@ -53,6 +53,10 @@ extension NodeConfiguration {
             isEligible: takesTasks, profile: profile)
         metadata.features = features
         if features >= .release3 { metadata.report = NodeAbilities(self).report }
+        if features >= .release4 { metadata.report?.options = options }
+        if metadata.encoded.count > NodeMetadata.sizeBytesMax - NodeOptions.headroomBytes {
+            metadata.report?.options = nil
+        }
         if !metadata.isWithinBounds { metadata.report?.grants = nil }
         // Labels that fitted without the feature level must still fit. The profile takes more room than
         // the level, and only serves a warning.

@@ -100,6 +100,8 @@ package struct NodeConfiguration: ReportSettings {
     package var allowsOutboundNetwork: Bool = false
     /// The network of tasks that are submitted through this node and name none.
     package var defaultNetwork = NetworkMode.none
+    /// What `health` compares with other nodes; `nil` without a daemon.
+    package var options: NodeOptions?
     /// Whether the node can limit what tasks write to disk.
     package var limitsDisk: Bool = false
     /// Whether the node can limit memory, processors and processes of tasks.

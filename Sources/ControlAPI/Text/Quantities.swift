@@ -105,7 +105,7 @@ package enum Quantities {
     }
 
     /// A size in the largest unit that leaves a whole number.
-    static func text(bytes: UInt64) -> String {
+    package static func text(bytes: UInt64) -> String {
         for (unit, factor) in [("G", 1 << 30), ("M", 1 << 20), ("K", 1 << 10)] as [(String, UInt64)]
         where bytes > 0 && bytes.isMultiple(of: factor) {
             return "\(bytes / factor)\(unit)"

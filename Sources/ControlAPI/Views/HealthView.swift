@@ -59,13 +59,19 @@ package struct HealthFindingView: Codable, Hashable, Sendable {
     package var remedy: String?
     /// The names of the nodes that it is about.
     package var nodes: [String]
+    /// The daemon's option in which nodes differ, without its dashes.
+    package var option: String?
 
     /// Makes a view.
-    package init(isFailure: Bool, code: String, message: String, remedy: String?, nodes: [String]) {
+    package init(
+        isFailure: Bool, code: String, message: String, remedy: String?, nodes: [String],
+        option: String? = nil
+    ) {
         severity = isFailure ? "failure" : "note"
         self.code = code
         self.message = message
         self.remedy = remedy
         self.nodes = nodes
+        self.option = option
     }
 }

@@ -116,6 +116,7 @@ enum Daemon {
             try await driver.start(node, store: store, api: api)
             start.finish()
             if let entry { try await enter(entry, driver) }
+            recordOptions(settings, logger)
         } announce: {
             lifecycle.announce(node, configuration, $0)
             if origin.isFounding { await lifecycle.printJoinLine() }
@@ -154,6 +155,15 @@ enum Daemon {
         } catch {
             throw StartFailure(error.description)
         }
+    }
+
+    /// Only a start that has succeeded replaces the last one's options.
+    private static func recordOptions(_ settings: DaemonSettings, _ logger: Logger) {
+        let (record, directory) = (settings.record, settings.dataDirectory)
+        if let loss = StartRecord.saved(in: directory).flatMap(record.warning) {
+            logger.warning("\(loss)")
+        }
+        if let failure = record.save(in: directory) { logger.warning("\(failure)") }
     }
 
     /// What the API shows over TCP; `nil` when it is not asked for, or without TLS.
@@ -292,6 +302,7 @@ enum Daemon {
         configuration.allowsHostNetwork = settings.allowsHostNetwork
         configuration.allowsOutboundNetwork = settings.allowsOutboundNetwork
         configuration.defaultNetwork = settings.defaultNetwork
+        configuration.options = NodeOptions(settings)
         configuration.limitsDisk = runner?.limitsDisk ?? false
         configuration.limitsResources = runner?.limitsResources ?? true
         configuration.hasOtherUsers = runner?.rootlessUser?.hasOtherUsers ?? true

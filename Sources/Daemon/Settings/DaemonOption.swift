@@ -24,6 +24,15 @@ struct DaemonFlag: Sendable {
     let help: String
     var valueName: String?
     var completion: CompletionKind?
+
+    /// Reads a switch's value; `nil` if it is neither true nor false.
+    static func isOn(_ text: String) -> Bool? {
+        switch text.lowercased() {
+        case "true", "1", "yes": true
+        case "false", "0", "no": false
+        default: nil
+        }
+    }
 }
 
 /// Why an option cannot have a value; the option and the value are put in front of it.
@@ -72,11 +81,10 @@ struct DaemonOption<Value>: DescribedOption {
         flag = DaemonFlag(name: name, form: .toggle, help: help)
         read = { texts in
             guard let text = texts[name]?.last else { return false }
-            switch text.lowercased() {
-            case "true", "1", "yes": return true
-            case "false", "0", "no": return false
-            default: throw StartFailure("--\(name) \(text): expected true or false")
+            guard let isOn = DaemonFlag.isOn(text) else {
+                throw StartFailure("--\(name) \(text): expected true or false")
             }
+            return isOn
         }
     }
 

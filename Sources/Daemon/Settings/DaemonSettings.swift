@@ -51,6 +51,8 @@ struct DaemonSettings {
     var takesTasks: Bool
     /// Where `join` finds its token.
     var token: JoinTokenSource
+    /// What the next start compares its options with.
+    var record: StartRecord
 
     /// How long all labels of a node may be together, in bytes: they travel in every packet about it.
     static let labelsSizeBytesMax = 320
@@ -66,6 +68,7 @@ struct DaemonSettings {
             values.merge(higher) { _, new in new }
         }
         try self.init(values)
+        record.isService = ServiceStart.isUnit(ProcessInfo.processInfo.environment)
         guard given["data-dir"] == nil else { return }
         service = ServiceStart(
             directory: dataDirectory, environment: ProcessInfo.processInfo.environment)
@@ -76,6 +79,7 @@ struct DaemonSettings {
         {
             try DaemonOptionTable.all[keyPath: option].read(texts)
         }
+        record = StartRecord(texts)
         token = try JoinTokenSource(text: read(\.token), file: read(\.tokenFile))
         dataDirectory = try read(\.dataDirectory)
         name = try read(\.name)

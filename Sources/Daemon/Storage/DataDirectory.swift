@@ -120,7 +120,8 @@ struct DataDirectory: ~Copyable {
             "api.sock", apiCertificateName, "\(apiCertificateName).new", apiTokensName,
             "\(apiTokensName).new",
             "blobs", "host-rootfs", "images", "layers", "logs", "run", "log-copies", "lost+found",
-            "empty-logs", "unstored", "unpacked",
+            "empty-logs", "unstored", "unpacked", StartRecord.fileName,
+            "\(StartRecord.fileName).new",
             // Of earlier builds.
             "machine-boot", "machine-boot.new",
         ]

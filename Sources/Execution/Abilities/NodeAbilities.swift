@@ -64,6 +64,11 @@ package struct NodeAbilities: Sendable {
         }
     }
 
+    /// Whether a member runs tasks, unless it is drained.
+    package static func runsTasks(_ member: NodeMetadata) -> Bool {
+        NodeAbilities(member, assuming: false).has(.runsTasks)
+    }
+
     /// Whether a member says that its tasks may have its network.
     package static func allowsHostNetwork(_ member: NodeMetadata) -> Bool {
         NodeAbilities(member, assuming: false).has(.allowsHostNetwork)

@@ -81,6 +81,7 @@ extension NodeMetadata: WireCodable {
             }
             if let task = report.keptRoom { fields.field(17) { task.encode(into: &$0) } }
             if let task = report.shortOf { fields.field(18) { task.encode(into: &$0) } }
+            if let options = report.options { fields.field(19) { options.encode(into: &$0) } }
         }
         writer.blob(fields.bytes)
     }
@@ -126,6 +127,9 @@ extension NodeMetadata: WireCodable {
             case 17, 18:
                 let task = try TaskID(from: &content)
                 if tag == 17 { report?.keptRoom = task } else { report?.shortOf = task }
+            case 19:
+                let options = try NodeOptions(from: &content)
+                report?.options = options
             default:
                 return false
             }

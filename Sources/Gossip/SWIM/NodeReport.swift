@@ -19,6 +19,8 @@ package struct NodeReport: Hashable, Sendable {
     package var keptRoom: TaskID?
     /// A task on several nodes for which it has no room, although its tasks' reservations leave some.
     package var shortOf: TaskID?
+    /// Its daemon's options; `nil` before `FeatureLevel.release4`, and when they did not fit.
+    package var options: NodeOptions?
 
     /// The most `missingFiles` that a node announces.
     package static let missingFilesMax = 16

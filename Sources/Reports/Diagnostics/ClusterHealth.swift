@@ -41,6 +41,7 @@ package struct ClusterHealth: Hashable, Sendable {
             case leaving
             case duplicateKey = "duplicate_key"
             case mixedHostNetwork = "mixed_host_network"
+            case mixedOptions = "mixed_options"
 
             /// Whether it makes the cluster unhealthy; otherwise it is a note.
             var isFailure: Bool {
@@ -51,7 +52,7 @@ package struct ClusterHealth: Hashable, Sendable {
                     true
                 case .draining, .drained, .maintenance, .nodeSuspect, .votersPending, .fewNodes,
                     .mixedVersions, .stateUnknown, .noTasks, .runtimeUnproven, .leaving,
-                    .duplicateKey, .mixedHostNetwork:
+                    .duplicateKey, .mixedHostNetwork, .mixedOptions:
                     false
                 }
             }
@@ -65,6 +66,8 @@ package struct ClusterHealth: Hashable, Sendable {
         package let remedy: String?
         /// The names of the nodes that it is about, sorted.
         package let nodes: [String]
+        /// The daemon's option in which nodes differ, without its dashes.
+        package var option: String?
         /// Whether it is a trouble that peers report of themselves, and that this node does not have.
         package var isPeersOwn = false
 

@@ -12,6 +12,7 @@ extension HealthChecks {
             code: .mixedHostNetwork,
             message: "without --allow-host-network, \(NameList(closed).nodes) cannot run the Slurm "
                 + "jobs that are submitted through the other nodes",
-            remedy: "give that option to all nodes, or to none", nodes: closed)
+            remedy: "give that option to all nodes, or to none", nodes: closed,
+            option: "allow-host-network")
     }
 }

@@ -71,7 +71,9 @@ package struct HealthChecks {
         let others: [Finding?] = [
             clocks, suspects, voters, versions, silentNodes, nodesWithoutTasks, mixedHostNetwork,
         ]
-        return cluster.compactMap { $0 } + nodeTroubles + others.compactMap { $0 } + drains
+        let options = OptionComparison(nodes: members.filter(\.state.isInReach).map(\.metadata))
+        let rest = others.compactMap { $0 } + drains + options.findings
+        return cluster.compactMap { $0 } + nodeTroubles + rest
     }
 
     // MARK: The lock

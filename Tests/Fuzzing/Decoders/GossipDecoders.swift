@@ -17,6 +17,7 @@ enum GossipDecoders {
         ByteDecoder(LeaveStatement.self),
         // What newer versions tell of themselves is not kept.
         ByteDecoder(NodeMetadata.self, .settled),
+        ByteDecoder(NodeOptions.self, .settled),
         ByteDecoder(PublicKey.self),
         ByteDecoder(Rumour.self),
         ByteDecoder(SuspectStatement.self),

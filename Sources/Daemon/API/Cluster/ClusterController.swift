@@ -111,7 +111,7 @@ extension HealthView {
         findings = health.findings.map {
             HealthFindingView(
                 isFailure: $0.isFailure, code: $0.code.rawValue, message: $0.message,
-                remedy: $0.remedy, nodes: $0.nodes)
+                remedy: $0.remedy, nodes: $0.nodes, option: $0.option)
         }
     }
 }

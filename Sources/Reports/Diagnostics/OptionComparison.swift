@@ -1,0 +1,68 @@
+import Execution
+import Gossip
+import Messaging
+import Model
+
+/// Finds the options in which nodes differ.
+struct OptionComparison {
+    /// The reachable members, in order of their names.
+    let nodes: [NodeMetadata]
+
+    /// How many values of one option a message shows.
+    private static let valuesMax = 4
+    /// How many nodes it names for each.
+    private static let namesMax = 3
+
+    /// One note for each option.
+    var findings: [ClusterHealth.Finding] {
+        let workers = nodes.filter(NodeAbilities.runsTasks)
+        let profile = Self.compare("profile", among: nodes) { $0.profile?.rawValue }
+        let others = NodeOptions.Name.allCases.map { name in
+            Self.compare(name.rawValue, among: name.concernsOnlyWorkers ? workers : nodes) { node in
+                node.report?.options.map { $0[name] ?? "the default" }
+            }
+        }
+        return ([profile] + others).compactMap { $0 }
+    }
+
+    /// `value` returns `nil` for a node that does not say, which differs from no other.
+    private static func compare(
+        _ option: String, among nodes: [NodeMetadata], value: (NodeMetadata) -> String?
+    ) -> ClusterHealth.Finding? {
+        var names: [String: [String]] = [:]
+        var silent: [String] = []
+        for node in nodes {
+            if let value = value(node) {
+                names[value, default: []].append(node.name)
+            } else {
+                silent.append(node.name)
+            }
+        }
+        guard names.count > 1 else { return nil }
+        let groups = names.sorted { ($1.value.count, $0.key) < ($0.value.count, $1.key) }
+        var parts = groups.prefix(valuesMax).map { "\($0.key) on \(list($0.value))" }
+        if groups.count > valuesMax {
+            parts.append(counted(groups.count - valuesMax, "more value"))
+        }
+        if !silent.isEmpty { parts.append("not reported by \(list(silent))") }
+        let outliers = groups.dropFirst().flatMap(\.value).sorted()
+        return ClusterHealth.Finding(
+            code: .mixedOptions,
+            message: "the nodes differ in --\(option): \(parts.joined(separator: "; "))",
+            remedy: "unless that is intended, restart nodes so that all have the same --\(option)",
+            nodes: outliers, option: option)
+    }
+
+    private static func list(_ names: [String]) -> String {
+        NameList(names, shownMax: namesMax).nodes
+    }
+}
+
+extension NodeOptions.Name {
+    fileprivate var concernsOnlyWorkers: Bool {
+        switch self {
+        case .retain, .defaultNetwork, .defaultRegistry, .sharedDir, .userGroup: false
+        case .allowVolume, .allowCap, .allowOutboundNetwork, .rootfs, .logMax, .stealPolicy: true
+        }
+    }
+}
