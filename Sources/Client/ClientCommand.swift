@@ -13,7 +13,8 @@ struct ClientCommand: AsyncParsableCommand {
         abstract: "Run and manage tasks on a Magpie cluster.",
         discussion: """
             The client can talk to any node of the cluster. It uses --node, then the MAGPIE_NODE \
-            environment variable, then the socket of the daemon on this machine. You can shorten \
+            environment variable, then the socket of the daemon on this machine, then the cluster \
+            that 'client cluster up' made. You can shorten \
             a task ID to a unique prefix or suffix. ID_17 names member 17 of an array.
 
             'run', 'wait' and 'exec' exit with the program's exit code, or with:
@@ -41,6 +42,9 @@ struct ClientCommand: AsyncParsableCommand {
         // A reader that went away (`client list | head`) is no reason to die by a signal.
         signal(SIGPIPE, SIG_IGN)
         if let code = JobProgram.run(CommandLine.arguments) { Glibc.exit(code) }
+        if CommandLine.arguments.dropFirst() == [SSHBridge.argument] {
+            Glibc.exit((try? await SSHBridge.run()) == nil ? 1 : 0)
+        }
         if let (tool, words) = SlurmTool.called(by: CommandLine.arguments) {
             Glibc.exit(await tool.run(words, check: checkArguments))
         }
@@ -51,6 +55,7 @@ struct ClientCommand: AsyncParsableCommand {
         var advice = ""
         do {
             try checkArguments()
+            try SlurmTool.restartIfNodeIsGiven(Array(CommandLine.arguments.dropFirst()))
             var command = try parseAsRoot(words)
             if let add = command as? ScheduleAddCommand {
                 command = try add.takingName(from: words)
@@ -142,8 +147,9 @@ struct CommonOptions: ParsableArguments {
     @Option(
         name: [.customShort("N"), .long],
         help: ArgumentHelp(
-            "Node to connect to: HOST:PORT or unix:PATH (default: $MAGPIE_NODE, or the "
-                + "local daemon).", valueName: "address")
+            "Node to connect to: ssh://HOST, HOST:PORT or unix:PATH, or several with commas "
+                + "(default: $MAGPIE_NODE, the local daemon, or the saved cluster).",
+            valueName: "address")
     )
     var node: String?
 }

@@ -24,6 +24,13 @@ int magpie_catch_signals(const int *numbers, size_t count);
 /// Makes this process the parent of its descendants' orphans.
 void magpie_adopt_orphans(void);
 
+/// The exit code of a companion whose program could not be executed.
+enum { magpie_companion_not_started = 98 };
+
+/// Starts a program with `link` as its standard input and output, or returns -1. It gets SIGALRM when
+/// the calling thread ends, and no signal that is sent to end the caller's process group.
+pid_t magpie_start_companion(char *const argv[], int link, int errors, int keeps_terminal);
+
 /// Opens a descriptor that becomes readable when the process ends; -1 and errno on failure.
 int magpie_pidfd_open(pid_t pid);
 

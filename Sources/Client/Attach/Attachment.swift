@@ -28,8 +28,6 @@ struct Attachment {
     /// Tells the person about the task's checkpoints.
     var checkpoints: CheckpointNotices?
 
-    /// How long the node may stay away before the client gives up on watching.
-    static let absenceMax: Duration = .seconds(60)
     /// How long the output of a task that has ended may stay away: until a lost node is known as such.
     private static let outputAbsenceMax: Duration = .seconds(20)
     /// How long the node may stay away before a person is told.
@@ -59,7 +57,7 @@ struct Attachment {
         var cursor: String?
         var absence = NodeAbsence()
         /// When there was output, or could have been.
-        var lastOutput = ContinuousClock.now
+        var lastOutput = WakingClock.now
         var isGapTold = false
         var hasGap = false
         var lines = LogLines()
@@ -103,7 +101,9 @@ struct Attachment {
             } catch let error as ClientFailure {
                 throw error
             } catch {
-                try progress.absence.check(connection, task: task)
+                // The next node gets its full time to find the output.
+                progress.lastOutput = WakingClock.now
+                try progress.absence.check(connection, task: task, after: error)
             }
             try await Task.sleep(for: .milliseconds(200))
         }
@@ -130,7 +130,7 @@ struct Attachment {
         let isWorthWaiting =
             error.code == "overloaded"
             || error.code == "unavailable"
-                && ContinuousClock.now - progress.lastOutput < Attachment.outputAbsenceMax
+                && WakingClock.now - progress.lastOutput < Attachment.outputAbsenceMax
         if view.isTerminal, !isWorthWaiting { return Ending(task: view, gap: error.message) }
         if !progress.isGapTold { Output.error("client: \(error.message)") }
         progress.isGapTold = true
@@ -153,7 +153,7 @@ struct Attachment {
         // Output is shown once its cursor is known: after a break it is not shown twice.
         var held: [LogFrame] = []
         for try await chunk in body {
-            progress.lastOutput = .now
+            progress.lastOutput = WakingClock.now
             progress.absence.noteReturn()
             for frame in try lines.take(chunk.readableBytesView) {
                 held.append(frame)

@@ -24,7 +24,8 @@ final class InputForwarder: @unchecked Sendable {
     private let terminal: Terminal?
     private let lock = NSLock()
     private let source = DispatchQueue(label: "magpie.input")
-    private var call: String?
+    /// The open call, and the only node that knows it.
+    private var call: (id: String, node: Connection)?
     private var tasks: [Task<Void, Never>] = []
     private var pending: PendingInput
 
@@ -45,7 +46,7 @@ final class InputForwarder: @unchecked Sendable {
     func begin(_ receiver: Receiver) {
         var tasks: [Task<Void, Never>] = []
         switch receiver {
-        case .call(let id, let place): connect(to: id, at: place)
+        case .call(let id, let place): connect(to: id, on: connection, at: place)
         case .task(let id):
             heard()
             tasks.append(Task { [self] in await holdCall(to: id) })
@@ -66,10 +67,10 @@ final class InputForwarder: @unchecked Sendable {
 
     // MARK: The call
 
-    private func connect(to id: String, at place: UInt64) {
+    private func connect(to id: String, on node: Connection, at place: UInt64) {
         lock.withLock {
             pending.connected(at: place)
-            call = id
+            call = (id, node)
         }
     }
 
@@ -77,7 +78,8 @@ final class InputForwarder: @unchecked Sendable {
     private func holdCall(to task: String) async {
         while !Task.isCancelled {
             do {
-                let body = try await connection.stream(
+                let node = try await connection.pinned()
+                let body = try await node.stream(
                     "\(APIPaths.task(task))/attach", method: .POST, accept: APIPaths.frames)
                 var lines = FrameLines<ExecSessionFrame>()
                 for try await chunk in body {
@@ -86,7 +88,7 @@ final class InputForwarder: @unchecked Sendable {
                     if !frames.contains(where: { $0.exitCode != nil }) { heard() }
                     for frame in frames {
                         guard let id = frame.call else { continue }
-                        connect(to: id, at: frame.inputAt ?? 0)
+                        connect(to: id, on: node, at: frame.inputAt ?? 0)
                         await tellSize()
                     }
                 }
@@ -124,7 +126,7 @@ final class InputForwarder: @unchecked Sendable {
     private func tellSize() async {
         guard terminal != nil, let size = Terminal.sizeHere, let call = lock.withLock({ call })
         else { return }
-        _ = try? await connection.ask(.POST, APIPaths.call(call) + "/resize", size)
+        _ = try? await call.node.ask(.POST, APIPaths.call(call.id) + "/resize", size)
     }
 
     // MARK: Input
@@ -145,8 +147,8 @@ final class InputForwarder: @unchecked Sendable {
         let (known, input) = lock.withLock { (self.call, pending) }
         guard let call = known else { return false }
         let end = input.isAtEnd ? "&end=true" : ""
-        let path = "\(APIPaths.call(call))/input?at=\(input.place)\(end)"
-        guard let view = try? await connection.post(input.bytes, to: path, as: InputView.self)
+        let path = "\(APIPaths.call(call.id))/input?at=\(input.place)\(end)"
+        guard let view = try? await call.node.post(input.bytes, to: path, as: InputView.self)
         else { return false }
         lock.withLock { pending.confirm(upTo: view.taken) }
         return true

@@ -1,19 +1,22 @@
 /// Decides for how long a command that follows a task goes on asking a node that is away.
 struct NodeAbsence {
-    private var lastSign = ContinuousClock.now
+    private var outage = Outage()
     private var isTold = false
 
     /// Notes that the node was there until this moment.
-    mutating func noteSign() { lastSign = .now }
+    mutating func noteSign() { outage.end() }
 
     /// Notes that the node has sent something, so that its next absence is reported again.
-    mutating func noteReturn() { (lastSign, isTold) = (.now, false) }
+    mutating func noteReturn() { self = NodeAbsence() }
 
     /// Reports an absence that is longer than a restart, and throws when it is too long.
-    mutating func check(_ connection: Connection, task: String) throws(ClientFailure) {
-        let absence = ContinuousClock.now - lastSign
+    mutating func check(_ connection: Connection, task: String, after error: (any Error)? = nil)
+        throws(ClientFailure)
+    {
+        let absence = outage.noteFailure()
         let loss = "lost the connection to the node at \(connection.name); the task continues"
-        guard absence < Attachment.absenceMax else {
+        guard absence < Outage.lengthMax else {
+            if let failure = error as? Unreachable { Output.error("client: \(failure.message)") }
             throw ClientFailure("\(loss); see: client wait \(task)", code: 125)
         }
         guard absence > Attachment.absenceSilent, !isTold else { return }
@@ -30,11 +33,12 @@ struct NodeAbsence {
         var absence = NodeAbsence()
         while true {
             var hasAnswered = false
+            var failure: (any Error)?
             do {
                 if let value = try await request({ hasAnswered = true }) { return value }
-            } catch let error where BlobAPI.isPassing(error) {}
+            } catch let error where BlobAPI.isPassing(error) { failure = error }
             if hasAnswered { absence.noteReturn() }
-            try absence.check(connection, task: task)
+            try absence.check(connection, task: task, after: failure)
             try await Task.sleep(for: .milliseconds(200))
         }
     }

@@ -50,11 +50,11 @@ struct EventsCommand: AsyncParsableCommand {
     private func followTask(
         _ id: String, _ connection: Connection, _ shown: inout Set<TaskEvent>
     ) async throws {
-        var lastSign = ContinuousClock.now
+        var outage = Outage()
         while true {
             do {
                 let events = try await stream(connection, APIPaths.task(id) + "/events")
-                defer { lastSign = .now }
+                defer { outage.end() }
                 for try await event in events {
                     // After a gap comes the task's state, which has its whole history.
                     guard let task = try? JSONDecoder().decode(TaskView.self, from: event.data)
@@ -63,7 +63,7 @@ struct EventsCommand: AsyncParsableCommand {
                     if task.isTerminal, !task.unconfirmed { return }
                 }
             } catch let error where Connection.isAway(error) {
-                guard ContinuousClock.now - lastSign < Attachment.absenceMax else { throw error }
+                try outage.endure(error)
             }
             try await Task.sleep(for: .milliseconds(200))
         }

@@ -57,7 +57,7 @@ struct ExecCommand: AsyncParsableCommand {
             throw CleanExit.helpRequest(self)
         }
         try await reporting(code: 125) {
-            let connection = try Connection(common.node)
+            let connection = try await Connection(common.node).pinned()
             let terminal = tty ? try Terminal(isRead: stdin, command: "exec") : nil
             let (task, request) = try request(terminal)
             terminal?.restoreAtSignals()

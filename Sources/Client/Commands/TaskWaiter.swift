@@ -31,15 +31,15 @@ struct TaskWaiter {
     /// - Throws: `ServerError` when the node knows the task no more; what keeps it from answering,
     ///   when it stays away.
     mutating func end(of id: String) async throws -> TaskView {
-        var lastSign = ContinuousClock.now
+        var outage = Outage()
         while true {
             if let end = ends[id] { return try end.get() }
             do {
                 try await look()
-                lastSign = .now
+                outage.end()
             } catch let error where Connection.isAway(error) {
                 // A daemon that is restarted comes back.
-                guard ContinuousClock.now - lastSign < Attachment.absenceMax else { throw error }
+                try outage.endure(error)
                 try await Task.sleep(for: .milliseconds(300))
             }
         }

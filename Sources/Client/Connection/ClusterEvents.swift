@@ -5,7 +5,7 @@ import Foundation
 struct ClusterEvents {
     var connection: Connection
     /// How long the node may stay away.
-    var absenceMax = Attachment.absenceMax
+    var absenceMax = Outage.lengthMax
     /// Tells the user of a lost connection, or of missing events.
     var notify: (String) -> Void = { Output.error("client: \($0)") }
 
@@ -14,10 +14,10 @@ struct ClusterEvents {
     /// Hands over the data of each event; it ends only with an error.
     ///
     /// - Throws: `Unreachable` when the first connection fails, or the node stays away.
-    ///   `ClientFailure` when the node shuts down.
+    ///   `ClientFailure` when the only node shuts down.
     func follow(_ take: (Data) throws -> Void) async throws {
         var connection = connection
-        var lostAt: ContinuousClock.Instant?
+        var lostAt: Duration?
         while true {
             do {
                 let body = try await connection.stream(APIPaths.events, accept: "text/event-stream")
@@ -25,16 +25,17 @@ struct ClusterEvents {
                 var events = EventData(body: body, node: connection.name).makeAsyncIterator()
                 do {
                     while let event = try await events.next() { try deliver(event, to: take) }
+                    if connection.hasAlternatives { throw connection.earlyEnd }
                     throw ClientFailure(
                         "the node at \(connection.name) is shutting down; later events are not shown"
                     )
                 } catch is Unreachable {
                     connection.lastEventID = events.lastID ?? connection.lastEventID
                 }
-                lostAt = .now
+                lostAt = WakingClock.now
                 notify("lost the connection to \(connection.name); trying to resume")
             } catch let error where Connection.isAway(error) {
-                guard let lostAt, .now - lostAt < absenceMax else { throw error }
+                guard let lostAt, WakingClock.now - lostAt < absenceMax else { throw error }
             }
             try await Task.sleep(for: Self.retryInterval)
         }

@@ -2,24 +2,20 @@ import AsyncHTTPClient
 import ControlAPI
 import FileTrees
 import Foundation
-import Glibc
 import Model
 import NIOCore
 import NIOHTTP1
-import NIOPosix
-import NIOSSL
 
-/// One node's HTTP API, over its local socket or TCP.
+/// A cluster's HTTP API, through one node at a time.
 struct Connection: Sendable {
-    /// How people would name the node.
-    let name: String
-    private let base: String
-    /// How a node on another machine is known; `nil` where TLS is not needed.
-    private let trust: Login.Trust?
-    /// What requests say of themselves; `nil` where no token is needed.
-    private let authorization: String?
-    /// The user's logins, if nobody chose this node: one of those may be meant.
-    private var alternatives: LoginStore?
+    private enum Target {
+        case one(Endpoint)
+        case any(NodeRoute)
+    }
+
+    private var target: Target
+    /// Hears how requests fare, also when they are bound to one node.
+    private let route: NodeRoute?
 
     /// The largest answer that is read whole, in bytes.
     private static let answerSizeBytesMax = 256 << 20
@@ -30,7 +26,7 @@ struct Connection: Sendable {
     /// The event after which event streams resume.
     var lastEventID: String?
 
-    /// Names the node, and finds out how to speak to it; a login that is given counts instead of
+    /// Names the nodes, and finds out how to speak to them; a login that is given counts instead of
     /// what the user's store says.
     ///
     /// - Throws: `InvalidInput` when the node's name can't be one, or there is no login for it.
@@ -38,70 +34,43 @@ struct Connection: Sendable {
         _ wanted: String?, login given: Login? = nil,
         environment: [String: String] = ProcessInfo.processInfo.environment
     ) throws {
-        let name: String
-        if let wanted {
-            name = wanted
-        } else if let set = environment["MAGPIE_NODE"], !set.isEmpty {
-            name = set
-        } else {
-            name = "unix:\(LocalSocket.find(environment))"
-            alternatives = LoginStore(environment)
-        }
-        self.name = name
-        if let socket = try Connection.socket(of: name) {
-            (base, trust, authorization) = (socket, nil, nil)
-            return
-        }
-        let (host, _) = try Connection.hostAndPort(of: name)
-        if let login = try given ?? LoginStore(environment)[name] {
-            base = "https://\(name)"
-            trust = login.trust
-            authorization = "Bearer \(login.token)"
-        } else {
-            guard Connection.isLoopback(host) else {
-                let others = LoginStore(environment).advice.map { ". \($0)" } ?? ""
-                throw InvalidInput("--node \(name): log in first: client login \(name)\(others)")
-            }
-            (base, trust, authorization) = ("http://\(name)", nil, nil)
+        let endpoints = try NodeList.endpoints(wanted, login: given, environment)
+        route = NodeRoute.over(endpoints, environment)
+        target = route.map(Target.any) ?? .one(endpoints[0])
+    }
+
+    init(to endpoint: Endpoint) { (target, route) = (.one(endpoint), nil) }
+
+    /// How people would name the node that was used last.
+    var name: String { latest.name }
+
+    /// Whether that node sees this machine's files.
+    var isOnThisMachine: Bool { latest.isOnThisMachine }
+
+    /// Whether another node may take over.
+    var hasAlternatives: Bool {
+        if case .any(let route) = target { route.hasAlternatives } else { false }
+    }
+
+    private var latest: Endpoint {
+        switch target {
+        case .one(let endpoint): endpoint
+        case .any(let route): route.latest
         }
     }
 
-    /// Where the API may speak without TLS, when its node was told to.
-    private static func isLoopback(_ host: String) -> Bool {
-        host == "localhost" || host == "::1"
-            || host.hasPrefix("127.") && host.allSatisfy { $0.isNumber || $0 == "." }
+    /// Chooses the node and logs in, as any request would; ssh may prompt at the terminal.
+    @discardableResult
+    func open() async throws -> Endpoint {
+        guard case .any(let route) = target else { return latest }
+        return try await route.endpoint()
     }
 
-    /// What precedes the paths of a local socket; `nil` when the name means another place.
-    private static func socket(of name: String) throws -> String? {
-        if name.utf8.starts(with: "unix:".utf8) {
-            let path = String(decoding: name.utf8.dropFirst(5), as: UTF8.self)
-            guard !path.isEmpty else {
-                throw InvalidInput("--node \(name): the socket path is missing")
-            }
-            guard path.utf8.count < MemoryLayout.size(ofValue: sockaddr_un().sun_path) else {
-                throw InvalidInput("--node \(name): the path is too long for a socket")
-            }
-            let escaped = path.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? path
-            return "http+unix://\(escaped)"
-        }
-        return nil
-    }
-
-    /// The parts of `HOST:PORT`; an IPv6 address comes without its brackets.
-    static func hostAndPort(of name: String) throws -> (host: String, port: Int) {
-        let advice = UInt32(name) == nil ? "" : "; to run a task on several nodes, use --nodes"
-        let malformed = InvalidInput(
-            "--node \(name.isEmpty ? "''" : name): expected HOST:PORT or unix:PATH\(advice)")
-        guard let colon = name.lastIndex(of: ":"),
-            let port = UInt16(name[name.index(after: colon)...])
-        else { throw malformed }
-        let host = name[..<colon]
-        let isBracketed = host.hasPrefix("[") && host.hasSuffix("]")
-        guard !host.isEmpty, isBracketed || !host.contains(":"),
-            !host.contains(where: { $0.isWhitespace || "/@?#%".contains($0) })
-        else { throw malformed }
-        return (isBracketed ? String(host.dropFirst().dropLast()) : String(host), Int(port))
+    /// A connection that stays with the present node, for a session that only this node knows.
+    func pinned() async throws -> Connection {
+        var pinned = self
+        pinned.target = .one(try await open())
+        return pinned
     }
 
     /// The path of a task that a person named.
@@ -230,7 +199,7 @@ struct Connection: Sendable {
     func post<Answer: Decodable>(
         _ bytes: [UInt8], to path: String, as type: Answer.Type
     ) async throws -> Answer {
-        var request = HTTPClientRequest(url: base + path)
+        var request = HTTPClientRequest(url: path)
         request.method = .POST
         request.headers.add(name: "content-type", value: "application/octet-stream")
         request.body = .bytes(ByteBuffer(bytes: bytes))
@@ -260,12 +229,14 @@ struct Connection: Sendable {
         _ method: HTTPMethod, _ path: String, headers: HTTPHeaders, body: ByteBuffer?,
         connectionCountMax: Int
     ) async throws -> HTTPClientResponse {
-        var request = HTTPClientRequest(url: base + path)
+        var request = HTTPClientRequest(url: path)
         (request.method, request.headers) = (method, headers)
         request.body = body.map { .bytes($0) }
-        let http = try HTTPClients.client(
-            for: name, trust, silenceMax: silenceMax, connectionCountMax: connectionCountMax)
-        return try await exchange(request, by: http, timeout: TimeAmount(silenceMax))
+        return try await withNode {
+            try await $0.exchange(
+                request, timeout: TimeAmount(silenceMax), silenceMax: silenceMax,
+                connectionCountMax: connectionCountMax)
+        }
     }
 
     /// Joins a local connection, which lives on `loop`, to a port of a task.
@@ -273,45 +244,12 @@ struct Connection: Sendable {
         _ local: SpliceEnd, on loop: any EventLoop, to port: UInt16, of task: String,
         rank: Int? = nil
     ) async throws {
-        var request = HTTPRequestHead(
-            version: .http1_1, method: .POST,
-            uri: APIPaths.path(APIPaths.forward(task, port: port), rank: rank))
-        request.headers.add(name: "host", value: name.hasPrefix("unix:") ? "localhost" : name)
-        request.headers.add(name: "content-length", value: "0")
-        if let authorization { request.headers.add(name: "authorization", value: authorization) }
-        var opened: (any NIOCore.Channel)?
+        let path = APIPaths.path(APIPaths.forward(task, port: port), rank: rank)
         do {
-            let channel = try await connect(on: loop)
-            opened = channel
-            try await loop.flatSubmit { [request] in
-                ForwardUpgrade.begin(request, on: channel, joining: local)
-            }.get()
-        } catch {
-            opened?.close(promise: nil)
-            guard let refused = error as? ForwardUpgrade.Refused else {
-                throw Unreachable(node: name, error)
-            }
+            try await withNode { try await $0.upgrade(path, joining: local, on: loop) }
+        } catch let refused as ForwardUpgrade.Refused {
             throw refusal(refused.status, refused.body)
         }
-    }
-
-    /// Opens a connection of its own to the node, inside TLS if the login has that.
-    private func connect(on loop: any EventLoop) async throws -> any NIOCore.Channel {
-        let bootstrap = ClientBootstrap(group: loop).connectTimeout(HTTPClients.connectWaitMax)
-        guard !name.hasPrefix("unix:") else {
-            return try await bootstrap.connect(unixDomainSocketPath: String(name.dropFirst(5)))
-                .get()
-        }
-        let (host, port) = try Connection.hostAndPort(of: name)
-        guard let trust else { return try await bootstrap.connect(host: host, port: port).get() }
-        let context = try HTTPClients.tlsContext(for: name, trust)
-        let isAddress = (try? SocketAddress(ipAddress: host, port: port)) != nil
-        return try await bootstrap.channelInitializer { channel in
-            loop.makeCompletedFuture {
-                try channel.pipeline.syncOperations.addHandler(
-                    NIOSSLClientHandler(context: context, serverHostname: isAddress ? nil : host))
-            }
-        }.connect(host: host, port: port).get()
     }
 
     /// Whether an error is that of a node that may be back soon, for one that restarts.
@@ -335,7 +273,7 @@ struct Connection: Sendable {
         _ method: HTTPMethod, _ path: String, body: HTTPClientRequest.Body?,
         contentType: String, accept: String?, timeout: TimeAmount, silenceMax: Duration? = nil
     ) async throws -> HTTPClientResponse {
-        var request = HTTPClientRequest(url: base + path)
+        var request = HTTPClientRequest(url: path)
         request.method = method
         if let accept { request.headers.add(name: "accept", value: accept) }
         if let lastEventID {
@@ -348,54 +286,35 @@ struct Connection: Sendable {
         return try await execute(request, timeout: timeout, silenceMax: silenceMax)
     }
 
-    /// How often a Unix socket with a full listen queue is tried again; nothing was sent to it.
-    private static let busyRetriesMax = 250
-    /// The pause after each try of a task's own socket, whose daemon may be restarting: a minute in all.
-    private static let restartPause: Duration = .milliseconds(240)
-
-    private func exchange(
-        _ request: HTTPClientRequest, by http: HTTPClient, timeout: TimeAmount
-    ) async throws -> HTTPClientResponse {
+    /// Makes one request, at a second node if the first has certainly not got it.
+    private func withNode<Value>(
+        isFirstTry: Bool = true, _ request: (Endpoint) async throws -> Value
+    ) async throws -> Value {
+        let endpoint = try await open()
         do {
-            var request = request
-            if let authorization {
-                request.headers.add(name: "authorization", value: authorization)
-            }
-            for _ in 0..<Self.busyRetriesMax {
-                do {
-                    return try await http.execute(request, timeout: timeout)
-                } catch let error as IOError where error.errnoCode == EAGAIN {
-                    try await Task.sleep(for: .milliseconds(20))
-                } catch let error as IOError
-                    where name == "unix:\(TaskClient.socket)"
-                    && [ENOENT, ECONNREFUSED].contains(error.errnoCode)
-                {
-                    try await Task.sleep(for: Self.restartPause)
-                }
-            }
-            return try await http.execute(request, timeout: timeout)
-        } catch let error as InvalidInput {
-            throw error
-        } catch {
-            var failure = Unreachable(node: name, error)
-            if failure.isRefused, let advice = alternatives?.advice {
-                failure.remedy = failure.isDenied ? "\(failure.remedy). \(advice)" : advice
-            }
-            if failure.isRefused, let remedy = LocalSocket.remedyInTask { failure.remedy = remedy }
-            throw failure
+            let value = try await request(endpoint)
+            route?.note(endpoint, hasAnswered: true)
+            return value
+        } catch let failure as Unreachable where !Task.isCancelled {
+            route?.note(endpoint, hasAnswered: false)
+            guard failure.isRefused, isFirstTry, hasAlternatives else { throw failure }
+            return try await withNode(isFirstTry: false, request)
         }
     }
 
     private func execute(
         _ request: HTTPClientRequest, timeout: TimeAmount, silenceMax: Duration? = nil
     ) async throws -> HTTPClientResponse {
-        let http = try HTTPClients.client(for: name, trust, silenceMax: silenceMax)
-        let response = try await exchange(request, by: http, timeout: timeout)
-        guard (200..<300).contains(response.status.code) else {
+        while true {
+            let response = try await withNode {
+                try await $0.exchange(request, timeout: timeout, silenceMax: silenceMax)
+            }
+            if (200..<300).contains(response.status.code) { return response }
             let bytes = (try? await response.body.collect(upTo: 1 << 20)) ?? ByteBuffer()
-            throw refusal(response.status, bytes)
+            guard response.status == .notFound, request.method == .GET, route?.isCatchingUp == true
+            else { throw refusal(response.status, bytes) }
+            try await Task.sleep(for: .milliseconds(200))
         }
-        return response
     }
 
     private func refusal(_ status: HTTPResponseStatus, _ body: ByteBuffer) -> ServerError {

@@ -18,6 +18,11 @@ struct Unreachable: Error {
     var isDistrusted = false
     /// Whether a daemon is there, but its socket is closed to this user.
     var isDenied = false
+    /// Whether ssh might get in if it could ask the user.
+    var needsPrompt = false
+
+    /// How many other nodes' failures a message names.
+    private static let othersShownMax = 4
 
     /// Whether an error that came while an answer was read means that the connection broke.
     static func isBreak(_ error: any Error) -> Bool {
@@ -25,14 +30,33 @@ struct Unreachable: Error {
             || error is NIOSSLError
     }
 
+    /// A failure before anything was sent.
+    init(node: String, cause: String, remedy: String) {
+        (self.node, self.cause, self.remedy, isRefused) = (node, cause, remedy, true)
+    }
+
+    /// No node of a list can be used; there is a failure for each.
+    init(all failures: [Unreachable]) {
+        let (first, others) = (failures[0], failures.dropFirst())
+        var causes = others.prefix(Self.othersShownMax).map { "nor \($0.node): \($0.cause)" }
+        if others.count > causes.count { causes.append("nor \(others.count - causes.count) more") }
+        self.init(
+            node: first.node, cause: ([first.cause] + causes).joined(separator: "; "),
+            remedy: first.remedy)
+    }
+
     init(node: String, _ error: any Error) {
         self.node = node
         remedy =
             "Is its daemon running? Start one with `daemon start`, or select another "
-            + "node with --node HOST:PORT or unix:PATH"
+            + "node with --node ssh://HOST, HOST:PORT or unix:PATH"
         // Of several addresses of a name, the first one that was tried.
         let error = (error as? NIOConnectionError)?.connectionErrors.first?.error ?? error
-        if let error = error as? IOError {
+        if node.hasPrefix(SSHHost.scheme) {
+            let isLate = [.deadlineExceeded, .readTimeout].contains(error as? HTTPClientError)
+            cause = isLate ? Unreachable.words(for: .readTimeout) : "the connection broke"
+            remedy = "Check that the host is up, and that its daemon is running"
+        } else if let error = error as? IOError {
             cause = String(cString: strerror(error.errnoCode))
             isRefused = [ECONNREFUSED, ENOENT, EACCES, EPERM, ENOTSOCK].contains(error.errnoCode)
             if [EACCES, EPERM].contains(error.errnoCode) {

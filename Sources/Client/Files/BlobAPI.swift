@@ -12,7 +12,7 @@ import NIOHTTP1
 struct BlobAPI: Sendable {
     let connection: Connection
     /// How long one request is repeated.
-    var absenceMax = Attachment.absenceMax
+    var absenceMax = Outage.lengthMax
 
     /// How long a node may take to store one blob, on a slow link that others share.
     private static let blobWait: TimeAmount = .minutes(5)
@@ -128,14 +128,12 @@ struct BlobAPI: Sendable {
     }
 
     private func repeating<Value>(_ request: () async throws -> Value) async throws -> Value {
-        var firstFailure: ContinuousClock.Instant?
+        var outage = Outage()
         while true {
             do {
                 return try await request()
             } catch let error where BlobAPI.isPassing(error) {
-                let first = firstFailure ?? .now
-                firstFailure = first
-                guard ContinuousClock.now - first < absenceMax else { throw error }
+                try outage.endure(error, upTo: absenceMax)
             }
             try await Task.sleep(for: .milliseconds(200))
         }

@@ -91,11 +91,9 @@ final class PortForwarder: Sendable {
     private func carry(_ channel: any NIOCore.Channel, _ end: SpliceEnd, to port: UInt16)
         async throws
     {
-        var firstTry: ContinuousClock.Instant?
+        var outage = Outage()
         while connections.isOpen(channel) {
             if let attempt = connections.attempt {
-                let since = firstTry ?? .now
-                firstTry = since
                 do {
                     try await node.forward(
                         end, on: channel.eventLoop, to: port, of: attempt.task, rank: rank)
@@ -104,10 +102,10 @@ final class PortForwarder: Sendable {
                     guard let start = attempt.seenStarting, .now - start < Self.startupTimeMax
                     else { throw error }
                 } catch let error where Connection.isAway(error) {
-                    guard .now - since < Attachment.absenceMax else { throw error }
+                    try outage.endure(error)
                 }
             } else {
-                firstTry = nil
+                outage.end()
             }
             try await Task.sleep(for: Self.retryInterval)
         }
@@ -119,7 +117,7 @@ final class PortForwarder: Sendable {
     ///
     /// - Throws: What keeps the node from answering, when that lasts; `CancellationError`.
     func follow(_ first: TaskView, isNew: Bool) async throws -> TaskView {
-        var (task, lastSign, wasWaiting) = (first, ContinuousClock.now, isNew)
+        var (task, outage, wasWaiting) = (first, Outage(), isNew)
         while !task.isTerminal {
             let isRunning = task.state == "running"
             if isRunning {
@@ -131,9 +129,9 @@ final class PortForwarder: Sendable {
             try await Task.sleep(for: isRunning ? Self.watchInterval : Self.retryInterval)
             do {
                 task = try await node.ask(.GET, APIPaths.task(first.id), as: TaskView.self)
-                lastSign = .now
+                outage.end()
             } catch let error where Connection.isAway(error) {
-                guard .now - lastSign < Attachment.absenceMax else { throw error }
+                try outage.endure(error)
             }
         }
         return task

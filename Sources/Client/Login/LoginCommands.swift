@@ -49,7 +49,10 @@ struct LoginCommand: AsyncParsableCommand {
 
     func run() async throws {
         try await reporting {
-            guard let place = try? Connection.hostAndPort(of: node) else {
+            guard !node.hasPrefix(SSHHost.scheme) else {
+                throw ClientFailure("login: ssh needs no login; \(LoginStore.selecting(node))")
+            }
+            guard let place = try? Endpoint.hostAndPort(of: node) else {
                 throw ClientFailure(
                     "login \(RunLine.quoted(node)): expected HOST:PORT of a node's --api listener; "
                         + "for an image registry, use docker login or podman login")

@@ -4,8 +4,6 @@ import NIOHTTP1
 /// Follows a drain until it is complete, and reports each change on standard error.
 struct DrainWatcher {
     private static let pollInterval: Duration = .milliseconds(250)
-    /// How long either node may be away, as for a restart, before the client gives up.
-    private static let absenceMax: Duration = .seconds(60)
     /// How many task IDs a message names.
     private static let idsMax = 5
 
@@ -27,7 +25,7 @@ struct DrainWatcher {
             + "'client nodes resume \(name)'"
         var status = first
         var shown: Set<String> = []
-        var lastAnswer = ContinuousClock.now
+        var outage = Outage()
         while status.state == "draining" {
             if status.stalled == true { throw DrainWatcher.failure(ofStalled: status) }
             let lines = DrainWatcher.progress(status)
@@ -38,9 +36,10 @@ struct DrainWatcher {
                     let code = 128 + (interruption.signal ?? 0)
                     throw ClientFailure("interrupted; \(goesOn)", code: code)
                 }
-                (status, lastAnswer) = (next, .now)
+                status = next
+                outage.end()
             } catch let error where Connection.isAway(error) {
-                guard .now - lastAnswer > DrainWatcher.absenceMax else { continue }
+                guard outage.noteFailure() > Outage.lengthMax else { continue }
                 let cause = (error as? Unreachable)?.message ?? (error as? ServerError)?.message
                 throw ClientFailure("\(cause ?? "\(error)"); \(goesOn)")
             }

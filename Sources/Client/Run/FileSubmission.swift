@@ -21,6 +21,8 @@ struct FileSubmission {
     private var cache: UploadCache?
     /// Why the program was not sent along.
     private var omission: String?
+    /// The node at which the latest upload began.
+    private var uploadNode: String?
 
     init(
         _ request: SubmitRequest, _ plan: UploadPlan, _ files: FileArguments,
@@ -62,7 +64,19 @@ struct FileSubmission {
 
     /// Uploads the files and the entries, if there are any; no task exists before `submit`.
     mutating func upload(caches: @autoclosure () -> UploadCacheFolder?) async throws {
-        try await uploadFiles(caches: caches())
+        repeat {
+            (uploadNode, omission) = (try await api.connection.open().name, nil)
+            do {
+                try await uploadFiles(caches: caches())
+                try await uploadEntries()
+            } catch _ where hasLeftUploads && !Task.isCancelled {}
+        } while hasLeftUploads
+    }
+
+    /// Whether another node has taken over, which may lack what was uploaded.
+    private var hasLeftUploads: Bool { uploadNode.map { $0 != api.connection.name } ?? false }
+
+    private mutating func uploadEntries() async throws {
         guard let entries else { return }
         try await api.checkSupport()
         let tree = TreeView(try await TreeUpload.send(entries, ack: plain.ack, to: api))
@@ -108,6 +122,9 @@ struct FileSubmission {
     mutating func submit() async throws -> SubmitReply {
         do {
             return try await Submission(connection: api.connection, request: request).submit()
+        } catch let failure as ClientFailure where failure.refusal != nil && hasLeftUploads {
+            try await upload(caches: UploadCacheFolder())
+            return try await submit()
         } catch let failure as ClientFailure where failure.refusal?.lacksDelete == true {
             throw ClientFailure(api.connection.upgradeAdvice(for: "apply --delete"), code: 125)
         } catch let failure as ClientFailure where failure.refusal?.lacksIndexArgument == true {

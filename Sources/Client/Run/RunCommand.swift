@@ -153,6 +153,7 @@ struct RunCommand: AsyncParsableCommand {
         try Self.check(spec)
         if let hint = array.hint(for: spec, isJob: isJob) { Output.error("client: \(hint)") }
         if let hint = JobScript.hint(for: spec.command) { Output.error("client: \(hint)") }
+        try await connection.open()
         let api = BlobAPI(connection: connection)
         let plan = try await RunPlan(
             spec, files, choosesVariables: !isJob, refusal: api.softwareRefusal)

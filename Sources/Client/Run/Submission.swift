@@ -12,11 +12,11 @@ struct Submission {
     private let errorCode: Int32
     /// How long an answer may stay away once one was missed: a daemon that is started anew is back
     /// by then, and knows whether it has the task.
-    var absenceMax = Attachment.absenceMax
+    var absenceMax = Outage.lengthMax
 
     /// Prepares the submission of a new task.
     init(
-        connection: Connection, request: SubmitRequest, absenceMax: Duration = Attachment.absenceMax
+        connection: Connection, request: SubmitRequest, absenceMax: Duration = Outage.lengthMax
     ) {
         (self.connection, self.request, self.absenceMax) = (connection, request, absenceMax)
         (path, subject, errorCode) = (APIPaths.tasks, Self.task(request.id), 125)
@@ -48,11 +48,11 @@ struct Submission {
     ///   all the same, the message says how to find out: whoever submits it anew has it run twice.
     func submit<Reply: Decodable>(expecting _: Reply.Type = SubmitReply.self) async throws -> Reply
     {
-        // When an answer was missed for the first time: since then the task may be taken in.
-        var missed: ContinuousClock.Instant?
+        // Once an answer was missed, the task may be taken in.
+        var missed = Outage()
         do {
             return try await reporting(code: errorCode) { try await submit(&missed) }
-        } catch let failure as ClientFailure where missed != nil {
+        } catch let failure as ClientFailure where missed.hasBegun {
             throw ClientFailure(
                 "\(failure.message). The \(subject.noun) may have been accepted; check with: "
                     + subject.look,
@@ -64,7 +64,7 @@ struct Submission {
         ("task", id.map { "client status \($0)" } ?? "client list")
     }
 
-    private func submit<Reply: Decodable>(_ missed: inout ContinuousClock.Instant?) async throws
+    private func submit<Reply: Decodable>(_ missed: inout Outage) async throws
         -> Reply
     {
         var isTold = false
@@ -73,10 +73,8 @@ struct Submission {
                 return try await connection.ask(.POST, path, request, as: Reply.self)
             } catch let error where Connection.isAway(error) {
                 // Where nobody has listened so far, nobody has the task.
-                if missed == nil, (error as? Unreachable)?.isRefused == true { throw error }
-                let first = missed ?? .now
-                missed = first
-                let absence = ContinuousClock.now - first
+                if !missed.hasBegun, (error as? Unreachable)?.isRefused == true { throw error }
+                let absence = missed.noteFailure()
                 guard absence < absenceMax else { throw error }
                 if absence > Attachment.absenceSilent, !isTold {
                     isTold = true

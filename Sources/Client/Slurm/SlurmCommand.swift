@@ -11,7 +11,7 @@ struct SlurmCommand: ParsableCommand {
         discussion: """
             The client provides sbatch, srun, salloc, squeue, sacct, scancel, sinfo and scontrol. \
             Run one as 'client slurm sbatch job.sh', or put them all on PATH with 'client slurm env'. They \
-            use the node in MAGPIE_NODE, or else the daemon on this machine.
+            find their node as other commands do; put --node before the tool's name.
             """,
         subcommands: [SlurmEnvCommand.self])
 }

@@ -53,6 +53,22 @@ enum SlurmTool: String, CaseIterable {
         return (tool, Array(line.dropFirst(3)))
     }
 
+    /// Runs `client -N NODE slurm TOOL …` anew with the node in `MAGPIE_NODE`, which the shell of `salloc`
+    /// inherits.
+    ///
+    /// Behind the tool's name, `-N` is Slurm's own option.
+    static func restartIfNodeIsGiven(_ words: [String]) throws {
+        guard let place = words.prefix(4).firstIndex(where: { Self(rawValue: $0) != nil }),
+            words[..<place].contains("slurm"), let client = LocalPath("/proc/self/exe").resolved,
+            let node = try? CommonOptions.parse(words[..<place].filter { $0 != "slurm" }).node
+        else { return }
+        // An empty variable would mean the local daemon.
+        _ = try Connection(node)
+        var process = JobProcess([client, "slurm"] + words[place...])
+        process.variables["MAGPIE_NODE"] = node
+        try process.replaceOwn()
+    }
+
     /// Runs the tool, and returns its exit code.
     func run(_ words: [String], check: () throws -> Void) async -> Int32 {
         do {

@@ -28,6 +28,10 @@ final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
     /// What arrived before there was a partner.
     private var early: [ByteBuffer] = []
     private var isReadingPaused = false
+    /// Only a socket has options.
+    private let isSocket: Bool
+
+    init(isSocket: Bool = true) { self.isSocket = isSocket }
 
     /// Begins to pass bytes both ways, after sending `greeting` on this connection.
     func join(_ other: SpliceEnd, greeting: ByteBuffer? = nil) {
@@ -41,7 +45,7 @@ final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
 
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
-        guard let options = context.channel.syncOptions else { return }
+        guard isSocket, let options = context.channel.syncOptions else { return }
         let size = Self.bufferSizeBytesMax
         try? options.setOption(.maxMessagesPerRead, value: 1)
         try? options.setOption(

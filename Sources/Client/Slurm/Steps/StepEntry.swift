@@ -18,7 +18,7 @@ enum StepEntry {
         }
         let shared = try await connection.access().sharedDirs ?? []
         let isShared = task.spec?.files == nil
-        let folder = try JobFolder(nil, shared: connection.name.hasPrefix("unix:") ? shared : [])
+        let folder = try JobFolder(nil, shared: connection.isOnThisMachine ? shared : [])
         let own = JobEnvironment(
             export: nil, own: JobEnvironment.ofProcess().variables, isShared: isShared)
         var options = ["--stdin"] + (arguments.has("pty") ? ["--tty"] : [])

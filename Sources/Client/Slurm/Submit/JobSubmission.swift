@@ -66,7 +66,7 @@ struct JobSubmission {
             throw ClientFailure(connection.upgradeAdvice(for: "run Slurm jobs"))
         }
         // Another machine's /home is not this one's, whatever it is called.
-        let shared = connection.name.hasPrefix("unix:") ? folders : []
+        let shared = connection.isOnThisMachine ? folders : []
         let (variables, others) = JobEnvironment.ofProcess()
         for name in others {
             Output.error("\(tool): warning: \(name) is not UTF-8, so not exported")

@@ -1,0 +1,27 @@
+import ControlAPI
+import NIOHTTP1
+
+/// Which cluster a node belongs to, and whom it takes the user for.
+struct NodeIdentity: Sendable {
+    /// `nil` from a node that knows no users.
+    private let user: String?
+    /// The IDs of the members, which are random.
+    ///
+    /// Every release reports them, and none its cluster's ID.
+    private let members: Set<String>
+
+    /// Asks the node.
+    init(of node: Connection) async throws {
+        async let access = node.ask(.GET, APIPaths.access, as: AccessView.self)
+        let all = try await node.ask(.GET, APIPaths.nodes, as: [NodeView].self)
+        members = Set(all.filter { !["left", "evicted"].contains($0.state) }.map(\.id))
+        user = try await access.name
+    }
+
+    /// Why a command that has used the node of `earlier` cannot go on with this one; `nil` if it can.
+    func difference(from earlier: NodeIdentity) -> String? {
+        if members.isDisjoint(with: earlier.members) { return "it belongs to another cluster" }
+        guard user != earlier.user else { return nil }
+        return "it knows you as \(user ?? "nobody"), not as \(earlier.user ?? "nobody")"
+    }
+}

@@ -1,0 +1,52 @@
+import CShims
+import Foundation
+import Glibc
+
+/// ssh has ended before the bridge answered.
+///
+/// ssh has one exit code for all of its own failures, so its words must tell them apart.
+struct SSHFailure: Error {
+    let host: SSHHost
+    /// As a shell gives it.
+    let code: Int32
+    /// The end of what ssh and the host have printed.
+    let said: String
+
+    private static let ownCode: Int32 = 255
+    private static let usageCode: Int32 = 64
+    private static let linesShownMax = 3
+
+    /// Whether sshd has hung up at once, as it does when many log in together (`MaxStartups`).
+    var isTurnedAway: Bool { code == Self.ownCode && said.contains("_exchange_identification") }
+
+    /// The failure in words, with what to do.
+    var unreachable: Unreachable {
+        let lines = said.split(whereSeparator: \.isNewline).suffix(Self.linesShownMax)
+        let login = "ssh \(host.port == nil ? host.description : host.node)"
+        var failure = Unreachable(
+            node: host.node,
+            cause: lines.isEmpty ? "ssh exited with \(code)" : lines.joined(separator: " "),
+            remedy: "Check that this works: \(login) true")
+        switch code {
+        case Int32(magpie_companion_not_started):
+            failure.cause = "cannot run ssh"
+            failure.remedy = "Install OpenSSH's client, and put it on PATH"
+        case SSHBridge.missingCode:
+            failure.cause = "Magpie is not installed there"
+            failure.remedy =
+                "Put its client on the PATH of ssh's commands, or run: client cluster up \(host)"
+        case Self.usageCode:
+            failure.cause = "the client there is older than 0.4.0"
+            failure.remedy = "Upgrade it with: client cluster up \(host)"
+        case 128 + SIGALRM: failure.cause = "the login did not finish"
+        case Self.ownCode
+        where said.contains("Permission denied") || said.contains("Host key verification failed"):
+            failure.needsPrompt = true
+            failure.remedy +=
+                ". ssh can ask for a password or about a host key only at a terminal, when a "
+                + "command starts"
+        default: break
+        }
+        return failure
+    }
+}
