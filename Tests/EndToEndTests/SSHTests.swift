@@ -10,7 +10,7 @@ struct SSHTests {
             try await checkStalledForward(lab)
             try await checkTerminal(lab)
             for (host, words) in [
-                ("bare@one", "Magpie is not installed there"), ("nobody@one", "Permission denied"),
+                ("bare@one", "Magpie is not installed there"), ("stranger@one", "Permission denied"),
                 ("127.0.0.1:1", "Connection refused"),
             ] {
                 let result = try await lab.run("client -N ssh://\(host) list")
@@ -107,8 +107,8 @@ struct SSHTests {
         gate='until test -e /gate/open; do sleep 0.05; done'
         $run --name plain --download result sh -c "seq 5000; $gate; seq 5001 9999; seq 9999 > result" > plain &
         $run --array 0-1 --chunk 1 --keep-order \
-            sh -c "if test {} = 0; then seq 5000; else $gate; seq 5001 9999; fi" > array &
-        { seq 5000; await test -e "$LAB/shared/open"; seq 5001 9999; } | $run -i cat > piped &
+            sh -c "if test \$0 = 0; then seq 5000; else $gate; seq 5001 9999; fi" {} > array &
+        $run -i cat < <(seq 5000; await test -e "$LAB/shared/open"; seq 5001 9999) > piped &
         await grep -qx 5000 plain
         client logs -f plain > logs &
         client wait plain &

@@ -54,7 +54,8 @@ final class SSHProcess: Sendable {
     /// Ends ssh with the signal after which it restores a terminal that it is asking on.
     func stop() {
         state.withLock {
-            if case .running(let id) = $0 { kill(id, SIGALRM) }
+            // With its group, if it leads one: a jump host's ssh may still be connecting.
+            if case .running(let id) = $0, kill(-id, SIGALRM) != 0 { kill(id, SIGALRM) }
             $0 = .ended
         }
     }
