@@ -33,7 +33,7 @@ struct ClientCommand: AsyncParsableCommand {
             WhyCommand.self, KillCommand.self, StatsCommand.self, UsageCommand.self,
             DashboardCommand.self, TopCommand.self,
             ExecCommand.self, ForwardCommand.self, ScheduleCommand.self,
-            HealthCommand.self, SlurmCommand.self, LimitsCommand.self,
+            HealthCommand.self, SlurmCommand.self, LimitsCommand.self, ClusterCommand.self,
             ImageCommand.self, LoginCommand.self, LogoutCommand.self,
         ])
 

@@ -51,7 +51,16 @@ package enum SecretInput {
     ///
     /// - Throws: When the line is not one word of at most `sizeBytesMax`; the terminal is as it was.
     package static func input(prompt: String) throws(Failure) -> String {
-        guard isatty(0) != 0 else { return try token(in: inputLine(), of: "the input") }
+        try token(in: hiddenLine(prompt), of: isatty(0) != 0 ? "the terminal" : "the input")
+    }
+
+    /// The same for a password, which is taken as it is typed; empty if there is none.
+    package static func password(prompt: String) throws(Failure) -> String {
+        try hiddenLine(prompt)?.lines.first?.text ?? ""
+    }
+
+    private static func hiddenLine(_ prompt: String) throws(Failure) -> TextFile? {
+        guard isatty(0) != 0 else { return inputLine() }
         guard tcgetattr(0, &shown) == 0 else {
             throw Failure("could not turn off terminal echo; use --token-file")
         }
@@ -69,7 +78,7 @@ package enum SecretInput {
             FileHandle.standardError.write(Data("\n".utf8))
         }
         FileHandle.standardError.write(Data(prompt.utf8))
-        return try token(in: inputLine(), of: "the terminal")
+        return inputLine()
     }
 
     /// One line of standard input; `nil` when it is too long, or no text.

@@ -30,7 +30,7 @@ struct DaemonCommand: AsyncParsableCommand {
         subcommands: [
             StartCommand.self, JoinCommand.self, TokenCommand.self, APITokenCommand.self,
             LeaveCommand.self, RotateKeyCommand.self, RecoverLockCommand.self, PurgeCommand.self,
-            DoctorCommand.self,
+            DoctorCommand.self, HostCommand.self,
         ])
 
     static func main() async {

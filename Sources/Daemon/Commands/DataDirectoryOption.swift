@@ -35,6 +35,6 @@ struct DataDirectoryOption: ParsableArguments {
         if geteuid() == 0 && RootlessUser.current == nil || ServiceStart.isUnit(environment) {
             return ofService(ServiceFile())
         }
-        return "\(environment["HOME"] ?? "/")/.local/share/magpie"
+        return UserNode(environment).dataDirectory
     }
 }

@@ -55,6 +55,8 @@ struct LocalAPI {
 
     // MARK: The node
 
+    func get(_ path: String) async throws -> Data { try await send(.GET, path) }
+
     func leave() async throws { try await send(.POST, APIPaths.leave) }
 
     func rotateKey() async throws { try await send(.POST, APIPaths.keyRotation) }

@@ -8,6 +8,7 @@ import NIOCore
 import NIOPosix
 import NodeIO
 import Runner
+import Secrets
 
 /// One run of the daemon, from its settings to its end.
 enum Daemon {
@@ -29,6 +30,8 @@ enum Daemon {
         ProcessLimits.allowLockedMemory()
         umask(0o022)
         try settings.service?.checkDirectory(isJoining: join != nil)
+        try DataMarks(directory: settings.dataDirectory)
+            .checkOwner(UserNode(ProcessInfo.processInfo.environment))
         let directory = try DataDirectory(settings.dataDirectory)
         do {
             try await run(settings, join, directory)
@@ -48,6 +51,9 @@ enum Daemon {
         let path = "\(settings.dataDirectory)/state.sqlite"
         if !FileManager.default.fileExists(atPath: path) { try directory.checkRoom() }
         let logger = settings.logOutput.logger(level: settings.logLevel)
+        if let warning = DataMarks(directory: settings.dataDirectory).leave() {
+            logger.warning("\(warning)")
+        }
         let images = try openImages(settings)
         for notice in images.notices { logger.warning("\(notice)") }
         for warning in settings.service?.warnings ?? [] { logger.warning("\(warning)") }

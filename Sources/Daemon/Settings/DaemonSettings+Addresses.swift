@@ -38,7 +38,7 @@ extension DaemonSettings {
         return found
     }
 
-    private static func hostAndPort(
+    static func hostAndPort(
         _ text: String, option: String
     ) throws -> (host: String, port: UInt16?) {
         let malformed = StartFailure("\(option) \(text): expected HOST:PORT")

@@ -125,6 +125,7 @@ struct DataDirectory: ~Copyable {
             "machine-boot", "machine-boot.new",
         ]
         return own.contains(name) || name.hasPrefix("state.sqlite")
+            || DataMarks.names.contains(name)
     }
 
     /// Refuses a directory whose disk has too little room for a node to begin its life there.

@@ -1,0 +1,37 @@
+/// What identifies a portable build: the line `VERSION COMMIT_TIME CONTENT_HASH` of its file `BUILD`.
+package struct BuildStamp: Codable, Hashable, Sendable, CustomStringConvertible {
+    private let version: String
+    private let time: UInt64
+    private let hash: String
+
+    /// How many characters of the hash a name has.
+    private static let hashSizeShown = 12
+
+    /// A build of which only the version is known; no build of that version is older.
+    package init(version: String) { (self.version, time, hash) = (version, 0, "") }
+
+    /// Reads such a line, or a version alone.
+    package init?(line: String) {
+        let words = line.split(whereSeparator: \.isWhitespace).map(String.init)
+        guard words.joined().allSatisfy({ $0.isASCII && ($0.isHexDigit || $0 == ".") }),
+            words.first?.first?.isNumber == true,
+            let time = words.count == 1 ? 0 : words.count == 3 ? UInt64(words[1]) : nil
+        else { return nil }
+        (version, self.time, hash) = (words[0], time, words.count == 3 ? words[2] : "")
+    }
+
+    /// What `init(line:)` reads.
+    package var line: String { hash.isEmpty ? version : "\(version) \(time) \(hash)" }
+
+    /// The build's name, which its folder on a host has too.
+    package var description: String {
+        hash.isEmpty ? version : "\(version)-\(hash.prefix(Self.hashSizeShown))"
+    }
+
+    /// Compares versions, then commit times; two builds of one commit may replace each other.
+    package func isOlder(than other: BuildStamp) -> Bool {
+        order.lexicographicallyPrecedes(other.order)
+    }
+
+    private var order: [UInt64] { version.split(separator: ".").map { UInt64($0) ?? 0 } + [time] }
+}

@@ -1,0 +1,81 @@
+import ArgumentParser
+import CShims
+import ControlAPI
+import Foundation
+import Model
+import NodeIO
+import Runner
+
+/// The daemon on this machine that has a data directory open, however it was started.
+struct DaemonProcess {
+    let id: pid_t
+    private let directory: String
+
+    /// How long a daemon gets to act on a signal, as in the unit.
+    private static let stopTimeMax: Duration = .seconds(30)
+
+    /// The number in the lock file may be stale, or another machine's: the process must hold the file.
+    init?(using directory: String) {
+        let lock = Files.realPath("\(directory)/lock")
+        guard let id = Files.text(lock).flatMap({ pid_t($0) }),
+            Files.names(in: "/proc/\(id)/fd").contains(where: {
+                Self.target(of: "/proc/\(id)/fd/\($0)") == lock
+            })
+        else { return nil }
+        (self.id, self.directory) = (id, directory)
+    }
+
+    /// The folders of all running programs that this user may look at.
+    static func programFolders() -> Set<String> {
+        Set(Files.names(in: "/proc").compactMap { pid_t($0) }.map(folder(of:)))
+    }
+
+    /// The folder of its program.
+    var folder: String { Self.folder(of: id) }
+
+    /// The options that it was started with.
+    func options() throws -> OptionTexts {
+        var words = Array(strings("cmdline").dropFirst())
+        // The daemon has overwritten the token.
+        words.removeAll { $0 == "--token" || $0.hasPrefix("--token=") }
+        let command = try? DaemonCommand.parseAsRoot(words)
+        guard
+            let arguments = (command as? StartCommand)?.arguments
+                ?? (command as? JoinCommand)?.arguments
+        else {
+            throw StartFailure(
+                "process \(id) uses \(directory), with options that this build cannot read; stop it")
+        }
+        let variables = Dictionary(strings("environ").compactMap(\.keyAndValue)) { $1 }
+        let folder = Files.realPath("/proc/\(id)/cwd")
+        return try StoredOptions.effective(
+            variables, given: arguments.given, in: folder == "/" ? "" : folder)
+    }
+
+    /// Ends the daemon; its tasks run on.
+    func stop() throws {
+        var ended = pollfd(fd: magpie_pidfd_open(id), events: Int16(POLLIN), revents: 0)
+        guard ended.fd >= 0 else { return }
+        defer { close(ended.fd) }
+        for signal in [SIGTERM, SIGKILL] {
+            kill(id, signal)
+            kill(id, SIGCONT)
+            if poll(&ended, 1, Int32(Self.stopTimeMax / .milliseconds(1))) > 0 { return }
+        }
+        throw StartFailure("the daemon (process \(id)) does not stop; check the host's disk")
+    }
+
+    private func strings(_ file: String) -> [String] {
+        (Files.read("/proc/\(id)/\(file)") ?? []).split(separator: 0).map {
+            String(decoding: $0, as: UTF8.self)
+        }
+    }
+
+    private static func folder(of id: pid_t) -> String {
+        ((target(of: "/proc/\(id)/exe") ?? "") as NSString).deletingLastPathComponent
+    }
+
+    private static func target(of link: String) -> String? {
+        try? FileManager.default.destinationOfSymbolicLink(atPath: link)
+    }
+}

@@ -1,0 +1,182 @@
+import ControlAPI
+import Foundation
+import NodeIO
+import Runner
+import Secrets
+
+/// Answers the requests of one `client cluster` command about this host's node.
+struct HostAgent {
+    private let layout: HostLayout
+    private let login: HostLogin
+    /// What the first `inspect` has found.
+    private var inspection: (choices: NodeChoices, fitness: HostFitness)?
+    /// The name of the join token that was made.
+    private var invitation: String?
+
+    /// How long another run's agent may need to finish a change and roll it back.
+    private static let lockTimeMax: Duration = .seconds(150)
+    private static let tokenLifetime = "15m"
+
+    init(layout: HostLayout, login: HostLogin) { (self.layout, self.login) = (layout, login) }
+
+    static func cause(_ error: any Error) -> String {
+        (error as? StartFailure)?.message ?? "\(error)"
+    }
+
+    mutating func answer(_ request: HostRequest) async -> HostReply {
+        var reply = HostReply()
+        do {
+            switch request {
+            case .check(let option, let values): try OptionCheck.check(option, values)
+            case .lock: reply.notes = try await lock()
+            case .inspect(let changes):
+                let choices = try NodeChoices(changes, layout: layout, login: login)
+                let fitness =
+                    inspection?.fitness
+                    ?? HostFitness(choices.wanted, directory: choices.node.directory)
+                inspection = (choices, fitness)
+                reply.report = try await report()
+            case .invite(let count): reply.entry = try await invite(count)
+            case .revokeInvitation:
+                if let invitation { try await choices.node.api.revokeToken(invitation) }
+            case .start(let entry):
+                try await start(entry, &reply.notes)
+                reply.report = try await report()
+            case .stop(let leaves): try await stop(leaves: leaves)
+            case .delete: reply.notes = try delete()
+            }
+        } catch {
+            reply.failure = Self.cause(error)
+        }
+        return reply
+    }
+
+    private var choices: NodeChoices {
+        get throws {
+            guard let inspection else { throw StartFailure("the host was not inspected") }
+            return inspection.choices
+        }
+    }
+
+    private var group: UserGroup { UserGroup(layout: layout, user: login.user) }
+    private var daemon: String { "\(DataMarks.programFolder)/daemon" }
+
+    private func lock() async throws -> [String] {
+        try Files.makeDirectory(layout.own, mode: 0o755)
+        let descriptor = open("\(layout.own)/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { throw HostLayout.failure(to: "write to \(layout.own)") }
+        let deadline = ContinuousClock.now + Self.lockTimeMax
+        // Some network file systems have no locks at all.
+        while flock(descriptor, LOCK_EX | LOCK_NB) != 0, errno == EWOULDBLOCK {
+            guard ContinuousClock.now < deadline else {
+                throw StartFailure("another 'client cluster' is at work here; try again after it")
+            }
+            try await Task.sleep(for: .milliseconds(100))
+        }
+        NodeLaunch(layout: layout).clear()
+        return StoredOptions(path: layout.optionsFile).rollBack()
+            ? ["an earlier run was cut short; restored the options from before it"] : []
+    }
+
+    private func report() async throws -> HostReport {
+        let (choices, service) = (try choices, layout.service)
+        let process = choices.node.process
+        var report = HostReport()
+        try await choices.node.describe(in: &report)
+        inspection?.fitness.describe(in: &report)
+        report.otherNodes = choices.otherNodes(layout)
+        report.isManaged = Files.exists(layout.build)
+        report.isCurrent =
+            process.map { $0.folder == DataMarks.programFolder && service.isInCharge(of: $0) }
+            ?? false
+        report.changes = StoredOptions.changes(
+            from: try process?.options() ?? choices.former, to: choices.wanted)
+        report.service = service.starter
+        if report.isRunning { report.remedies += remedies(report, choices.wanted) }
+        return report
+    }
+
+    private func remedies(_ report: HostReport, _ options: OptionTexts) -> [String] {
+        var remedies: [String] = []
+        if layout.hasSystemd, !layout.isRoot, report.service != "systemd" {
+            remedies.append(
+                "logouts and reboots: systemd may stop the node, and does not start it; have root "
+                    + "run 'loginctl enable-linger \(login.user)', then run 'up' again")
+        } else if report.service == nil {
+            remedies.append(
+                "reboots: nothing starts the node; run 'up' after each, or install cron and run "
+                    + "'up' once")
+        }
+        if report.dataDirectory == NodeChoices.scratchDirectory {
+            remedies.append(
+                "data: the home folder is on the network, so the node uses \(report.dataDirectory), "
+                    + "which the host may clean; if there is a better local folder, set data-dir")
+        }
+        if let name = options["user-group"]?.last, layout.isRoot, !group.admits(to: name) {
+            remedies.append("access: to submit tasks, run 'sudo gpasswd -a \(login.user) \(name)'")
+        }
+        return remedies
+    }
+
+    private mutating func invite(_ count: Int) async throws -> HostEntry {
+        let made = try await choices.node.api.token(lifetime: Self.tokenLifetime, uses: Int64(count))
+        invitation = made.name
+        guard let seed = try await report().node?.address else {
+            throw StartFailure("the daemon does not answer")
+        }
+        return .join(seed: seed, token: made.token)
+    }
+
+    private func start(_ entry: HostEntry, _ notes: inout [String]) async throws {
+        let (choices, before) = (try choices, try await report())
+        let former = choices.node.process?.folder
+        notes += try layout.linger()
+        if layout.isRoot, choices.wanted["user-group"] == [UserGroup.name] {
+            notes += try group.prepare()
+        }
+        var change = NodeChange(layout: layout, choices: choices)
+        try await change.apply(entry, known: before.node?.problems ?? [], notes: &notes)
+        guard !before.isManaged, before.cluster != nil else { return }
+        notes.append(
+            former.map {
+                "the node no longer runs from \($0); uninstall that, and use \(layout.programs)/current"
+            } ?? "the node was not running, so it has only the options in \(layout.optionsFile)")
+    }
+
+    private func stop(leaves: Bool) async throws {
+        let node = try choices.node
+        // A daemon that was started by hand takes its flags with it.
+        if node.process != nil { try StoredOptions(path: layout.optionsFile).write(choices.former) }
+        if leaves { try await node.api.leave() }
+        try layout.service.disable()
+        var change = NodeChange(layout: layout, choices: try choices)
+        try change.stopDaemon()
+        if Files.exists("\(node.directory)/layers"), node.hasState {
+            try HostTool.run([daemon, "purge", "--data-dir=\(node.directory)"])
+        }
+    }
+
+    private func delete() throws -> [String] {
+        let (options, directory) = try (choices.former, choices.node.directory)
+        var notes: [String] = []
+        if ["state.sqlite", "node.key"].contains(where: { Files.exists("\(directory)/\($0)") }) {
+            let spared = ["allow-volume", "shared-dir", "rootfs"].flatMap { options[$0] ?? [] }
+            try HostTool.run([daemon, "host", "erase", "--", directory] + spared)
+        }
+        if let other = Files.names(in: directory).min() {
+            notes.append("kept \(directory) for what is not the node's, such as \(other)")
+        }
+        layout.service.remove()
+        try group.remove()
+        if layout.hasMade(.linger) {
+            HostTool.succeeds(["loginctl", "--no-ask-password", "disable-linger"])
+        }
+        unlink(layout.optionsFile)
+        let folders =
+            layout.isRoot
+            ? [ServiceFile.usualDirectory, "/run/magpie"]
+            : [layout.user.hostDirectory, layout.user.hostDirectories, NodeChoices.scratchDirectory]
+        for folder in folders { rmdir(folder) }
+        return notes
+    }
+}

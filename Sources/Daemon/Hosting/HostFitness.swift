@@ -1,0 +1,52 @@
+import ControlAPI
+import FileTrees
+import Foundation
+import NodeIO
+import Runner
+
+/// Whether a node can run on this host with some options, and what it would not enforce.
+struct HostFitness {
+    private var obstacle: String?
+    private var findings: [Doctor.Finding] = []
+
+    /// Checks the options, and has `daemon doctor` run a container with them.
+    init(_ options: OptionTexts, directory: String) {
+        do {
+            var checked = options
+            // The group is made only when the node starts.
+            if geteuid() == 0, options["user-group"] == [UserGroup.name] {
+                checked["user-group"] = ["0"]
+            }
+            let settings = try DaemonSettings(checked)
+            guard settings.takesTasks else { return }
+            let flags = ["runtime", "resource", "cdi-dir"].flatMap { name in
+                (options[name] ?? []).map { "--\(name)=\($0)" }
+            }
+            let doctor = try HostTool.attempt(
+                ["\(DataMarks.programFolder)/daemon", "doctor", "--output=json"]
+                    + ["--data-dir=\(directory)"] + flags)
+            findings = HostLine.decode(String(decoding: doctor.output, as: UTF8.self)) ?? []
+            if doctor.code != 0 {
+                obstacle =
+                    findings.first { $0.level == .error }.map(Self.sentence)
+                    ?? "'daemon doctor' failed: \(doctor.errors.joined(separator: " "))"
+            }
+        } catch {
+            obstacle = HostAgent.cause(error)
+        }
+    }
+
+    func describe(in report: inout HostReport) {
+        report.obstacle = obstacle
+        report.enforced = ["cpu", "memory", "pids", "swap", "disk"].filter { limit in
+            findings.contains { $0.subject == "\(limit) limits" && $0.level == .ok }
+        }
+        // `up` may have seen to lingering since, and has its own remedy for it.
+        report.remedies += findings.filter { $0.level == .warning && $0.subject != "logging out" }
+            .map(Self.sentence)
+    }
+
+    private static func sentence(_ finding: Doctor.Finding) -> String {
+        "\(finding.subject): \(finding.message)"
+    }
+}

@@ -1,0 +1,48 @@
+import Foundation
+import NodeIO
+import Runner
+import Secrets
+
+/// Where `client cluster up` keeps its files on this host.
+struct HostLayout {
+    let isRoot = geteuid() == 0
+    let host = HostIdentity()
+    let user = UserNode(ProcessInfo.processInfo.environment)
+
+    /// Holds `builds`, `current` and `hosts`; hosts with one home folder share it.
+    var programs: String { isRoot ? "/opt/magpie" : user.programs }
+    /// What belongs to this host alone.
+    var own: String { "\(programs)/hosts/\(isRoot ? "local" : host.name)" }
+    /// A link to the build that this host's node runs.
+    var build: String { "\(own)/build" }
+    var optionsFile: String { isRoot ? ServiceFile.path : user.optionsFile }
+    /// The daemon's output where systemd does not take it.
+    var log: String { "\(own)/daemon.log" }
+    /// The command that runs the node.
+    var serve: [String] { ["\(build)/daemon", "host", "serve"] }
+
+    /// Something outside these folders that was made for the node, and goes with it.
+    enum Addition: String {
+        case group, linger
+    }
+
+    func note(_ addition: Addition) throws { try Self.write("", to: "\(own)/made-\(addition)") }
+
+    func hasMade(_ addition: Addition) -> Bool { Files.exists("\(own)/made-\(addition)") }
+
+    /// Replaces a file in one step, and makes its folder.
+    static func write(_ text: String, to path: String, mode: mode_t = 0o600) throws {
+        try Files.makeDirectory((path as NSString).deletingLastPathComponent, mode: 0o755)
+        do {
+            try DataDirectory.write(Array(text.utf8), to: path)
+        } catch {
+            throw failure(to: "write \(path)")
+        }
+        chmod(path, mode)
+    }
+
+    /// The failure of the last system call.
+    static func failure(to action: String) -> StartFailure {
+        StartFailure("could not \(action): \(String(cString: strerror(errno)))")
+    }
+}

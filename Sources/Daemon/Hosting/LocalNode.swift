@@ -1,0 +1,75 @@
+import ControlAPI
+import Foundation
+import Gossip
+import Model
+import NodeIO
+import Runner
+
+/// What a data directory and its daemon say about their node.
+struct LocalNode {
+    let directory: String
+
+    /// A daemon that takes longer to answer counts as hung.
+    private static let answerTimeMax: Duration = .seconds(10)
+
+    var api: LocalAPI { LocalAPI(dataDirectory: directory) }
+    var process: DaemonProcess? { DaemonProcess(using: directory) }
+    var hasState: Bool { Files.exists("\(directory)/state.sqlite") }
+
+    /// `nil` unless the node has become a member of a cluster.
+    func identity() throws -> StoredIdentity? {
+        guard hasState else { return nil }
+        let keys = KeyFiles(path: directory)
+        guard !keys.areMissing else {
+            throw StartFailure("\(directory) has lost node.key; restore it, or delete the directory")
+        }
+        return try StoredIdentity(
+            DurableStore.peek(at: .identity, path: "\(directory)/state.sqlite"),
+            of: NodeKey(seed: keys.seed()))
+    }
+
+    /// Fills in who the node is, and what its daemon sees.
+    func describe(in report: inout HostReport) async throws {
+        report.dataDirectory = directory
+        report.isRunning = process != nil
+        report.members = await read(APIPaths.nodes).flatMap(HostLine.decode) ?? []
+        report.health = await read(APIPaths.clusterHealth).flatMap(HostLine.decode)
+        let identity = try identity()
+        report.cluster = identity?.cluster.description
+        report.nodeID = identity?.node.description
+        report.build =
+            DataMarks(directory: directory).build
+            ?? report.node.map { BuildStamp(version: $0.version) }
+    }
+
+    /// Why a node that has just started is not healthy yet; `known` problems do not count.
+    func ailment(needsQuorum: Bool, known: [String]) async throws -> String? {
+        guard let metrics = await read(APIPaths.metrics)?.split(separator: "\n") else {
+            return "the daemon does not answer"
+        }
+        var report = HostReport()
+        try await describe(in: &report)
+        guard let node = report.node else { return "it has not become a member" }
+        guard needsQuorum else { return nil }
+        // Its disk makes a restarted node believe in its peers; a renewed lease proves them.
+        let lacksLease = node.eligible && metrics.contains("magpie_leases_extended_total 0")
+        guard report.hasQuorum, !lacksLease, report.members.contains(where: \.leader) else {
+            return "it does not reach the other nodes, or they do not reach \(node.address)"
+        }
+        return node.problems?.first { !known.contains($0) }.map { code in
+            report.health?.findings.first { $0.code == code }?.message ?? code
+        }
+    }
+
+    private func read(_ path: String) async -> String? {
+        await withTaskGroup(of: Data?.self) { group in
+            group.addTask { try? await api.get(path) }
+            group.addTask {
+                try? await Task.sleep(for: Self.answerTimeMax)
+                return nil
+            }
+            defer { group.cancelAll() }
+            return await group.next()?.map { String(decoding: $0, as: UTF8.self) }
+        }
+    }
+}

@@ -1,0 +1,99 @@
+import ControlAPI
+import Foundation
+import NodeIO
+import Runner
+import Secrets
+
+/// One start of a host's node with this build and the wanted options, or else with its former ones.
+struct NodeChange {
+    private let layout: HostLayout
+    private let choices: NodeChoices
+    private var service: any NodeService
+    private let stored: StoredOptions
+
+    /// How long a node gets to become healthy: longer than a lease of the profile `wan`.
+    private static let settleTimeMax: Duration = .seconds(60)
+    private static let pollInterval: Duration = .milliseconds(100)
+
+    init(layout: HostLayout, choices: NodeChoices) {
+        (self.layout, self.choices, service) = (layout, choices, layout.service)
+        stored = StoredOptions(path: layout.optionsFile)
+    }
+
+    /// `known` are the problems that the node has had before.
+    mutating func apply(_ entry: HostEntry, known: [String], notes: inout [String]) async throws {
+        let builds = BuildFolders(layout: layout)
+        try NodeChoices.checkScratch(choices.node.directory, making: true)
+        try stored.write(choices.former)
+        try builds.select()
+        notes += try service.install()
+        try stored.beginChange()
+        do {
+            try stored.write(choices.wanted)
+            // A new node has nothing to go back to, and its data must be found after a crash.
+            if !entry.isResuming { stored.commitChange() }
+            try await restart(entry, known)
+        } catch {
+            throw StartFailure(HostAgent.cause(error) + (try await undo(entry, known)))
+        }
+        stored.commitChange()
+        try service.enable()
+        builds.prune()
+    }
+
+    /// Stops the daemon, whoever has started it; its tasks run on.
+    mutating func stopDaemon() throws {
+        try choices.node.process?.stop()
+        try service.stop()
+    }
+
+    /// Returns what has become of the node. Its build stays, since that has opened the data.
+    private mutating func undo(_ entry: HostEntry, _ known: [String]) async throws -> String {
+        guard entry.isResuming else {
+            try stopDaemon()
+            // Only the place of its own data stays, where `down` will look for it.
+            var options = choices.former
+            if HostIdentity(owning: choices.node.directory) == layout.host {
+                options["data-dir"] = choices.wanted["data-dir"]
+            }
+            try stored.write(options)
+            guard case .join(let seed, _) = entry else { return "" }
+            return "; to join, it must reach \(seed) by TCP and UDP"
+        }
+        stored.rollBack()
+        guard choices.former != choices.wanted else { return "" }
+        do {
+            try await restart(entry, known)
+            try service.enable()
+            return "; it runs with its former options again"
+        } catch {
+            return "; it has its former options back, but \(HostAgent.cause(error))"
+        }
+    }
+
+    private mutating func restart(_ entry: HostEntry, _ known: [String]) async throws {
+        let launch = NodeLaunch(layout: layout)
+        defer { launch.clear() }
+        try stopDaemon()
+        if !entry.isResuming { try launch.prepare(entry) }
+        try service.start()
+        let deadline = ContinuousClock.now + Self.settleTimeMax
+        while let ailment = try await choices.node.ailment(
+            needsQuorum: entry != .resume(needsQuorum: false), known: known)
+        {
+            guard service.isAlive else { throw StartFailure("it has exited: \(service.lastWords)") }
+            guard ContinuousClock.now < deadline else {
+                throw StartFailure("it is unhealthy: \(ailment)")
+            }
+            try await Task.sleep(for: Self.pollInterval)
+        }
+        guard choices.node.process?.folder == DataMarks.programFolder else {
+            throw StartFailure(
+                "something has started another daemon; remove the unit or override that runs it")
+        }
+    }
+}
+
+extension HostEntry {
+    fileprivate var isResuming: Bool { if case .resume = self { true } else { false } }
+}

@@ -1,0 +1,108 @@
+import ControlAPI
+import Foundation
+import Model
+import NodeIO
+import Runner
+import Secrets
+
+/// Works out which node is this host's, and which options it has and is to have.
+struct NodeChoices {
+    let node: LocalNode
+    /// The options that the node has, and gets back if the wanted ones fail.
+    let former: OptionTexts
+    let wanted: OptionTexts
+
+    /// What `stat -f` calls the file systems that cannot hold a container's writable layer.
+    private static let remoteKinds = [
+        "nfs", "lustre", "gpfs", "ceph", "cifs", "smb", "afs", "fuse", "fhgfs", "panfs",
+    ]
+    /// Where a rootless node's data goes when the home folder is on one of those.
+    static let scratchDirectory = "/var/tmp/magpie-\(geteuid())"
+
+    init(_ changes: OptionTexts, layout: HostLayout, login: HostLogin) throws {
+        var former = try StoredOptions(path: layout.optionsFile).read()
+        node = try Self.node(stored: former["data-dir"]?.last, changes["data-dir"]?.last, layout)
+        let isManaged = Files.exists(layout.build)
+        if let process = node.process,
+            !isManaged || !process.folder.hasPrefix(Files.realPath(layout.programs) + "/builds/")
+        {
+            former.merge(try process.options()) { $1 }
+        }
+        var wanted = former
+        let isNew = (try? node.identity()) == nil
+        if layout.isRoot, isNew || !isManaged, wanted["user-group"] == nil {
+            wanted["user-group"] = [UserGroup.name]
+        }
+        wanted = wanted.merging(changes) { $1 }.filter { !$0.value.isEmpty }
+        if isNew, wanted["advertise"] == nil, wanted["bind"] == nil, login.address.contains("."),
+            DaemonSettings.ownAddress(towards: nil, isIPv6: false).first == 127
+        {
+            // Without a default route, a daemon knows no better address than loopback.
+            wanted["advertise"] = ["\(login.address):0"]
+        }
+        if former["data-dir"] != nil || node.directory != ServiceFile.usualDirectory {
+            wanted["data-dir"] = [node.directory]
+            if !isNew { former["data-dir"] = [node.directory] }
+        }
+        (self.former, self.wanted) = (former, wanted)
+    }
+
+    /// The data directories of the other nodes that this host can see.
+    func otherNodes(_ layout: HostLayout) -> [String] {
+        let (hosts, named) = ("\(layout.programs)/hosts", layout.user.hostDirectories)
+        let near =
+            layout.isRoot
+            ? [ServiceFile.usualDirectory]
+            : [layout.user.usualDirectory] + Files.names(in: named).map { "\(named)/\($0)" }
+        let far = Files.names(in: hosts).map { "\(hosts)/\($0)" }.filter {
+            $0 != layout.own && ServiceFile(path: "\($0)/options").path(for: "data-dir") != nil
+        }
+        return near.filter { $0 != node.directory && LocalNode(directory: $0).hasState } + far
+    }
+
+    /// Makes sure that nobody else has made the folder in `/var/tmp`.
+    static func checkScratch(_ directory: String, making: Bool = false) throws {
+        guard directory == scratchDirectory else { return }
+        if making { mkdir(directory, 0o700) }
+        var status = stat()
+        guard lstat(directory, &status) == 0, status.st_uid != geteuid() else { return }
+        throw StartFailure("\(directory) belongs to another user; set data-dir")
+    }
+
+    private static func node(stored: String?, _ wanted: String?, _ layout: HostLayout) throws
+        -> LocalNode
+    {
+        let present = LocalNode(directory: stored ?? defaultDirectory(layout))
+        var node = present
+        if let wanted, Files.realPath(wanted) != Files.realPath(present.directory) {
+            guard try present.identity() == nil else {
+                throw StartFailure(
+                    "its node is in \(present.directory), not in \(wanted); to move it, run 'client "
+                        + "cluster down' for this host, and move the directory")
+            }
+            node = LocalNode(directory: wanted)
+        }
+        try checkScratch(node.directory)
+        if let owner = HostIdentity(owning: node.directory), owner.name != layout.host.name,
+            node.directory != stored && node.directory != ServiceFile.usualDirectory
+                || owner.isStranger(to: layout.host)
+        {
+            throw StartFailure(
+                "\(node.directory) holds the node of the host \(owner.name); give each host its own "
+                    + "data-dir, or if the node has moved here, remove its node.host")
+        }
+        return node
+    }
+
+    private static func defaultDirectory(_ layout: HostLayout) -> String {
+        guard !layout.isRoot else { return ServiceFile.usualDirectory }
+        let found = layout.user.dataDirectory
+        if HostIdentity(owning: found)?.name == layout.host.name || DaemonProcess(using: found) != nil
+        {
+            return found
+        }
+        let kind = (try? HostTool.run(["stat", "-f", "-c", "%T", layout.programs])) ?? ""
+        return remoteKinds.contains(where: kind.hasPrefix)
+            ? scratchDirectory : layout.user.hostDirectory
+    }
+}

@@ -1,0 +1,68 @@
+import ControlAPI
+import Foundation
+import NodeIO
+import Runner
+import Secrets
+
+/// Turns `daemon host serve` into `daemon start` or `daemon join`.
+///
+/// Unlike `daemon start`, it bootstraps a cluster only when `up` has just asked for that, and so never
+/// because a join was cut short or a disk is not mounted.
+struct NodeLaunch {
+    let layout: HostLayout
+
+    private var entryFile: String { "\(layout.own)/entry" }
+    private var tokenFile: String { "\(layout.own)/token" }
+
+    /// Says how the next start, and only that, enters the cluster.
+    func prepare(_ entry: HostEntry) throws {
+        try HostLayout.write(HostLine.encode(entry), to: entryFile)
+    }
+
+    func clear() {
+        unlink(entryFile)
+        unlink(tokenFile)
+    }
+
+    func becomeDaemon() throws {
+        let file = ServiceFile(path: layout.optionsFile)
+        for name in StoredOptions.clearEnvironment() where file.variables[name] == nil {
+            StandardError.line("daemon: ignoring \(name); set it in \(layout.optionsFile)")
+        }
+        setenv("PATH", HostTool.searchPath, 1)
+        for (name, value) in file.variables { setenv(name, value, 1) }
+        let directory = DataDirectoryOption.path(nil)
+        let words = ["\(DataMarks.programFolder)/daemon"] + (try arguments(directory))
+        chdir("/")
+        // systemd-tmpfiles spares a folder in /var/tmp while it is locked.
+        flock(open(directory, O_RDONLY), LOCK_SH | LOCK_NB)
+        var none = sigset_t()
+        sigemptyset(&none)
+        pthread_sigmask(SIG_SETMASK, &none, nil)
+        execv(words[0], words.map { strdup($0) } + [nil])
+        throw HostLayout.failure(to: "run \(words[0])")
+    }
+
+    private func arguments(_ directory: String) throws -> [String] {
+        if let newest = DataMarks(directory: directory).build,
+            DataMarks.ownBuild.isOlder(than: newest)
+        {
+            throw StartFailure(
+                "the newer build \(newest) has opened \(directory); run its 'client cluster up'")
+        }
+        let entry: HostEntry? = Files.text(entryFile).flatMap(HostLine.decode)
+        clear()
+        switch entry {
+        case .found: return ["start"]
+        case .join(let seed, let token):
+            try HostLayout.write(token, to: tokenFile)
+            return ["join", "--token-file", tokenFile, "--", seed]
+        case .resume, nil:
+            // The daemon repairs or explains a database that cannot be read.
+            let isEmpty = try? LocalNode(directory: directory).identity() == nil
+            guard isEmpty == true else { return ["start"] }
+            throw StartFailure(
+                "\(directory) holds no node; mount its disk, or run 'client cluster up' again")
+        }
+    }
+}

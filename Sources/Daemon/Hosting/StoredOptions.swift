@@ -1,0 +1,90 @@
+import Foundation
+import NodeIO
+import Runner
+import Secrets
+
+/// The options of a host's node, in the environment file that the packaged unit reads too.
+struct StoredOptions {
+    let path: String
+
+    /// Holds the file's content from before a change, until the node has proved healthy.
+    private var former: String { "\(path).former" }
+
+    static func variable(for option: String) -> String {
+        "MAGPIE_" + option.uppercased().replacing("-", with: "_")
+    }
+
+    /// Removes all options from this process's environment, and returns their variables' names.
+    static func clearEnvironment() -> [String] {
+        DaemonOptionTable.flags.map { variable(for: $0.name) }
+            .filter { getenv($0) != nil && unsetenv($0) == 0 }
+    }
+
+    /// What a daemon in `folder` makes of these variables and flags, without any join token.
+    static func effective(
+        _ variables: [String: String], given: OptionTexts = [:], in folder: String = ""
+    ) throws -> OptionTexts {
+        func absolute(_ path: String) -> String { path.hasPrefix("/") ? path : "\(folder)/\(path)" }
+        let files = given["config"] ?? [variables["MAGPIE_CONFIG"] ?? ""].filter { !$0.isEmpty }
+        var values = try DaemonSettings.files(files.map(absolute))
+            .merging(DaemonSettings.environment(variables)) { $1 }.merging(given) { $1 }
+        for name in OptionCheck.reserved { values[name] = nil }
+        for name in ["data-dir", "api-cert", "api-key"] {
+            values[name] = values[name]?.map(absolute)
+        }
+        for flag in DaemonOptionTable.flags where flag.form != .repeatable {
+            values[flag.name] = values[flag.name]?.suffix(1)
+        }
+        return values
+    }
+
+    /// The options that make `new` of `old`.
+    static func changes(from old: OptionTexts, to new: OptionTexts) -> OptionTexts {
+        old.mapValues { _ in [] }.merging(new) { $1 }.filter { old[$0.key] ?? [] != $0.value }
+    }
+
+    func read() throws -> OptionTexts { try Self.effective(ServiceFile(path: path).variables) }
+
+    /// Rewrites the lines of those options that differ; comments and other variables stay.
+    func write(_ options: OptionTexts) throws {
+        let changes = Self.changes(from: try read(), to: options)
+        guard !changes.isEmpty else { return }
+        let names = Set(changes.keys.map(Self.variable))
+        var (isContinued, isDropped) = (false, false)
+        var lines = try lines().filter { line in
+            let words = line.prefix { $0 != "=" }.split(whereSeparator: \.isWhitespace)
+            let name = words.first { $0 != "export" } ?? ""
+            if !isContinued { isDropped = names.contains(String(name)) }
+            isContinued = line.hasSuffix("\\") && !name.hasPrefix("#")
+            return !isDropped
+        }
+        for (name, values) in changes.sorted(by: { $0.key < $1.key }) where !values.isEmpty {
+            let value = values.joined(separator: ",").replacing(/["\\`$]/) { "\\\($0.output)" }
+            lines.append("\(Self.variable(for: name))=\"\(value)\"")
+        }
+        try save(lines, to: Files.realPath(path))
+        guard let stuck = Self.changes(from: try read(), to: options).keys.min() else { return }
+        throw StartFailure(
+            "\(path) cannot hold this value of \(stuck); change it in the file that MAGPIE_CONFIG "
+                + "names there")
+    }
+
+    func beginChange() throws { try save(lines(), to: former) }
+
+    func commitChange() { unlink(former) }
+
+    /// Returns whether a change was under way.
+    @discardableResult
+    func rollBack() -> Bool { rename(former, Files.realPath(path)) == 0 }
+
+    private func lines() throws -> [String] {
+        Files.exists(path) ? try TextFile(path: path).lines.map(\.text) : []
+    }
+
+    /// Users' clients read root's file to find their socket, unless its owner has closed it.
+    private func save(_ lines: [String], to target: String) throws {
+        var status = stat()
+        let mode = stat(path, &status) == 0 ? status.st_mode & 0o777 : 0o644
+        try HostLayout.write(lines.map { "\($0)\n" }.joined(), to: target, mode: mode)
+    }
+}

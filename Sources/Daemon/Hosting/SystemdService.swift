@@ -1,0 +1,102 @@
+import Foundation
+import NodeIO
+import Runner
+
+/// The node as a unit of the system, or of a user who lingers.
+struct SystemdService: NodeService {
+    let layout: HostLayout
+
+    private static let heading =
+        "# Written by 'client cluster up', which replaces it. To change it, use 'systemctl edit'."
+    /// What only the system's manager can do or has.
+    private static let systemKeys = [
+        "Wants", "After", "EnvironmentFile", "StateDirectory", "StateDirectoryMode", "LimitNOFILE",
+        "LimitMEMLOCK", "OOMScoreAdjust",
+    ]
+
+    /// Root's unit takes the place of the package's. Users' units may lie in a shared home folder.
+    private var name: String {
+        layout.isRoot ? "magpie.service" : "magpie-\(layout.host.name).service"
+    }
+    private var folder: String {
+        layout.isRoot ? "/etc/systemd/system" : "\(NSHomeDirectory())/.config/systemd/user"
+    }
+    private var path: String { "\(folder)/\(name)" }
+    private var systemctl: [String] { layout.isRoot ? ["systemctl"] : ["systemctl", "--user"] }
+
+    /// Adapts the packaged unit; `host` makes it a user's unit that runs only there.
+    static func unit(from packaged: String, running words: [String], host: String?) -> String {
+        let command = words.map {
+            "\"" + $0.replacing("%", with: "%%").replacing(/["\\]/) { "\\\($0.output)" } + "\""
+        }
+        var lines = [heading]
+        for line in packaged.split(separator: "\n") where !line.hasPrefix("#") {
+            switch (String(line.prefix { $0 != "=" }), host) {
+            case ("ExecStart", _): lines.append("ExecStart=" + command.joined(separator: " "))
+            case ("[Unit]", let host?): lines += ["[Unit]", "ConditionHost=\(host)"]
+            case ("WantedBy", _?): lines.append("WantedBy=default.target")
+            case (let key, _?) where systemKeys.contains(key): continue
+            default: lines.append(String(line))
+            }
+        }
+        return lines.joined(separator: "\n") + "\n"
+    }
+
+    var starter: String? { property("UnitFileState") == "enabled" ? "systemd" : nil }
+
+    var isAlive: Bool { property("MainPID") != "0" }
+
+    var lastWords: String {
+        let unit = "\(layout.isRoot ? "_SYSTEMD_UNIT" : "_SYSTEMD_USER_UNIT")=\(name)"
+        // The journal cannot tell the unit of a process that has ended at once.
+        let matches = [unit, "+", "SYSLOG_IDENTIFIER=daemon"]
+        let line = try? HostTool.run(["journalctl", "-q", "-n1", "-ocat", "--since=-1min"] + matches)
+        return "\(line ?? "") (see: journalctl \(layout.isRoot ? "-u" : "--user-unit") \(name))"
+    }
+
+    func isInCharge(of process: DaemonProcess) -> Bool {
+        property("MainPID") == "\(process.id)" && starter != nil
+    }
+
+    func install() throws -> [String] {
+        guard let packaged = Files.text("\(DataMarks.programFolder)/magpie.service") else {
+            throw StartFailure("the build lacks magpie.service")
+        }
+        var notes: [String] = []
+        if Files.text(path)?.hasPrefix(Self.heading) == false, rename(path, "\(path).old") == 0 {
+            notes.append("moved the former unit to \(path).old")
+        }
+        let host = layout.isRoot ? nil : layout.host.name
+        try HostLayout.write(
+            Self.unit(from: packaged, running: layout.serve, host: host), to: path, mode: 0o644)
+        try HostTool.run(systemctl + ["daemon-reload"])
+        return notes
+    }
+
+    func start() throws { try HostTool.run(systemctl + ["start", name]) }
+
+    func stop() throws {
+        if property("LoadState") == "loaded" { try HostTool.run(systemctl + ["stop", name]) }
+    }
+
+    func enable() throws {
+        try HostTool.run(systemctl + ["enable", "--force", name])
+        try DetachedService(layout: layout).disable()
+    }
+
+    func disable() throws {
+        if starter != nil { try HostTool.run(systemctl + ["disable", name]) }
+        try DetachedService(layout: layout).disable()
+    }
+
+    func remove() {
+        guard Files.text(path)?.hasPrefix(Self.heading) == true else { return }
+        unlink(path)
+        HostTool.succeeds(systemctl + ["daemon-reload"])
+        HostTool.succeeds(systemctl + ["reset-failed", name])
+    }
+
+    private func property(_ key: String) -> String? {
+        try? HostTool.run(systemctl + ["show", "--value", "--property", key, name])
+    }
+}

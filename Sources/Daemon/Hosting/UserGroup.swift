@@ -1,0 +1,42 @@
+import NodeIO
+
+/// The group whose members may use root's node, unless the operator names another.
+struct UserGroup {
+    let layout: HostLayout
+    /// The user who has logged in.
+    let user: String
+
+    static let name = "magpie"
+    /// Tasks carry their submitter's groups by number, so all hosts should have the same; neither
+    /// `groupadd` nor systemd hands this one out.
+    private static let usualID = "60946"
+
+    func admits(to group: String) -> Bool {
+        user == "root"
+            || ["-Gn", "-G"].contains {
+                (try? HostTool.run(["id", $0, "--", user]))?.split(separator: " ")
+                    .contains(group[...]) == true
+            }
+    }
+
+    /// Makes the group and adds the user, and says what was done.
+    func prepare() throws -> [String] {
+        var notes: [String] = []
+        if UserDatabase.group(named: Self.name) == nil {
+            try layout.note(.group)
+            if !HostTool.succeeds(["groupadd", "--gid", Self.usualID, Self.name]) {
+                try HostTool.run(["groupadd", Self.name])
+            }
+            notes.append("created the group \(Self.name), whose members may submit tasks")
+        }
+        if !admits(to: Self.name), HostTool.succeeds(["gpasswd", "--add", user, Self.name]) {
+            notes.append("added \(user) to the group \(Self.name), from the next login on")
+        }
+        return notes
+    }
+
+    func remove() throws {
+        guard layout.hasMade(.group), UserDatabase.group(named: Self.name) != nil else { return }
+        try HostTool.run(["groupdel", Self.name])
+    }
+}

@@ -1,0 +1,60 @@
+import ControlAPI
+import Foundation
+import Model
+import NodeIO
+import Runner
+import Secrets
+
+/// The files in a data directory that say which machine and which build have opened it.
+struct DataMarks {
+    let directory: String
+    var host = HostIdentity()
+
+    private static let buildName = "node.build"
+    /// Their names, and those of their drafts.
+    static let names = [HostIdentity.fileName, buildName].flatMap { [$0, "\($0).new"] }
+
+    /// The folder of this program.
+    static let programFolder =
+        (Files.realPath("/proc/self/exe") as NSString).deletingLastPathComponent
+    /// The build of this program.
+    static let ownBuild =
+        Files.text("\(programFolder)/BUILD").flatMap(BuildStamp.init(line:))
+        ?? BuildStamp(version: SoftwareVersion.text)
+
+    /// The newest build that has opened the directory.
+    var build: BuildStamp? {
+        Files.text("\(directory)/\(Self.buildName)").flatMap(BuildStamp.init(line:))
+    }
+
+    /// Refuses another machine's node in the directory that all hosts with this home folder default to.
+    func checkOwner(_ user: UserNode) throws {
+        guard directory == user.usualDirectory, let owner = HostIdentity(owning: directory),
+            owner.isStranger(to: host)
+        else { return }
+        throw StartFailure(
+            "\(directory) holds the node of the host \(owner.name). If the hosts share this home "
+                + "folder, add --data-dir \(user.hostDirectory) once; later commands find it. If the "
+                + "node has moved here, remove \(directory)/\(HostIdentity.fileName)")
+    }
+
+    /// Notes this machine and build, and returns a warning if the directory was another host's.
+    func leave(_ own: BuildStamp = ownBuild) -> String? {
+        let owner = HostIdentity(owning: directory)
+        if owner != host { write(host.text, to: HostIdentity.fileName) }
+        if build.map({ $0 != own && !own.isOlder(than: $0) }) ?? true {
+            write(own.line + "\n", to: Self.buildName)
+        }
+        guard let owner, owner.name != host.name else { return nil }
+        return "\(directory) was last used on the host \(owner.name), and this daemon takes over "
+            + "that node's ID; if both hosts are to run nodes, give each its own --data-dir"
+    }
+
+    /// A start neither waits for the disk here, nor fails when it is full.
+    private func write(_ text: String, to name: String) {
+        let path = "\(directory)/\(name)"
+        guard (try? Data(text.utf8).write(to: URL(filePath: "\(path).new"))) != nil else { return }
+        chmod("\(path).new", 0o600)
+        rename("\(path).new", path)
+    }
+}

@@ -1,0 +1,44 @@
+import Glibc
+
+/// Tells apart the machines that may see one data directory.
+package struct HostIdentity: Equatable, Sendable {
+    /// The file in a data directory that names the machine that has last opened it.
+    package static let fileName = "node.host"
+
+    /// The host name, with `_` for what is unfit for the name of a file or a unit.
+    package let name: String
+    /// Empty where there is no `/etc/machine-id`; clones of one image may share it.
+    private let machine: String
+
+    /// Makes an identity by hand.
+    package init(name: String, machine: String) { (self.name, self.machine) = (name, machine) }
+
+    /// This machine.
+    package init() {
+        var bytes = [CChar](repeating: 0, count: Int(NI_MAXHOST))
+        gethostname(&bytes, bytes.count - 1)
+        let characters = bytes.prefix { $0 != 0 }.map {
+            Character(Unicode.Scalar(UInt8(truncatingIfNeeded: $0)))
+        }
+        name = String(
+            characters.map {
+                $0.isASCII && ($0.isLetter || $0.isNumber || ".-".contains($0)) ? $0 : "_"
+            })
+        machine = (try? TextFile(path: "/etc/machine-id"))?.lines.first?.text ?? ""
+    }
+
+    /// The machine that has last opened a data directory; releases before 0.4.0 have not noted it.
+    package init?(owning directory: String) {
+        let lines = (try? TextFile(path: "\(directory)/\(Self.fileName)"))?.lines.map(\.text) ?? []
+        guard let name = lines.first, !name.isEmpty else { return nil }
+        self.init(name: name, machine: lines.dropFirst().first ?? "")
+    }
+
+    /// The content of that file.
+    package var text: String { "\(name)\n\(machine)\n" }
+
+    /// Whether the other cannot be this machine under a former name.
+    package func isStranger(to other: HostIdentity) -> Bool {
+        name != other.name && (machine != other.machine || machine.isEmpty)
+    }
+}

@@ -1,0 +1,39 @@
+import Glibc
+
+/// Where a user's rootless node on one host keeps its files; other hosts may share the home folder.
+package struct UserNode: Sendable {
+    /// The folder of the programs that `client cluster up` has copied.
+    package let programs: String
+    /// The data directory of the first node that was started by hand.
+    package let usualDirectory: String
+    private let host: HostIdentity
+
+    /// The node of the user whose environment this is.
+    package init(_ environment: [String: String], host: HostIdentity = HostIdentity()) {
+        let home = environment["HOME"] ?? "/"
+        (programs, usualDirectory) = ("\(home)/.local/lib/magpie", "\(home)/.local/share/magpie")
+        self.host = host
+    }
+
+    /// The folder of the data directories that are named after their hosts.
+    package var hostDirectories: String { "\(usualDirectory)-hosts" }
+
+    /// The data directory that is named after this host.
+    package var hostDirectory: String { "\(hostDirectories)/\(host.name)" }
+
+    /// What `/etc/default/magpie` is to root's node.
+    package var optionsFile: String { "\(programs)/hosts/\(host.name)/options" }
+
+    /// The default data directory.
+    package var dataDirectory: String {
+        ServiceFile(path: optionsFile).path(for: "data-dir")
+            ?? (access(hostDirectory, F_OK) == 0 ? hostDirectory : usualDirectory)
+    }
+
+    /// The node's socket, and never that of another machine.
+    package var socket: String {
+        let directory = dataDirectory
+        let isForeign = HostIdentity(owning: directory)?.isStranger(to: host) == true
+        return "\(isForeign ? hostDirectory : directory)/api.sock"
+    }
+}
