@@ -58,7 +58,9 @@ package struct HostReport: Codable, Sendable {
     package var nodeID: String?
     /// Where the node's data is, or would be.
     package var dataDirectory = ""
-    /// The data directories of other nodes that the host sees, as in a shared home folder.
+    /// What the host calls itself.
+    package var hostName = ""
+    /// The hosts, or else the directories, of other nodes that it sees, as in a shared home folder.
     package var otherNodes: [String] = []
     /// The newest build that has opened the data.
     package var build: BuildStamp?

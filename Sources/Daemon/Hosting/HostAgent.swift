@@ -84,6 +84,7 @@ struct HostAgent {
         var report = HostReport()
         try await choices.node.describe(in: &report)
         inspection?.fitness.describe(in: &report)
+        report.hostName = layout.host.name
         report.otherNodes = choices.otherNodes(layout)
         report.isManaged = Files.exists(layout.build)
         report.isCurrent =

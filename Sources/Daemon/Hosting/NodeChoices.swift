@@ -47,17 +47,20 @@ struct NodeChoices {
         (self.former, self.wanted) = (former, wanted)
     }
 
-    /// The data directories of the other nodes that this host can see.
+    /// The hosts, or else the data directories, of the other nodes that this host can see.
     func otherNodes(_ layout: HostLayout) -> [String] {
         let (hosts, named) = ("\(layout.programs)/hosts", layout.user.hostDirectories)
         let near =
             layout.isRoot
             ? [ServiceFile.usualDirectory]
             : [layout.user.usualDirectory] + Files.names(in: named).map { "\(named)/\($0)" }
-        let far = Files.names(in: hosts).map { "\(hosts)/\($0)" }.filter {
-            $0 != layout.own && ServiceFile(path: "\($0)/options").path(for: "data-dir") != nil
+        let far = Files.names(in: hosts).filter {
+            ServiceFile(path: "\(hosts)/\($0)/options").path(for: "data-dir") != nil
         }
-        return near.filter { $0 != node.directory && LocalNode(directory: $0).hasState } + far
+        return near.filter { $0 != node.directory && LocalNode(directory: $0).hasState }.map {
+            let owner = HostIdentity(owning: $0)?.name ?? $0
+            return owner == layout.host.name ? $0 : owner
+        } + far
     }
 
     /// Makes sure that nobody else has made the folder in `/var/tmp`.

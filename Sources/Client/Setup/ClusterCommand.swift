@@ -1,0 +1,90 @@
+import ArgumentParser
+import ControlAPI
+import Secrets
+
+/// `client cluster`: sets nodes up through ssh (decision 99).
+struct ClusterCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "cluster", abstract: "Set up, upgrade and remove a cluster through ssh.",
+        discussion: """
+            These commands use your own ssh and its configuration. All state is on the hosts, so \
+            you can run them again, from any machine.
+            """,
+        subcommands: [ClusterUpCommand.self, ClusterStatusCommand.self, ClusterDownCommand.self])
+}
+
+/// Which hosts a command is about, and how it gets in.
+struct HostArguments: ParsableArguments {
+    @Argument(
+        help: ArgumentHelp(
+            "Host, as [USER@]HOST[:PORT] (default: those of the file, or of earlier runs of 'up').",
+            valueName: "host"))
+    var hosts: [String] = []
+
+    @Option(
+        name: .shortAndLong, help: ArgumentHelp("TOML file of hosts and options.", valueName: "file"),
+        completion: .file())
+    var file: String?
+
+    @Flag(help: "Use nodes of the login user, even where sudo works.")
+    var rootless = false
+
+    @Flag(help: "Read sudo's password from standard input.")
+    var sudoPasswordStdin = false
+
+    func spec() throws -> ClusterSpec {
+        var spec = ClusterSpec()
+        if let file {
+            do {
+                spec = try ClusterSpec(TextFile(path: file), path: file)
+            } catch let error as TextFile.Failure {
+                throw ClientFailure("\(file): the file \(error)")
+            }
+        }
+        try spec.add(hosts: hosts.isEmpty && file == nil ? SavedCluster().hosts().map(\.node) : hosts)
+        guard !spec.hosts.isEmpty else {
+            throw ClientFailure(
+                file.map { "\($0): no hosts; begin the file with: hosts = [\"HOST\", \"HOST\"]" }
+                    ?? "no cluster is saved on this machine; name its hosts, or a file with -f")
+        }
+        return spec
+    }
+
+    func access(_ spec: ClusterSpec) throws -> HostAccess {
+        try HostAccess(wantsRootless: rootless || spec.isRootless, readsPassword: sudoPasswordStdin)
+    }
+}
+
+extension SavedCluster {
+    func hosts() throws -> [SSHHost] {
+        try read().filter { $0.hasPrefix(SSHHost.scheme) }.compactMap { try? SSHHost($0) }
+    }
+}
+
+/// `client cluster status`.
+struct ClusterStatusCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "status", abstract: "Show each host's node, and what it enforces.",
+        discussion: "Exits with 0 if every host's node is up, and with 1 otherwise.")
+
+    enum Form: String, ExpressibleByArgument, CaseIterable {
+        case table, json
+    }
+
+    @OptionGroup var target: HostArguments
+
+    @Option(name: .shortAndLong, help: ArgumentHelp("Output format.", valueName: "format"))
+    var output = Form.table
+
+    func run() throws {
+        let spec = try target.spec()
+        let hosts = try target.access(spec).open(spec.hosts, installs: false)
+        hosts.each { try $0.inspectInstalled(locks: false) }
+        let table = ClusterTable(hosts)
+        switch output {
+        case .table: for line in table.lines { Output.line(line) }
+        case .json: Output.line(try json(table.rows))
+        }
+        guard table.isAllUp else { throw ExitCode.failure }
+    }
+}

@@ -1,0 +1,57 @@
+import ArgumentParser
+import ControlAPI
+
+/// `client cluster down`.
+struct ClusterDownCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "down", abstract: "Stop nodes and their tasks, and optionally delete them.",
+        discussion: """
+            The nodes stay down after a reboot, and 'up' brings them back. If other nodes go on, \
+            these first hand over their tasks, files and votes.
+            """)
+
+    @OptionGroup var target: HostArguments
+
+    @Flag(help: "Also delete the nodes' data, options and programs. Volumes and shared folders stay.")
+    var deleteData = false
+
+    func run() throws {
+        let spec = try target.spec()
+        let hosts = try target.access(spec).open(spec.hosts, installs: false)
+        hosts.each { try $0.inspectInstalled(locks: deleteData || $0.facts?.mayHaveNode == true) }
+        let going = hosts.compactMap(\.report)
+        let leavers = hosts.filter { $0.report.map { ClusterPlan.leaves($0, among: going) } ?? false }
+        leavers.each(width: 1) { try stop($0, leaves: true) }
+        hosts.filter { host in !leavers.contains { $0 === host } }.each { try stop($0, leaves: false) }
+        if deleteData { try delete(hosts) }
+        for session in hosts {
+            let directory = session.report.flatMap { $0.cluster == nil ? nil : $0.dataDirectory }
+            let result = directory.map { deleteData ? "deleted" : "stopped; its data stays in \($0)" }
+            Output.line(
+                session.failure.map { "FAILED \(session.host): \($0)" }
+                    ?? "\(session.host): \(result ?? "has no node")")
+        }
+        guard !hosts.haveFailed else { throw ExitCode.failure }
+    }
+
+    private func stop(_ session: HostSession, leaves: Bool) throws {
+        guard let report = session.report else { return }
+        if let node = report.node {
+            let tasks = node.running > 0 ? ", which interrupts its tasks (\(node.running))" : ""
+            session.say((leaves ? "leaving the cluster" : "stopping") + tasks)
+        }
+        try session.ask(.stop(leaves: leaves))
+    }
+
+    private func delete(_ hosts: HostGroup) throws {
+        hosts.filter { $0.report != nil }.each { try $0.ask(.delete) }
+        // The last of the hosts that share a home folder takes the programs with it.
+        hosts.each(width: 1) { try $0.uninstall() }
+        let (saved, gone) = (SavedCluster(), hosts.filter { $0.failure == nil }.map(\.host))
+        let rest = try saved.read().filter { node in
+            let host = try? SSHHost(node)
+            return !gone.contains { $0.host == host?.host && $0.port == host?.port }
+        }
+        if rest.isEmpty { try saved.remove() } else { try saved.write(rest) }
+    }
+}

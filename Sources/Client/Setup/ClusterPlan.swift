@@ -1,0 +1,138 @@
+import ControlAPI
+
+/// What is known about a host.
+enum HostState {
+    case inspected(HostReport)
+    /// It has answered and has no node, but cannot get one.
+    case unfit(String)
+    /// It may have a node.
+    case unknown(String)
+
+    var report: HostReport? { if case .inspected(let report) = self { report } else { nil } }
+}
+
+/// What `up` does to each host; a pure function of what the hosts have said.
+struct ClusterPlan {
+    enum Step: Equatable {
+        case keep
+        /// Start a member that is down.
+        case start
+        /// Give a running member another build, service or options.
+        case restart
+        case found
+        case join
+        case skip(String)
+    }
+
+    typealias Host = (name: String, state: HostState)
+
+    /// One for each of the hosts, in their order.
+    let steps: [Step]
+    let build: BuildStamp
+
+    /// Plans for `hosts`.
+    ///
+    /// `others` are hosts of the saved cluster, which stay as they are. `isSeparate` is the user's word
+    /// that no node of an unnamed host matters.
+    init(_ hosts: [Host], others: [Host] = [], build: BuildStamp, isSeparate: Bool = false) throws {
+        let members = (hosts + others).filter { $0.state.report?.cluster != nil }
+        try Self.check(members, build)
+        var steps = hosts.map { Self.step(for: $0.state) }
+        if members.isEmpty, let first = steps.firstIndex(of: .join) {
+            try Self.checkFounding(hosts, others, isSeparate: isSeparate)
+            steps[first] = .found
+        }
+        (self.steps, self.build) = (steps, build)
+    }
+
+    var skipsHosts: Bool { steps.contains { if case .skip = $0 { true } else { false } } }
+
+    /// Whether the running nodes see each other and a leader, and have their leases.
+    static func haveMet(_ reports: [HostReport]) -> Bool {
+        let running = reports.filter { $0.node != nil }
+        return running.allSatisfy { report in
+            let alive = Set(report.members.filter { $0.state == "alive" }.map(\.id))
+            return report.members.contains(where: \.leader)
+                && alive.isSuperset(of: running.compactMap(\.nodeID))
+                && report.node?.problems?.contains("no_lease") != true
+        }
+    }
+
+    /// Whether nodes that go down must hand their work and votes over, since others go on.
+    static func leaves(_ report: HostReport, among going: [HostReport]) -> Bool {
+        report.members.contains { member in
+            ["alive", "suspect"].contains(member.state) && !going.contains { $0.nodeID == member.id }
+        }
+    }
+
+    /// A step in words.
+    func describe(_ step: Step, _ report: HostReport?) -> String {
+        var parts: [String]
+        switch step {
+        case .skip(let cause): return "skip: \(cause)"
+        case .keep: return "no change"
+        case .found: parts = ["start a new cluster"]
+        case .join: parts = ["join"]
+        case .start, .restart:
+            parts = [report?.isManaged == false ? "adopt" : step == .start ? "start" : "restart"]
+            if report?.build != build {
+                parts.append("upgrade" + (report?.build.map { " from \($0)" } ?? ""))
+            }
+        }
+        for (option, values) in (report?.changes ?? [:]).sorted(by: { $0.key < $1.key }) {
+            let value = values.joined(separator: ",")
+            parts.append(values.isEmpty ? "unset \(option)" : "\(option)=\(value)")
+        }
+        return parts.joined(separator: "; ")
+    }
+
+    private static func step(for state: HostState) -> Step {
+        switch state {
+        case .unfit(let cause), .unknown(let cause): return .skip(cause)
+        case .inspected(let report):
+            if let obstacle = report.obstacle { return .skip(obstacle) }
+            guard report.cluster != nil else { return .join }
+            guard report.node != nil else { return .start }
+            return report.isCurrent && report.changes.isEmpty ? .keep : .restart
+        }
+    }
+
+    private static func check(_ members: [Host], _ build: BuildStamp) throws {
+        for (index, (name, state)) in members.enumerated() {
+            if let newest = state.report?.build, build.isOlder(than: newest) {
+                throw ClientFailure(
+                    "\(name) has the build \(newest), which is newer than this client's \(build); "
+                        + "install that build here, or a later one")
+            }
+            guard state.report?.cluster == members[0].state.report?.cluster else {
+                throw ClientFailure(
+                    "\(members[0].name) and \(name) belong to different clusters; leave one out, or "
+                        + "empty it with 'client cluster down --delete-data HOST'")
+            }
+            for other in members[..<index] where other.state.report?.nodeID == state.report?.nodeID {
+                throw ClientFailure(
+                    "\(other.name) and \(name) have the same node; give each its own data-dir")
+            }
+        }
+    }
+
+    private static func checkFounding(_ hosts: [Host], _ others: [Host], isSeparate: Bool) throws {
+        for case (let name, .unknown(let cause)) in hosts {
+            throw ClientFailure(
+                "no new cluster is started while \(name) may hold one (\(cause)); repair that, or "
+                    + "leave the host out")
+        }
+        for case (let name, .unknown(let cause)) in others {
+            throw ClientFailure(
+                "\(name) of your saved cluster cannot be asked (\(cause)); repair that, or add --new "
+                    + "for a separate cluster")
+        }
+        let own = hosts.compactMap { $0.state.report?.hostName }
+        for case (let name, .inspected(let report)) in hosts where !isSeparate {
+            guard let other = report.otherNodes.first(where: { !own.contains($0) }) else { continue }
+            throw ClientFailure(
+                "\(name) sees the node of \(other); to use its cluster, name that host too or set "
+                    + "data-dir, and for a separate cluster add --new")
+        }
+    }
+}

@@ -1,0 +1,122 @@
+import ControlAPI
+import Model
+import Secrets
+
+/// The hosts and daemon options that the command line and the cluster file ask for.
+struct ClusterSpec {
+    struct Setting: Equatable {
+        /// `nil` for all hosts.
+        var host: SSHHost?
+        let option: String
+        var values: [String]
+        /// Where it was written, for errors.
+        let place: String
+    }
+
+    private(set) var hosts: [SSHHost] = []
+    /// Later ones win, and those of one host win over those of all.
+    private(set) var settings: [Setting] = []
+    var isRootless = false
+
+    /// The options in which nodes must differ.
+    private static let individual = ["name", "advertise"]
+
+    init() {}
+
+    init(_ file: TextFile, path: String) throws {
+        do throws(TOMLReader.Failure) {
+            let entries = try TOMLReader.entries(in: file)
+            for value in entries.first(where: { $0.path == ["hosts"] })?.values ?? [] {
+                let host = try Self.host(value.text, line: value.line)
+                guard !hosts.contains(host) else {
+                    throw .init(line: value.line, cause: "\(host) is listed twice")
+                }
+                hosts.append(host)
+            }
+            for entry in entries { try add(entry, place: "\(path), line \(entry.line)") }
+        } catch {
+            throw ClientFailure("\(path), line \(error.line): \(error.cause)")
+        }
+    }
+
+    mutating func add(hosts texts: [String]) throws {
+        for text in texts {
+            do {
+                let host = try SSHHost(text)
+                if !hosts.contains(host) { hosts.append(host) }
+            } catch {
+                throw ClientFailure("host '\(text)': \(error)", code: 64)
+            }
+        }
+    }
+
+    /// Takes the values of `--set`.
+    mutating func add(assignments: [String]) {
+        var given: HostOptions = [:]
+        for assignment in assignments {
+            let (option, value) = assignment.keyAndValue ?? (assignment, "true")
+            given[option, default: []] += value.isEmpty ? [] : [value]
+        }
+        settings += given.sorted { $0.key < $1.key }.map {
+            Setting(option: $0.key, values: $0.value, place: "--set")
+        }
+    }
+
+    /// Checks each setting; `objection` is the daemon's verdict.
+    func check(by objection: (Setting) throws -> String?) throws {
+        for setting in settings {
+            if let cause = try objection(setting) { throw ClientFailure("\(setting.place): \(cause)") }
+            let isCommon = setting.host == nil && hosts.count > 1 && !setting.values.isEmpty
+            guard isCommon, Self.individual.contains(setting.option) else { continue }
+            throw ClientFailure(
+                "\(setting.place): each host needs its own \(setting.option); set it under [host.NAME]")
+        }
+    }
+
+    func options(of host: SSHHost) -> HostOptions {
+        let applying = settings.filter { $0.host == nil } + settings.filter { $0.host == host }
+        return HostOptions(applying.map { ($0.option, $0.values) }) { $1 }
+    }
+
+    private mutating func add(_ entry: TOMLReader.Entry, place: String) throws(TOMLReader.Failure) {
+        let values = entry.values?.map(\.text).filter { !$0.isEmpty }
+        switch (entry.path[0], entry.path.count, values) {
+        case ("hosts", 1, _?), ("options", 1, nil), ("host", 1, nil): break
+        case ("rootless", 1, let values?):
+            guard values.count == 1, let value = Bool(values[0].lowercased()) else {
+                throw .init(line: entry.line, cause: "rootless: expected true or false")
+            }
+            isRootless = value
+        case ("options", 2, let values?):
+            settings.append(Setting(option: entry.path[1], values: values, place: place))
+        case ("host", 2..., nil): _ = try listed(entry.path.dropFirst(), line: entry.line)
+        case ("host", 3..., let values?):
+            let host = try listed(entry.path.dropFirst().dropLast(), line: entry.line)
+            let option = entry.path[entry.path.count - 1]
+            settings.append(Setting(host: host, option: option, values: values, place: place))
+        default:
+            throw .init(
+                line: entry.line,
+                cause: "unknown key '\(entry.path.joined(separator: "."))'; expected hosts, rootless, "
+                    + "or daemon options under [options] or [host.NAME]")
+        }
+    }
+
+    /// The host that a table names, with or without its user and port.
+    private func listed(_ parts: ArraySlice<String>, line: Int) throws(TOMLReader.Failure) -> SSHHost {
+        let named = try Self.host(parts.joined(separator: "."), line: line)
+        let matches = hosts.contains(named) ? [named] : hosts.filter { $0.host == "\(named)" }
+        guard matches.count == 1 else {
+            throw .init(line: line, cause: "\(named) is not one entry of 'hosts'; name it as there")
+        }
+        return matches[0]
+    }
+
+    private static func host(_ text: String, line: Int) throws(TOMLReader.Failure) -> SSHHost {
+        do {
+            return try SSHHost(text)
+        } catch {
+            throw .init(line: line, cause: "host '\(text)': \(error)")
+        }
+    }
+}

@@ -1,0 +1,84 @@
+import ControlAPI
+import Foundation
+
+/// The table with which `up` ends, and that `status` shows.
+struct ClusterTable {
+    /// One host; also its form in JSON.
+    struct Row: Encodable {
+        let host: String
+        /// `up`, `unhealthy`, `stopped`, `absent` or `unknown`.
+        let state: String
+        let node: String?
+        let build: String?
+        let rootless: Bool?
+        let cpus: Double?
+        let gpus: UInt32?
+        let enforced: [String]
+        let service: String?
+        let remedies: [String]
+        let error: String?
+    }
+
+    let rows: [Row]
+    private let health: HealthView?
+
+    init(_ hosts: HostGroup) {
+        rows = hosts.map { session in
+            let (report, node) = (session.report, session.report?.node)
+            let member = report?.cluster == nil ? nil : report
+            return Row(
+                host: "\(session.host)", state: Self.word(for: session.state), node: node?.name,
+                build: member?.build?.description,
+                rootless: member == nil ? nil : session.isRoot == false, cpus: node?.cpus,
+                gpus: node.map { $0.resources?["gpu"]?.total ?? 0 }, enforced: member?.enforced ?? [],
+                service: member?.service, remedies: member?.remedies ?? [],
+                error: session.failure ?? report?.obstacle)
+        }
+        let views = hosts.compactMap { $0.report?.health }
+        health = views.first { !$0.healthy } ?? views.first
+    }
+
+    var isAllUp: Bool { rows.allSatisfy { $0.state == "up" && $0.error == nil } }
+
+    var lines: [String] {
+        var table = Table(header: [
+            "HOST", "STATE", "BUILD", "RUNS AS", "CORES", "GPUS", "ENFORCED", "AT BOOT",
+        ])
+        for row in rows {
+            let limits = row.enforced.isEmpty ? "no limits" : row.enforced.joined(separator: ",")
+            let cells: [String?] = [
+                row.host, row.state, row.build, row.rootless.map { $0 ? "rootless" : "root" },
+                row.cpus.map { String(format: "%g", $0) }, row.gpus.map { "\($0)" },
+                row.node == nil ? nil : limits, row.service,
+            ]
+            table.rows.append(cells.map { $0 ?? "-" })
+        }
+        let findings = (health?.findings ?? [])
+            .filter { $0.severity == "failure" || $0.code == "mixed_options" }
+            .map { "cluster: \($0.message)" + ($0.remedy.map { "; \($0)" } ?? "") }
+        let errors = grouped { $0.error.map { [$0] } ?? [] }.map { "FAILED \($0)" }
+        let parts = [table.lines, grouped(\.remedies), findings + errors].filter { !$0.isEmpty }
+        return Array(parts.joined(separator: [""]))
+    }
+
+    /// Each text once, behind the hosts that have it.
+    private func grouped(_ texts: (Row) -> [String]) -> [String] {
+        var seen: Set<String> = []
+        return rows.flatMap(texts).filter { seen.insert($0).inserted }.map { text in
+            let hosts = rows.filter { texts($0).contains(text) }.map(\.host)
+            let isAll = hosts.count == rows.count && hosts.count > 1
+            return "\(isAll ? "all hosts" : hosts.joined(separator: ", ")): \(text)"
+        }
+    }
+
+    private static func word(for state: HostState) -> String {
+        switch state {
+        case .unknown: return "unknown"
+        case .unfit: return "absent"
+        case .inspected(let report):
+            guard report.cluster != nil else { return "absent" }
+            guard report.isRunning else { return "stopped" }
+            return report.hasQuorum && report.node?.problems ?? [] == [] ? "up" : "unhealthy"
+        }
+    }
+}

@@ -1,0 +1,108 @@
+import ArgumentParser
+import ControlAPI
+
+/// `client cluster up`.
+struct ClusterUpCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "up", abstract: "Start a cluster, add hosts, apply options or upgrade.",
+        discussion: """
+            Copies this build to the hosts, and starts and joins their daemons: as root where you \
+            are root or have sudo, and rootless elsewhere. Running nodes restart one at a time, and \
+            their tasks go on. A host or an option that you leave out stays as it is.
+
+            Examples:
+              client cluster up gpu1 gpu2 lab@gpu3 --set allow-host-network
+              client cluster up -f cluster.toml
+            """)
+
+    @OptionGroup var target: HostArguments
+
+    @Option(
+        name: .customLong("set"),
+        help: ArgumentHelp(
+            "Option of 'daemon start' for all hosts; 'NAME=' restores its default. Repeatable.",
+            valueName: "name[=value]"))
+    var assignments: [String] = []
+
+    @Flag(help: "Copy the build and show the plan, but change no node.")
+    var dryRun = false
+
+    @Flag(help: "Start a separate cluster, instead of adding empty hosts to the saved one.")
+    var new = false
+
+    @Option(
+        help: ArgumentHelp("Unpacked archive to install (default: this client's).", valueName: "dir"),
+        completion: .directory)
+    var build: String?
+
+    func run() async throws {
+        let (spec, build) = (try spec(), try PortableBuild(build))
+        try build.check(spec)
+        let unnamed = try SavedCluster().hosts().filter { !spec.hosts.contains($0) }
+        let access = try target.access(spec)
+        Output.error("checking \(spec.hosts.map(\.description).joined(separator: ", "))")
+        let hosts = try access.open(spec.hosts, installs: true)
+        Self.install(build, on: hosts)
+        hosts.each { try $0.inspect(spec.options(of: $0.host), locks: !dryRun) }
+        let others = try access.open(new ? [] : unnamed, installs: false, beside: hosts)
+        others.each { try $0.inspectInstalled(locks: false) }
+        let cluster = hosts.lazy.compactMap { $0.report?.cluster }.first
+        let fellows = others.filter { cluster == nil || $0.report?.cluster == cluster }
+
+        let plan = try ClusterPlan(
+            hosts.map { ("\($0.host)", $0.state) }, others: fellows.map { ("\($0.host)", $0.state) },
+            build: build.stamp, isSeparate: new)
+        show(plan, hosts)
+        guard !dryRun else { throw plan.skipsHosts ? ExitCode.failure : .success }
+        try await Rollout(hosts: hosts, others: fellows, plan: plan, spec: spec).run()
+
+        let table = ClusterTable(hosts)
+        for line in [""] + table.lines { Output.line(line) }
+        try Self.save(hosts + others)
+        guard table.isAllUp else {
+            throw ClientFailure("cluster up is incomplete; repair what has failed, and run it again")
+        }
+    }
+
+    private func spec() throws -> ClusterSpec {
+        var spec = try target.spec()
+        spec.add(assignments: assignments)
+        return spec
+    }
+
+    /// Of the hosts that seem to share a home folder, one goes first; the others then find its copy.
+    private static func install(_ build: PortableBuild, on hosts: HostGroup) {
+        var homes: Set<String?> = []
+        let first = hosts.filter { $0.isRoot != false || homes.insert($0.facts?.home).inserted }
+        for group in [first, hosts] { group.each { try $0.install(build) } }
+    }
+
+    private func show(_ plan: ClusterPlan, _ hosts: HostGroup) {
+        var table = Table(header: ["HOST", "RUNS AS", "PLAN FOR \(plan.build)"])
+        table.rows += zip(hosts, plan.steps).map { session, step in
+            [
+                "\(session.host)", session.isRoot.map { $0 ? "root" : "rootless" } ?? "-",
+                plan.describe(step, session.report),
+            ]
+        }
+        for line in table.lines { Output.line(line) }
+    }
+
+    /// Saves the members of this cluster, and those saved hosts that may be.
+    private static func save(_ hosts: HostGroup) throws {
+        guard let cluster = hosts.lazy.compactMap({ $0.report?.cluster }).first else { return }
+        let saved = SavedCluster()
+        let former = try saved.read()
+        let members = hosts.filter { $0.report?.cluster == cluster }.map(\.host.node)
+        let silent = hosts.filter { $0.report == nil && $0.failure != nil }.map(\.host.node)
+        let isSame = former.contains(where: members.contains)
+        let kept = former.filter { members.contains($0) || isSame && silent.contains($0) }
+        let nodes = kept + members.filter { !kept.contains($0) }
+        guard nodes != former else { return }
+        try saved.write(nodes)
+        let dropped = former.filter { !nodes.contains($0) }.joined(separator: ", ")
+        Output.error(
+            "saved the hosts in \(saved.file)\(dropped.isEmpty ? "" : ", without \(dropped)"); "
+                + "try: client run hostname")
+    }
+}

@@ -1,0 +1,71 @@
+import Foundation
+import Secrets
+
+/// Logs in to hosts, and gets the rights that their nodes have or are to have.
+struct HostAccess {
+    private let wantsRootless: Bool
+    /// The password for sudo that came on standard input.
+    private let givenPassword: String?
+    private let hasTerminal = isatty(0) != 0
+
+    /// By default a jump host's sshd drops connections from the tenth that has not logged in yet.
+    private static let loginsMax = 8
+    private static let passwordTriesMax = 3
+    /// What ssh says where it would have asked a question.
+    private static let questions = ["Host key verification failed", "Permission denied"]
+
+    init(wantsRootless: Bool, readsPassword: Bool) throws {
+        self.wantsRootless = wantsRootless
+        givenPassword = readsPassword ? try SecretInput.password(prompt: "sudo password: ") : nil
+    }
+
+    /// `installs` is set for the hosts that are to get a build; those that are `known` under
+    /// another name are left out.
+    func open(_ hosts: [SSHHost], installs: Bool, beside known: HostGroup = []) throws -> HostGroup {
+        var group = hosts.map(HostSession.init)
+        connect(group)
+        let machines = known.compactMap { $0.facts?.machine }
+        group.removeAll { $0.facts.map { machines.contains($0.machine) } ?? false }
+        for (index, session) in group.enumerated() {
+            guard let facts = session.facts else { continue }
+            if let first = group[..<index].first(where: { $0.facts?.machine == facts.machine }) {
+                throw ClientFailure("\(first.host) and \(session.host) are the same host; name it once")
+            }
+            if installs { session.failure = facts.obstacle }
+        }
+        group.each { session in
+            guard let facts = session.facts else { return }
+            try session.take(facts.rights(wantsRootless: wantsRootless, isForNewNode: installs))
+        }
+        try givePasswords(group)
+        return group
+    }
+
+    /// All try without questions first; then those that have one ask it in turn.
+    private func connect(_ group: HostGroup) {
+        group.each(width: Self.loginsMax) { try $0.connect(asks: false) }
+        for session in group {
+            guard let said = session.failure, Self.questions.contains(where: said.contains) else {
+                continue
+            }
+            let canAsk = hasTerminal || getenv("SSH_ASKPASS") != nil
+            session.failure = canAsk ? nil : "\(said) Make 'ssh \(session.host.node)' work first"
+            [session].each { try $0.connect(asks: true) }
+        }
+    }
+
+    private func givePasswords(_ group: HostGroup) throws {
+        var waiting: HostGroup { group.filter { $0.failure == nil && $0.isRoot == nil } }
+        if let givenPassword { waiting.each { try $0.offer(givenPassword) } }
+        for _ in 0..<Self.passwordTriesMax where hasTerminal && !waiting.isEmpty {
+            let password = try SecretInput.password(prompt: "sudo password on \(waiting.names): ")
+            guard !password.isEmpty else { break }
+            waiting.each { try $0.offer(password) }
+        }
+        for session in waiting {
+            session.failure =
+                "sudo needs the right password; type it at a terminal, or use "
+                + "--sudo-password-stdin or --rootless"
+        }
+    }
+}

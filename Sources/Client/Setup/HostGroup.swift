@@ -1,0 +1,38 @@
+import Foundation
+
+/// Hosts that are worked on side by side.
+typealias HostGroup = [HostSession]
+
+extension HostGroup {
+    private static let widthMax = 32
+
+    /// Runs a step on each host that has not failed; an error fails that host alone.
+    func each(width: Int = widthMax, _ step: @escaping @Sendable (HostSession) throws -> Void) {
+        filter { $0.failure == nil }.all(width: width) { session in
+            do {
+                try step(session)
+            } catch {
+                session.failure = (error as? ClientFailure)?.message ?? "\(error)"
+            }
+        }
+    }
+
+    /// Runs a step on all hosts, and waits for them.
+    func all(width: Int = widthMax, _ step: @escaping @Sendable (HostSession) -> Void) {
+        let (places, running) = (DispatchSemaphore(value: width), DispatchGroup())
+        for session in self {
+            places.wait()
+            running.enter()
+            Thread.detachNewThread {
+                step(session)
+                places.signal()
+                running.leave()
+            }
+        }
+        running.wait()
+    }
+
+    var haveFailed: Bool { contains { $0.failure != nil } }
+
+    var names: String { map { "\($0.host)" }.joined(separator: ", ") }
+}

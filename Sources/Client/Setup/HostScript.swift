@@ -1,0 +1,99 @@
+import ControlAPI
+
+/// All shell text that runs on hosts: what must happen before `daemon host` is there, or after it.
+///
+/// Each text becomes one line for a POSIX `sh`. Only numbers and a build's name are put in unquoted.
+enum HostScript {
+    /// Precedes each command, so that a password which sudo has not read is never run.
+    static let tag = "magpie-run:"
+    /// Runs commands from standard input; all login shells read it alike.
+    static let shell =
+        #"sh -c 'while read -r tag line; do case $tag in \#(tag)) eval "$line";; esac; done'"#
+
+    private static let hostName = #"$(uname -n | tr -c 'A-Za-z0-9.\n-' _)"#
+
+    /// Prints what `HostFacts` reads.
+    static let facts = #"""
+        export LC_ALL=C;
+        echo "system=$(uname -sm)"; echo "libc=$(getconf GNU_LIBC_VERSION 2>/dev/null)";
+        echo "uid=$(id -u)"; echo "user=$(id -un)"; echo "connection=$SSH_CONNECTION";
+        echo "home=$(ls -di ~)";
+        echo "machine=$(uname -n) $(cat /proc/sys/kernel/random/boot_id) $(readlink /proc/self/ns/net)";
+        for path in /var/lib/magpie /etc/default/magpie /opt/magpie/current; do
+            [ ! -e $path ] || echo root-node=yes;
+        done;
+        for path in lib/magpie/hosts/\#(hostName)/build share/magpie-hosts/\#(hostName); do
+            [ ! -e ~/.local/$path ] || echo own-node=yes;
+        done;
+        [ ! -e ~/.local/share/magpie/state.sqlite ] || echo home-node=yes;
+        [ ! -e ~/.local/lib/magpie/hosts/\#(hostName) ] || echo own-files=yes
+        """#
+
+    /// Succeeds if sudo needs no password; else `-v` tells whether one would help.
+    static let sudoState = "sudo -n sh -c : 2>/dev/null || { sudo -n -v; false; }"
+    /// Tries the password on the next line; `printf` is part of the shell, and so in no command line.
+    static let sudoTrial =
+        #"(IFS= read -r word; printf '%s\n' "$word" | sudo -k -S -p '' sh -c :)"#
+
+    static func becomeRoot(hasPassword: Bool) -> String {
+        "exec sudo \(hasPassword ? "-k -S -p ''" : "-n") \(shell)"
+    }
+
+    /// Sets the variables of the texts below, as the daemon's `HostLayout` has them.
+    static func places(isRoot: Bool) -> String {
+        "export LC_ALL=C; umask 022; cd /; "
+            + (isRoot ? "base=/opt/magpie host=local" : "base=~/.local/lib/magpie host=\(hostName)")
+    }
+
+    /// Succeeds if the host has this build.
+    static func choose(_ build: BuildStamp) -> String {
+        #"build=$base/builds/\#(build); [ -e "$build/BUILD" ]"#
+    }
+
+    /// Succeeds if the host has any build; its node's comes first.
+    static let chooseAny = #"""
+        for build in "$base/hosts/$host/build" "$base"/builds/*; do
+            [ ! -e "$build/BUILD" ] || break;
+        done;
+        [ -e "$build/BUILD" ]
+        """#
+
+    /// Succeeds if there are signs of a node that was set up by hand.
+    static let hasNode = #"""
+        if [ "$(id -u)" = 0 ]; then [ -e /var/lib/magpie/node.key ] || [ -e /etc/default/magpie ];
+        else [ -e ~/.local/share/magpie/node.key ] || [ -e ~/.local/share/magpie-hosts/$host/node.key ];
+        fi
+        """#
+
+    /// Removes copies that were cut short, and prints the line of `df` for the next one.
+    static let room = #"""
+        for part in "$base/hosts/$host"/part.*; do [ -e "/proc/${part##*.}" ] || rm -rf "$part"; done;
+        mkdir -p "$base/builds" "$base/hosts/$host" && df -Pk "$base/builds"
+        """#
+
+    /// Unpacks the bytes that follow as the chosen build; another host may do so at the same time.
+    static func unpack(sizeBytes: Int) -> String {
+        #"""
+        part=$base/hosts/$host/part.$$;
+        head -c \#(sizeBytes) | {
+            mkdir -p "$part" && tar -xzomf - -C "$part" && find "$part" -type f -exec sync {} + &&
+                { [ -e "$build/BUILD" ] || { rm -rf "$build"; mv -T "$part" "$build"; }; };
+            cat >/dev/null;
+        };
+        rm -rf "$part"; [ -e "$build/BUILD" ]
+        """#
+    }
+
+    static func agent(_ facts: HostFacts) -> String {
+        let words = [facts.user, facts.address].map { "'\($0.replacing("'", with: #"'\''"#))'" }
+        return #""$build/daemon" host agent -- "# + words.joined(separator: " ")
+    }
+
+    /// Removes this host's files, and the programs unless another host has files there.
+    static let uninstall = #"""
+        rm -rf "$base/hosts/$host" && {
+            rmdir "$base/hosts" 2>/dev/null;
+            [ -e "$base/hosts" ] || rm -rf "$base/current" "$base/builds";
+        } && { rmdir "$base" 2>/dev/null || :; }
+        """#
+}

@@ -1,0 +1,129 @@
+import ControlAPI
+import Foundation
+
+/// One host for the length of one command: its connection, and what has been learned about it.
+///
+/// `HostGroup` gives it to one thread at a time.
+final class HostSession: @unchecked Sendable {
+    let host: SSHHost
+    private(set) var facts: HostFacts?
+    /// `nil` until the shell has the rights of the node.
+    private(set) var isRoot: Bool?
+    private(set) var report: HostReport?
+    /// Why nothing more is done to this host.
+    var failure: String?
+    private var connection: HostShell?
+    /// Whether it is certain, without a report, that the host has no node.
+    private var isEmpty = false
+
+    /// What must stay free beside a new build, for the node's first data.
+    private static let spareSizeBytes = 128 << 20
+
+    init(_ host: SSHHost) { self.host = host }
+
+    var state: HostState {
+        if let report { return .inspected(report) }
+        let cause = failure ?? "'client cluster up' has not set it up"
+        return isEmpty ? .unfit(cause) : .unknown(cause)
+    }
+
+    /// Reports progress.
+    func say(_ text: String) { Output.error("\(host): \(text)") }
+
+    // MARK: Logging in
+
+    func connect(asks: Bool) throws {
+        connection = try HostShell(host, asks: asks)
+        facts = HostFacts(try shell.run(HostScript.facts).lines)
+        isEmpty = facts?.mayHaveNode == false
+    }
+
+    /// Takes these rights, unless sudo wants a password.
+    func take(_ rights: HostFacts.Rights) throws {
+        guard case .sudo(let isRequired) = rights else { return try settle(isRoot: rights == .root) }
+        let sudo = try shell.run(HostScript.sudoState)
+        if sudo.succeeded {
+            try shell.becomeRoot(password: nil)
+            return try settle(isRoot: true)
+        }
+        guard !sudo.lines.contains(where: { $0.hasSuffix(" is required") }) else { return }
+        if isRequired { try sudo.required(to: "use sudo, which root's node on this host needs") }
+        try settle(isRoot: false)
+    }
+
+    /// Becomes root if sudo accepts the password.
+    func offer(_ password: String) throws {
+        let trial = try shell.run(HostScript.sudoTrial, input: Array("\(password)\n".utf8))
+        guard trial.succeeded else { return say(trial.lines.last ?? "sudo has refused") }
+        try shell.becomeRoot(password: password)
+        try settle(isRoot: true)
+    }
+
+    // MARK: Programs
+
+    /// Copies the build unless it is there, and chooses it for the agent.
+    func install(_ build: PortableBuild) throws {
+        guard try !shell.run(HostScript.choose(build.stamp)).succeeded else { return }
+        let disk = try shell.run(HostScript.room).required(to: "make room for the programs")
+        let fields = disk.last?.split(separator: " ") ?? []
+        let neededMiB = (build.sizeBytes + Self.spareSizeBytes) >> 20
+        if fields.count == 6, let freeKiB = Int(fields[3]), freeKiB >> 10 < neededMiB {
+            throw ClientFailure(
+                "the disk \(fields[5]) is full: \(freeKiB >> 10) MiB are free; make it \(neededMiB)")
+        }
+        say("copying the build \(build.stamp)")
+        let archive = try build.archive()
+        try shell.run(HostScript.unpack(sizeBytes: archive.count), input: archive)
+            .required(to: "unpack the programs")
+    }
+
+    func uninstall() throws {
+        if report != nil { try shell.endAgent() }
+        try shell.run(HostScript.uninstall).required(to: "remove the programs")
+    }
+
+    // MARK: The agent
+
+    /// Starts the agent of the chosen build, and gets its first report.
+    func inspect(_ options: HostOptions = [:], locks: Bool) throws {
+        guard let facts else { return }
+        try shell.begin(HostScript.agent(facts))
+        do {
+            if locks { try ask(.lock) }
+            try ask(.inspect(options))
+        } catch {
+            // A data directory that the shell does not know may hold a node.
+            if options["data-dir"] != nil { isEmpty = false }
+            throw error
+        }
+        if isRoot == false, facts.hasRootNode { report?.otherNodes.append("root@\(host.host)") }
+    }
+
+    /// The same with a build that is there already; a host that has none gives no report.
+    func inspectInstalled(locks: Bool) throws {
+        if try shell.run(HostScript.chooseAny).succeeded { return try inspect(locks: locks) }
+        guard try shell.run(HostScript.hasNode).succeeded else { return isEmpty = true }
+        throw ClientFailure("its node was set up by hand; adopt it with 'client cluster up' first")
+    }
+
+    @discardableResult
+    func ask(_ request: HostRequest) throws -> HostReply {
+        let reply = try shell.ask(request)
+        for note in reply.notes { say(note) }
+        if let failure = reply.failure { throw ClientFailure(failure) }
+        report = reply.report ?? report
+        return reply
+    }
+
+    private var shell: HostShell {
+        get throws {
+            guard let connection else { throw ClientFailure("not connected") }
+            return connection
+        }
+    }
+
+    private func settle(isRoot: Bool) throws {
+        try shell.run(HostScript.places(isRoot: isRoot)).required(to: "start a shell")
+        self.isRoot = isRoot
+    }
+}

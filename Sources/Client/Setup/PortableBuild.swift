@@ -1,0 +1,61 @@
+import ControlAPI
+import FileTrees
+import Foundation
+import Synchronization
+
+/// The folder of programs that `up` copies to hosts.
+final class PortableBuild: Sendable {
+    let stamp: BuildStamp
+    /// The size of its files.
+    let sizeBytes: Int
+    private let folder: String
+    private let packed = Mutex<[UInt8]?>(nil)
+
+    /// The build in a folder or an unpacked archive; by default, the one that this client is part of.
+    init(_ chosen: String?) throws {
+        let own = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath().deletingLastPathComponent()
+        let found = (chosen.map { [$0, "\($0)/lib/magpie"] } ?? [own.path]).compactMap { folder in
+            (try? String(contentsOfFile: "\(folder)/BUILD", encoding: .utf8))
+                .flatMap(BuildStamp.init(line:)).map { (folder, $0) }
+        }
+        guard let (folder, stamp) = found.first else {
+            throw ClientFailure(
+                chosen.map { "--build \($0): no portable build; unpack the archive, and name its folder" }
+                    ?? "this client is not part of a portable build, which hosts need. Use the client "
+                    + "of the wheel or the archive (Scripts/package makes both), or name the "
+                    + "unpacked archive with --build")
+        }
+        (self.folder, self.stamp) = (folder, stamp)
+        sizeBytes = try FileManager.default.subpathsOfDirectory(atPath: folder).reduce(0) {
+            var status = stat()
+            return stat("\(folder)/\($1)", &status) == 0 ? $0 + status.st_size : $0
+        }
+    }
+
+    /// Has this build's daemon check the options.
+    func check(_ spec: ClusterSpec) throws {
+        guard !spec.settings.isEmpty else { return }
+        let agent = try ChildProcess(["\(folder)/daemon", "host", "agent"])
+        try spec.check {
+            try agent.send(HostLine.encode(HostRequest.check(option: $0.option, values: $0.values)))
+            let line = try agent.line()
+            guard let reply: HostReply = HostLine.decode(line) else { return line }
+            return reply.failure
+        }
+    }
+
+    /// The folder as `.tar.gz`, which every host can unpack; it is packed once, when first needed.
+    func archive() throws -> [UInt8] {
+        try packed.withLock { packed in
+            if let packed { return packed }
+            let script = #"exec tar -C "$0" --mode=a+rX,u+w,go-w -I 'gzip -1' -chf - ."#
+            let tar = try LocalProgram(
+                running: ["/bin/sh", "-c", script, folder], environment: ["PATH": "/usr/bin:/bin"])
+            guard tar.code == 0 else {
+                throw ClientFailure("cannot pack \(folder): \(tar.errors.joined(separator: " "))")
+            }
+            packed = tar.output
+            return tar.output
+        }
+    }
+}

@@ -1,0 +1,91 @@
+import ControlAPI
+
+/// Carries a `ClusterPlan` out: nodes that are down first, then restarts in turn, then new nodes.
+struct Rollout {
+    let hosts: HostGroup
+    /// Members that stay as they are, and can admit new nodes.
+    let others: HostGroup
+    let plan: ClusterPlan
+    let spec: ClusterSpec
+
+    /// How long the nodes that were started get to find each other.
+    private static let meetingTimeMax: Duration = .seconds(30)
+    private static let pollInterval: Duration = .milliseconds(200)
+
+    func run() async throws {
+        for case (let session, .skip(let cause)) in zip(hosts, plan.steps) { session.failure = cause }
+        guard !due(.start, .restart, .found, .join).isEmpty else { return }
+        if let culprit = try await changeMembers() {
+            for session in due(.restart, .join) where session.failure == nil && !isDone(session) {
+                session.failure = "not changed, since \(culprit.host) has failed"
+            }
+        } else {
+            addNodes()
+        }
+        try await awaitMeeting()
+    }
+
+    private func due(_ steps: ClusterPlan.Step...) -> HostGroup {
+        zip(hosts, plan.steps).filter { steps.contains($1) }.map(\.0)
+    }
+
+    private func isDone(_ session: HostSession) -> Bool {
+        session.report.map { $0.isCurrent && $0.changes.isEmpty } ?? false
+    }
+
+    /// Returns the host whose failure ends the rollout.
+    private func changeMembers() async throws -> HostSession? {
+        let changing = due(.start).filter {
+            $0.report?.changes.isEmpty == false || $0.report?.build != plan.build
+        }
+        // They may need each other for a quorum.
+        start(due(.start), "starting", .resume(needsQuorum: false))
+        if let failed = changing.first(where: { $0.failure != nil }) { return failed }
+        if !due(.start).isEmpty { try await awaitMeeting() }
+        for session in due(.restart) where session.failure == nil {
+            start([session], "restarting", .resume(needsQuorum: session.report?.hasQuorum == true))
+            if session.failure != nil { return session }
+        }
+        start(due(.found), "starting a new cluster", .found)
+        return due(.found).first { $0.failure != nil }
+    }
+
+    private func addNodes() {
+        let joiners = due(.join)
+        guard !joiners.isEmpty else { return }
+        for sponsor in hosts + others where sponsor.report?.hasQuorum == true {
+            guard let entry = try? sponsor.ask(.invite(count: joiners.count)).entry else { continue }
+            start(joiners, "joining through \(sponsor.host)", entry)
+            _ = try? sponsor.ask(.revokeInvitation)
+            return
+        }
+        for session in joiners {
+            session.failure = "no member with a quorum can admit it; run 'up' with the other hosts too"
+        }
+    }
+
+    private func start(_ group: HostGroup, _ doing: String, _ entry: HostEntry) {
+        group.each {
+            $0.say(doing)
+            try $0.ask(.start(entry))
+            $0.say("up")
+        }
+    }
+
+    /// Renews the reports until each running node sees the others, and a leader.
+    private func awaitMeeting() async throws {
+        let deadline = ContinuousClock.now + Self.meetingTimeMax
+        while true {
+            hosts.filter { $0.report != nil }.all {
+                do {
+                    try $0.ask(.inspect(spec.options(of: $0.host)))
+                } catch {
+                    $0.failure = $0.failure ?? (error as? ClientFailure)?.message
+                }
+            }
+            let reports = hosts.filter { $0.failure == nil }.compactMap(\.report)
+            if ClusterPlan.haveMet(reports) || ContinuousClock.now >= deadline { return }
+            try await Task.sleep(for: Self.pollInterval)
+        }
+    }
+}
