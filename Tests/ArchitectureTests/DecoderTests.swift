@@ -49,6 +49,8 @@ import Testing
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
         "APITokenStore", "DeviceRecord", "UnpackedTrees.Record", "GrowingFiles.Mark",
         "WorkerRecord", "WorkerRecord.Loss",
+        // Between the client and the agent that it has copied to the user's own host.
+        "BuildStamp", "HostRequest", "HostEntry", "HostReply", "HostReport",
         // The client's own description of its options.
         "UnknownOption.Tool", "UnknownOption.Command", "UnknownOption.Parameter",
         "UnknownOption.Name",
@@ -68,6 +70,7 @@ import Testing
         "Client/Login": "",
         "Client/StoredCredentials": "",
         "Client/UnknownOption": "",
+        "ControlAPI/HostMessages": "",
         "FileTrees/DownloadLedger": "",
         "Runner/UnpackedTrees": "",
         "Runner/GrowingFiles": "",

@@ -19,7 +19,9 @@ final class ChildProcess {
 
     init(_ words: [String]) throws {
         let pipes = try (0..<3).map { _ in try Descriptor.pipe() }
-        (name, input, output, errors) = (words[0], pipes[0].writer, pipes[1].reader, pipes[2].reader)
+        (name, input, output, errors) = (
+            words[0], pipes[0].writer, pipes[1].reader, pipes[2].reader
+        )
         var (actions, attributes) = (posix_spawn_file_actions_t(), posix_spawnattr_t())
         posix_spawn_file_actions_init(&actions)
         posix_spawnattr_init(&attributes)
@@ -36,7 +38,8 @@ final class ChildProcess {
         }
         // Worker threads block signals; the mask of new attributes is empty.
         posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK))
-        let code = posix_spawnp(&id, name, &actions, &attributes, arguments + [nil], variables + [nil])
+        let code = posix_spawnp(
+            &id, name, &actions, &attributes, arguments + [nil], variables + [nil])
         guard code == 0 else { throw ClientFailure(errno: code, to: "run \(name)") }
         _ = fcntl(input.number, F_SETFL, O_NONBLOCK)
     }

@@ -22,7 +22,8 @@ struct HostArguments: ParsableArguments {
     var hosts: [String] = []
 
     @Option(
-        name: .shortAndLong, help: ArgumentHelp("TOML file of hosts and options.", valueName: "file"),
+        name: .shortAndLong,
+        help: ArgumentHelp("TOML file of hosts and options.", valueName: "file"),
         completion: .file())
     var file: String?
 
@@ -41,7 +42,8 @@ struct HostArguments: ParsableArguments {
                 throw ClientFailure("\(file): the file \(error)")
             }
         }
-        try spec.add(hosts: hosts.isEmpty && file == nil ? SavedCluster().hosts().map(\.node) : hosts)
+        try spec.add(
+            hosts: hosts.isEmpty && file == nil ? SavedCluster().hosts().map(\.node) : hosts)
         guard !spec.hosts.isEmpty else {
             throw ClientFailure(
                 file.map { "\($0): no hosts; begin the file with: hosts = [\"HOST\", \"HOST\"]" }

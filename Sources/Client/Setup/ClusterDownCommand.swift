@@ -12,7 +12,8 @@ struct ClusterDownCommand: ParsableCommand {
 
     @OptionGroup var target: HostArguments
 
-    @Flag(help: "Also delete the nodes' data, options and programs. Volumes and shared folders stay.")
+    @Flag(
+        help: "Also delete the nodes' data, options and programs. Volumes and shared folders stay.")
     var deleteData = false
 
     func run() throws {
@@ -20,13 +21,19 @@ struct ClusterDownCommand: ParsableCommand {
         let hosts = try target.access(spec).open(spec.hosts, installs: false)
         hosts.each { try $0.inspectInstalled(locks: deleteData || $0.facts?.mayHaveNode == true) }
         let going = hosts.compactMap(\.report)
-        let leavers = hosts.filter { $0.report.map { ClusterPlan.leaves($0, among: going) } ?? false }
+        let leavers = hosts.filter {
+            $0.report.map { ClusterPlan.leaves($0, among: going) } ?? false
+        }
         leavers.each(width: 1) { try stop($0, leaves: true) }
-        hosts.filter { host in !leavers.contains { $0 === host } }.each { try stop($0, leaves: false) }
+        hosts.filter { host in !leavers.contains { $0 === host } }.each {
+            try stop($0, leaves: false)
+        }
         if deleteData { try delete(hosts) }
         for session in hosts {
             let directory = session.report.flatMap { $0.cluster == nil ? nil : $0.dataDirectory }
-            let result = directory.map { deleteData ? "deleted" : "stopped; its data stays in \($0)" }
+            let result = directory.map {
+                deleteData ? "deleted" : "stopped; its data stays in \($0)"
+            }
             Output.line(
                 session.failure.map { "FAILED \(session.host): \($0)" }
                     ?? "\(session.host): \(result ?? "has no node")")

@@ -61,7 +61,8 @@ struct ClusterPlan {
     /// Whether nodes that go down must hand their work and votes over, since others go on.
     static func leaves(_ report: HostReport, among going: [HostReport]) -> Bool {
         report.members.contains { member in
-            ["alive", "suspect"].contains(member.state) && !going.contains { $0.nodeID == member.id }
+            ["alive", "suspect"].contains(member.state)
+                && !going.contains { $0.nodeID == member.id }
         }
     }
 
@@ -109,7 +110,8 @@ struct ClusterPlan {
                     "\(members[0].name) and \(name) belong to different clusters; leave one out, or "
                         + "empty it with 'client cluster down --delete-data HOST'")
             }
-            for other in members[..<index] where other.state.report?.nodeID == state.report?.nodeID {
+            for other in members[..<index] where other.state.report?.nodeID == state.report?.nodeID
+            {
                 throw ClientFailure(
                     "\(other.name) and \(name) have the same node; give each its own data-dir")
             }
@@ -129,7 +131,9 @@ struct ClusterPlan {
         }
         let own = hosts.compactMap { $0.state.report?.hostName }
         for case (let name, .inspected(let report)) in hosts where !isSeparate {
-            guard let other = report.otherNodes.first(where: { !own.contains($0) }) else { continue }
+            guard let other = report.otherNodes.first(where: { !own.contains($0) }) else {
+                continue
+            }
             throw ClientFailure(
                 "\(name) sees the node of \(other); to use its cluster, name that host too or set "
                     + "data-dir, and for a separate cluster add --new")

@@ -65,11 +65,14 @@ struct ClusterSpec {
     /// Checks each setting; `objection` is the daemon's verdict.
     func check(by objection: (Setting) throws -> String?) throws {
         for setting in settings {
-            if let cause = try objection(setting) { throw ClientFailure("\(setting.place): \(cause)") }
+            if let cause = try objection(setting) {
+                throw ClientFailure("\(setting.place): \(cause)")
+            }
             let isCommon = setting.host == nil && hosts.count > 1 && !setting.values.isEmpty
             guard isCommon, Self.individual.contains(setting.option) else { continue }
             throw ClientFailure(
-                "\(setting.place): each host needs its own \(setting.option); set it under [host.NAME]")
+                "\(setting.place): each host needs its own \(setting.option); set it under [host.NAME]"
+            )
         }
     }
 
@@ -97,13 +100,16 @@ struct ClusterSpec {
         default:
             throw .init(
                 line: entry.line,
-                cause: "unknown key '\(entry.path.joined(separator: "."))'; expected hosts, rootless, "
+                cause:
+                    "unknown key '\(entry.path.joined(separator: "."))'; expected hosts, rootless, "
                     + "or daemon options under [options] or [host.NAME]")
         }
     }
 
     /// The host that a table names, with or without its user and port.
-    private func listed(_ parts: ArraySlice<String>, line: Int) throws(TOMLReader.Failure) -> SSHHost {
+    private func listed(_ parts: ArraySlice<String>, line: Int) throws(TOMLReader.Failure)
+        -> SSHHost
+    {
         let named = try Self.host(parts.joined(separator: "."), line: line)
         let matches = hosts.contains(named) ? [named] : hosts.filter { $0.host == "\(named)" }
         guard matches.count == 1 else {

@@ -30,7 +30,8 @@ struct ClusterTable {
                 host: "\(session.host)", state: Self.word(for: session.state), node: node?.name,
                 build: member?.build?.description,
                 rootless: member == nil ? nil : session.isRoot == false, cpus: node?.cpus,
-                gpus: node.map { $0.resources?["gpu"]?.total ?? 0 }, enforced: member?.enforced ?? [],
+                gpus: node.map { $0.resources?["gpu"]?.total ?? 0 },
+                enforced: member?.enforced ?? [],
                 service: member?.service, remedies: member?.remedies ?? [],
                 error: session.failure ?? report?.obstacle)
         }

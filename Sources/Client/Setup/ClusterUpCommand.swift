@@ -31,12 +31,13 @@ struct ClusterUpCommand: AsyncParsableCommand {
     var new = false
 
     @Option(
-        help: ArgumentHelp("Unpacked archive to install (default: this client's).", valueName: "dir"),
+        help: ArgumentHelp(
+            "Unpacked archive to install (default: this client's).", valueName: "dir"),
         completion: .directory)
     var build: String?
 
     func run() async throws {
-        let (spec, build) = (try spec(), try PortableBuild(build))
+        let (spec, build) = (try spec(), try ShippedBuild(build))
         try build.check(spec)
         let unnamed = try SavedCluster().hosts().filter { !spec.hosts.contains($0) }
         let access = try target.access(spec)
@@ -50,7 +51,8 @@ struct ClusterUpCommand: AsyncParsableCommand {
         let fellows = others.filter { cluster == nil || $0.report?.cluster == cluster }
 
         let plan = try ClusterPlan(
-            hosts.map { ("\($0.host)", $0.state) }, others: fellows.map { ("\($0.host)", $0.state) },
+            hosts.map { ("\($0.host)", $0.state) },
+            others: fellows.map { ("\($0.host)", $0.state) },
             build: build.stamp, isSeparate: new)
         show(plan, hosts)
         guard !dryRun else { throw plan.skipsHosts ? ExitCode.failure : .success }
@@ -60,7 +62,8 @@ struct ClusterUpCommand: AsyncParsableCommand {
         for line in [""] + table.lines { Output.line(line) }
         try Self.save(hosts + others)
         guard table.isAllUp else {
-            throw ClientFailure("cluster up is incomplete; repair what has failed, and run it again")
+            throw ClientFailure(
+                "cluster up is incomplete; repair what has failed, and run it again")
         }
     }
 
@@ -71,7 +74,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
     }
 
     /// Of the hosts that seem to share a home folder, one goes first; the others then find its copy.
-    private static func install(_ build: PortableBuild, on hosts: HostGroup) {
+    private static func install(_ build: ShippedBuild, on hosts: HostGroup) {
         var homes: Set<String?> = []
         let first = hosts.filter { $0.isRoot != false || homes.insert($0.facts?.home).inserted }
         for group in [first, hosts] { group.each { try $0.install(build) } }

@@ -21,7 +21,8 @@ struct HostAccess {
 
     /// `installs` is set for the hosts that are to get a build; those that are `known` under
     /// another name are left out.
-    func open(_ hosts: [SSHHost], installs: Bool, beside known: HostGroup = []) throws -> HostGroup {
+    func open(_ hosts: [SSHHost], installs: Bool, beside known: HostGroup = []) throws -> HostGroup
+    {
         var group = hosts.map(HostSession.init)
         connect(group)
         let machines = known.compactMap { $0.facts?.machine }
@@ -29,7 +30,8 @@ struct HostAccess {
         for (index, session) in group.enumerated() {
             guard let facts = session.facts else { continue }
             if let first = group[..<index].first(where: { $0.facts?.machine == facts.machine }) {
-                throw ClientFailure("\(first.host) and \(session.host) are the same host; name it once")
+                throw ClientFailure(
+                    "\(first.host) and \(session.host) are the same host; name it once")
             }
             if installs { session.failure = facts.obstacle }
         }

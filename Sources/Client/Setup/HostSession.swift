@@ -40,7 +40,9 @@ final class HostSession: @unchecked Sendable {
 
     /// Takes these rights, unless sudo wants a password.
     func take(_ rights: HostFacts.Rights) throws {
-        guard case .sudo(let isRequired) = rights else { return try settle(isRoot: rights == .root) }
+        guard case .sudo(let isRequired) = rights else {
+            return try settle(isRoot: rights == .root)
+        }
         let sudo = try shell.run(HostScript.sudoState)
         if sudo.succeeded {
             try shell.becomeRoot(password: nil)
@@ -62,14 +64,15 @@ final class HostSession: @unchecked Sendable {
     // MARK: Programs
 
     /// Copies the build unless it is there, and chooses it for the agent.
-    func install(_ build: PortableBuild) throws {
+    func install(_ build: ShippedBuild) throws {
         guard try !shell.run(HostScript.choose(build.stamp)).succeeded else { return }
         let disk = try shell.run(HostScript.room).required(to: "make room for the programs")
         let fields = disk.last?.split(separator: " ") ?? []
         let neededMiB = (build.sizeBytes + Self.spareSizeBytes) >> 20
         if fields.count == 6, let freeKiB = Int(fields[3]), freeKiB >> 10 < neededMiB {
             throw ClientFailure(
-                "the disk \(fields[5]) is full: \(freeKiB >> 10) MiB are free; make it \(neededMiB)")
+                "the disk \(fields[5]) is full: \(freeKiB >> 10) MiB are free; make it \(neededMiB)"
+            )
         }
         say("copying the build \(build.stamp)")
         let archive = try build.archive()

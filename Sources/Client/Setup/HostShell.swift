@@ -27,7 +27,8 @@ struct HostShell {
     /// Logs in; with `asks`, ssh may ask about a new host key, or for a password.
     init(_ host: SSHHost, asks: Bool) throws {
         let options = (Self.options + (asks ? [] : ["BatchMode=yes"])).flatMap { ["-o", $0] }
-        ssh = try ChildProcess(host.arguments(running: "exec \(HostScript.shell)", options: options))
+        ssh = try ChildProcess(
+            host.arguments(running: "exec \(HostScript.shell)", options: options))
         // Also skips what the login's start-up files print.
         try begin(":")
         _ = try outcome(within: asks ? ChildProcess.silenceMax : Self.loginTimeMax)
@@ -72,7 +73,9 @@ struct HostShell {
         var lines: [String] = []
         while true {
             let line = try ssh.line(within: time)
-            if line.hasPrefix(Self.end) { return Outcome(succeeded: line == Self.end + "0", lines: lines) }
+            if line.hasPrefix(Self.end) {
+                return Outcome(succeeded: line == Self.end + "0", lines: lines)
+            }
             if !line.isEmpty, lines.count < Self.linesMax { lines.append(line) }
         }
     }

@@ -13,7 +13,9 @@ struct Rollout {
     private static let pollInterval: Duration = .milliseconds(200)
 
     func run() async throws {
-        for case (let session, .skip(let cause)) in zip(hosts, plan.steps) { session.failure = cause }
+        for case (let session, .skip(let cause)) in zip(hosts, plan.steps) {
+            session.failure = cause
+        }
         guard !due(.start, .restart, .found, .join).isEmpty else { return }
         if let culprit = try await changeMembers() {
             for session in due(.restart, .join) where session.failure == nil && !isDone(session) {
@@ -54,13 +56,16 @@ struct Rollout {
         let joiners = due(.join)
         guard !joiners.isEmpty else { return }
         for sponsor in hosts + others where sponsor.report?.hasQuorum == true {
-            guard let entry = try? sponsor.ask(.invite(count: joiners.count)).entry else { continue }
+            guard let entry = try? sponsor.ask(.invite(count: joiners.count)).entry else {
+                continue
+            }
             start(joiners, "joining through \(sponsor.host)", entry)
             _ = try? sponsor.ask(.revokeInvitation)
             return
         }
         for session in joiners {
-            session.failure = "no member with a quorum can admit it; run 'up' with the other hosts too"
+            session.failure =
+                "no member with a quorum can admit it; run 'up' with the other hosts too"
         }
     }
 

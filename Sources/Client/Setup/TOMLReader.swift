@@ -49,14 +49,16 @@ struct TOMLReader {
                 let path = table + (try key())
                 guard take("=") else { throw failure("expected 'name = value'") }
                 if let first = entries.first(where: { $0.path == path }) {
-                    throw failure("this key is set in line \(first.line) too; write a list as [a, b]")
+                    throw failure(
+                        "this key is set in line \(first.line) too; write a list as [a, b]")
                 }
                 let values = try take("[") ? list() : [value()]
                 entries.append(Entry(path: path, values: values, line: start))
             }
             skipBlanks()
             guard rest.first == "\n" else {
-                throw failure("expected the end of the line; quote a text, and write a list as [a, b]")
+                throw failure(
+                    "expected the end of the line; quote a text, and write a list as [a, b]")
             }
         }
         return entries
@@ -100,7 +102,9 @@ struct TOMLReader {
             rest.removeFirst(scalars.count)
             guard !scalars.isEmpty else { throw failure("expected \(what)") }
         }
-        guard !scalars.contains("\u{FFFD}") else { throw failure("not UTF-8; save the file as UTF-8") }
+        guard !scalars.contains("\u{FFFD}") else {
+            throw failure("not UTF-8; save the file as UTF-8")
+        }
         return String(String.UnicodeScalarView(scalars))
     }
 

@@ -1,6 +1,6 @@
 import Foundation
 
-/// Values of daemon options by name. In a change, an option without values gets its default.
+/// Values of daemon options by name; in a change, an option without values gets its default.
 package typealias HostOptions = [String: [String]]
 
 /// What `client cluster` asks of `daemon host`, which answers each with a `HostReply`.

@@ -44,7 +44,8 @@ struct DaemonProcess {
                 ?? (command as? JoinCommand)?.arguments
         else {
             throw StartFailure(
-                "process \(id) uses \(directory), with options that this build cannot read; stop it")
+                "process \(id) uses \(directory), with options that this build cannot read; stop it"
+            )
         }
         let variables = Dictionary(strings("environ").compactMap(\.keyAndValue)) { $1 }
         let folder = Files.realPath("/proc/\(id)/cwd")

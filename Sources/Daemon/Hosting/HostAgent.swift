@@ -120,7 +120,8 @@ struct HostAgent {
     }
 
     private mutating func invite(_ count: Int) async throws -> HostEntry {
-        let made = try await choices.node.api.token(lifetime: Self.tokenLifetime, uses: Int64(count))
+        let made = try await choices.node.api.token(
+            lifetime: Self.tokenLifetime, uses: Int64(count))
         invitation = made.name
         guard let seed = try await report().node?.address else {
             throw StartFailure("the daemon does not answer")
@@ -176,7 +177,10 @@ struct HostAgent {
         let folders =
             layout.isRoot
             ? [ServiceFile.usualDirectory, "/run/magpie"]
-            : [layout.user.hostDirectory, layout.user.hostDirectories, NodeChoices.scratchDirectory]
+            : [
+                layout.user.hostDirectory, layout.user.hostDirectories,
+                NodeChoices.scratchDirectory,
+            ]
         for folder in folders { rmdir(folder) }
         return notes
     }

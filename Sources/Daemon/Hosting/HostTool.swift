@@ -34,7 +34,8 @@ enum HostTool {
         let program = try attempt(words)
         guard program.code == 0 else {
             throw StartFailure(
-                "'\(words.joined(separator: " "))' failed: \(program.errors.joined(separator: " "))")
+                "'\(words.joined(separator: " "))' failed: \(program.errors.joined(separator: " "))"
+            )
         }
         return String(decoding: program.output, as: UTF8.self)
             .trimmingCharacters(in: .whitespacesAndNewlines)

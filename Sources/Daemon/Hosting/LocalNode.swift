@@ -21,7 +21,8 @@ struct LocalNode {
         guard hasState else { return nil }
         let keys = KeyFiles(path: directory)
         guard !keys.areMissing else {
-            throw StartFailure("\(directory) has lost node.key; restore it, or delete the directory")
+            throw StartFailure(
+                "\(directory) has lost node.key; restore it, or delete the directory")
         }
         return try StoredIdentity(
             DurableStore.peek(at: .identity, path: "\(directory)/state.sqlite"),

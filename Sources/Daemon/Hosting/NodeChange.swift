@@ -47,7 +47,7 @@ struct NodeChange {
         try service.stop()
     }
 
-    /// Returns what has become of the node. Its build stays, since that has opened the data.
+    /// Returns what has become of the node; its build stays, since that has opened the data.
     private mutating func undo(_ entry: HostEntry, _ known: [String]) async throws -> String {
         guard entry.isResuming else {
             try stopDaemon()

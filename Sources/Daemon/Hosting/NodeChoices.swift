@@ -100,7 +100,8 @@ struct NodeChoices {
     private static func defaultDirectory(_ layout: HostLayout) -> String {
         guard !layout.isRoot else { return ServiceFile.usualDirectory }
         let found = layout.user.dataDirectory
-        if HostIdentity(owning: found)?.name == layout.host.name || DaemonProcess(using: found) != nil
+        if HostIdentity(owning: found)?.name == layout.host.name
+            || DaemonProcess(using: found) != nil
         {
             return found
         }

@@ -32,7 +32,8 @@ extension HostLayout {
     /// The best service that the host offers now.
     var service: any NodeService {
         hasSystemd
-            && (isRoot || lingers && HostTool.succeeds(["systemctl", "--user", "show-environment"]))
+            && (isRoot
+                || lingers && HostTool.succeeds(["systemctl", "--user", "show-environment"]))
             ? SystemdService(layout: self) : DetachedService(layout: self)
     }
 

@@ -18,7 +18,8 @@ enum OptionCheck {
         let isList = row.flag.form == .repeatable
         guard isList || values.count <= 1 else { throw StartFailure("\(name) takes one value") }
         for value in values {
-            guard !value.unicodeScalars.contains(where: { $0.properties.generalCategory == .control })
+            guard
+                !value.unicodeScalars.contains(where: { $0.properties.generalCategory == .control })
             else { throw StartFailure("\(name): the value has a control character") }
             guard !isList || !value.contains(",") else {
                 throw StartFailure("\(name) \(value): no comma is allowed; give several values")

@@ -1,6 +1,7 @@
 import Foundation
 import NodeIO
 import Runner
+import Secrets
 
 /// The node as a unit of the system, or of a user who lingers.
 struct SystemdService: NodeService {
@@ -14,7 +15,7 @@ struct SystemdService: NodeService {
         "LimitMEMLOCK", "OOMScoreAdjust",
     ]
 
-    /// Root's unit takes the place of the package's. Users' units may lie in a shared home folder.
+    /// Root's unit takes the place of the package's; users' units may lie in a shared home folder.
     private var name: String {
         layout.isRoot ? "magpie.service" : "magpie-\(layout.host.name).service"
     }
@@ -50,7 +51,8 @@ struct SystemdService: NodeService {
         let unit = "\(layout.isRoot ? "_SYSTEMD_UNIT" : "_SYSTEMD_USER_UNIT")=\(name)"
         // The journal cannot tell the unit of a process that has ended at once.
         let matches = [unit, "+", "SYSLOG_IDENTIFIER=daemon"]
-        let line = try? HostTool.run(["journalctl", "-q", "-n1", "-ocat", "--since=-1min"] + matches)
+        let line = try? HostTool.run(
+            ["journalctl", "-q", "-n1", "-ocat", "--since=-1min"] + matches)
         return "\(line ?? "") (see: journalctl \(layout.isRoot ? "-u" : "--user-unit") \(name))"
     }
 

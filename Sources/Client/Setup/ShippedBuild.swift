@@ -4,7 +4,7 @@ import Foundation
 import Synchronization
 
 /// The folder of programs that `up` copies to hosts.
-final class PortableBuild: Sendable {
+final class ShippedBuild: Sendable {
     let stamp: BuildStamp
     /// The size of its files.
     let sizeBytes: Int
@@ -13,14 +13,17 @@ final class PortableBuild: Sendable {
 
     /// The build in a folder or an unpacked archive; by default, the one that this client is part of.
     init(_ chosen: String?) throws {
-        let own = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath().deletingLastPathComponent()
+        let own = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
+            .deletingLastPathComponent()
         let found = (chosen.map { [$0, "\($0)/lib/magpie"] } ?? [own.path]).compactMap { folder in
             (try? String(contentsOfFile: "\(folder)/BUILD", encoding: .utf8))
                 .flatMap(BuildStamp.init(line:)).map { (folder, $0) }
         }
         guard let (folder, stamp) = found.first else {
             throw ClientFailure(
-                chosen.map { "--build \($0): no portable build; unpack the archive, and name its folder" }
+                chosen.map {
+                    "--build \($0): no portable build; unpack the archive, and name its folder"
+                }
                     ?? "this client is not part of a portable build, which hosts need. Use the client "
                     + "of the wheel or the archive (Scripts/package makes both), or name the "
                     + "unpacked archive with --build")

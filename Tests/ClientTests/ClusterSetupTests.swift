@@ -1,0 +1,149 @@
+import ControlAPI
+import Foundation
+import Secrets
+import Testing
+
+@testable import Client
+
+private func refusal(_ body: () throws -> Any) -> String {
+    do { return "accepted: \(try body())" } catch {
+        return (error as? ClientFailure)?.message ?? ""
+    }
+}
+
+@Suite struct ClusterFileTests {
+    private static let text = """
+        # The lab
+        hosts = [
+          "gpu1.lab",  # first
+          'ann@gpu2:2222',
+        ]
+        [options]
+        cpus = 8
+        label = ["zone=a", "note=\\u00E9#1"]
+        [host.gpu2]
+        cpus = 0.5
+        label = []
+        [host."gpu1.lab"]
+        no-tasks = true
+        """
+
+    private func spec(_ text: String, as encoding: String.Encoding = .utf8) throws -> ClusterSpec {
+        let bytes = Array(try #require(text.data(using: encoding)))
+        return try ClusterSpec(TextFile(bytes: bytes), path: "c")
+    }
+
+    @Test(arguments: ["\n", "\r\n", "\r", " \t\n\n\u{A0}"], [String.Encoding.utf8, .utf16])
+    func `a file reads the same however it was saved`(end: String, encoding: String.Encoding) throws
+    {
+        let spec = try spec(Self.text.replacing("\n", with: end), as: encoding)
+        #expect(spec.hosts.map(\.description) == ["gpu1.lab", "ann@gpu2:2222"])
+        let expected: [HostOptions] = [
+            ["cpus": ["8"], "label": ["zone=a", "note=é#1"], "no-tasks": ["true"]],
+            ["cpus": ["0.5"], "label": []],
+        ]
+        #expect(spec.hosts.map(spec.options) == expected)
+    }
+
+    @Test(arguments: [
+        "hosts = [a,\n'b;c']", "hosts = [a,\na]", "hosts = [a]\ncpus = 1", "hosts = [a]\n[host.b]",
+        "hosts = [a]\nhosts = [b]", "\nhosts = [a\n[options]", "\nhosts = \"a", "\nhosts = a b",
+        "\nrootless = maybe", "\n[[host]]", "\noptions = {cpus = 1}", "[options]\ncpus =",
+    ])
+    func `an error names its line`(text: String) {
+        #expect(refusal { try spec(text) }.hasPrefix("c, line 2: "))
+    }
+
+    @Test func `a file with any one character missing is read, or refused with a line`() {
+        for index in Self.text.indices {
+            let text = String(Self.text[..<index] + Self.text[index...].dropFirst())
+            let outcome = refusal { try spec(text).hosts }
+            #expect(outcome.hasPrefix("accepted") || outcome.hasPrefix("c, line"))
+        }
+    }
+
+    @Test func `the command line overrides the common options, but not a host's own`() throws {
+        var spec = try spec(Self.text)
+        spec.add(assignments: ["cpus=4", "memory=", "name=x"])
+        #expect(spec.hosts.map { spec.options(of: $0)["cpus"] } == [["4"], ["0.5"]])
+        #expect(spec.options(of: spec.hosts[0])["memory"] == [])
+        #expect(refusal { try spec.check { _ in nil } }.contains("each host needs its own name"))
+    }
+}
+
+@Suite struct ClusterPlanTests {
+    private let empty = HostState.inspected(HostReport())
+
+    private func member(_ id: String, _ change: (inout HostReport) -> Void = { _ in }) -> HostState
+    {
+        var report = HostReport()
+        (report.cluster, report.nodeID, report.isCurrent) = ("c", id, true)
+        report.members = ["a", "b"].map {
+            NodeView(
+                id: $0, name: $0, address: "", state: "alive", eligible: true, voter: true,
+                leader: false, running: 0, cpus: 1, memory: 1, load: 0, incarnation: 0, version: "",
+                labels: [])
+        }
+        change(&report)
+        return .inspected(report)
+    }
+
+    private func steps(_ hosts: HostState..., saved: [HostState] = [], isSeparate: Bool = false)
+        throws -> [ClusterPlan.Step]
+    {
+        try ClusterPlan(
+            hosts.map { ("h", $0) }, others: saved.map { ("s", $0) },
+            build: #require(BuildStamp(line: "0.4.0 100 ab")), isSeparate: isSeparate
+        ).steps
+    }
+
+    @Test func `a cluster is founded only when no host can have one`() throws {
+        #expect(try steps(.unfit("old"), empty, empty) == [.skip("old"), .found, .join])
+        #expect(refusal { try steps(empty, .unknown("down")) }.contains("no new cluster"))
+        #expect(refusal { try steps(empty, saved: [.unknown("down")]) }.contains("saved cluster"))
+        #expect(try steps(empty, saved: [member("a")]) == [.join])
+        #expect(try steps(empty, member("a") { $0.obstacle = "x" }) == [.join, .skip("x")])
+        let neighbour = member("a") { ($0.cluster, $0.otherNodes) = (nil, ["gpu9"]) }
+        #expect(refusal { try steps(neighbour) }.contains("gpu9"))
+        #expect(try steps(neighbour, isSeparate: true) == [.found])
+    }
+
+    @Test func `a member is touched only if it is down or differs`() throws {
+        #expect(try steps(member("a"), .unknown("x"), empty) == [.keep, .skip("x"), .join])
+        #expect(try steps(member("a") { $0.members = [] }) == [.start])
+        #expect(try steps(member("a") { $0.isCurrent = false }) == [.restart])
+        #expect(try steps(member("a") { $0.changes = ["cpus": []] }) == [.restart])
+    }
+
+    @Test func `two clusters, or one node on two hosts, end the run`() {
+        let stranger = member("b") { $0.cluster = "d" }
+        #expect(refusal { try steps(member("a"), stranger) }.contains("different clusters"))
+        #expect(refusal { try steps(member("a"), member("a")) }.contains("the same node"))
+    }
+
+    @Test(arguments: [
+        ("0.4.0 101 00", true), ("0.10.0", true), ("0.4.0 100 ff", false), ("0.3.0 999 00", false),
+    ])
+    func `an older build is refused`(line: String, isRefused: Bool) {
+        let host = member("a") { $0.build = BuildStamp(line: line) }
+        #expect(refusal { try steps(host) }.contains("newer than") == isRefused)
+    }
+
+    @Test func `a node leaves only if others go on`() {
+        let reports = [member("a"), member("b")].compactMap(\.report)
+        #expect(ClusterPlan.leaves(reports[0], among: [reports[0]]))
+        #expect(!ClusterPlan.leaves(reports[0], among: reports))
+    }
+
+    @Test func `a host's system and nodes decide what it gets`() {
+        let fits = ["glibc 2.34", "glibc 2.4", ""].map {
+            HostFacts(["system=Linux x86_64", "libc=\($0)"]).obstacle == nil
+        }
+        #expect(fits == [true, false, false])
+        let rights = ["uid=0", "uid=7", "own-node=yes", "root-node=yes"].map {
+            HostFacts([$0]).rights(wantsRootless: false, isForNewNode: true)
+        }
+        #expect(rights == [.root, .sudo(required: false), .rootless, .sudo(required: true)])
+        #expect(BuildStamp(line: "0.4.0 1 $(a)") == nil)
+    }
+}

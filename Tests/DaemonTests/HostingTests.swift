@@ -1,0 +1,78 @@
+import ControlAPI
+import Foundation
+import NodeIO
+import Runner
+import Secrets
+import Testing
+
+@testable import Daemon
+
+@Suite final class HostingTests: Sendable {
+    private let folder = "\(NSTemporaryDirectory())/hosting-\(UUID())"
+
+    deinit { Files.remove(folder) }
+
+    @Test func `changing options keeps the rest of the file, and can be rolled back`() throws {
+        let stored = StoredOptions(path: "\(folder)/options")
+        let kept = "# MAGPIE_CPUS=9\nhttps_proxy=p\nMAGPIE_NAME=a\n"
+        let text = "export MAGPIE_CPUS=2\nMAGPIE_LABEL=a=1,\\\nb=2\n" + kept
+        try HostLayout.write(text, to: stored.path)
+        let wanted = ["name": ["a"], "allow-volume": [#"/a "b" $c\"#, "/d"]]
+        try stored.beginChange()
+        try stored.write(wanted)
+        #expect(try stored.read() == wanted)
+        #expect(Files.text(stored.path)?.hasPrefix(kept) == true)
+        #expect(SecretInput.isPrivate(stored.path))
+        #expect(stored.rollBack())
+        #expect(Files.read(stored.path) == Array(text.utf8))
+    }
+
+    @Test func `options are checked without looking at this machine`() throws {
+        try OptionCheck.check("rootfs", ["/only/on/the/host"])
+        try OptionCheck.check("user-group", ["only-on-the-host"])
+        let bad: OptionTexts = [
+            "cpu": ["1"], "cpus": ["1", "2"], "memory": ["x"], "token": ["t"], "bind": ["a"],
+            "data-dir": ["~/d"], "label": ["a=1,b=2"], "runtime": ["a\nb"], "no-tasks": ["maybe"],
+        ]
+        for (name, values) in bad {
+            #expect(throws: StartFailure.self, "\(name)") { try OptionCheck.check(name, values) }
+        }
+    }
+
+    @Test func `another host is refused the default directory, and a renamed one is warned`() throws
+    {
+        let second = HostIdentity(name: "b", machine: "2")
+        let user = UserNode(["HOME": folder], host: second)
+        try Files.makeDirectory(user.usualDirectory)
+        var marks = DataMarks(directory: user.dataDirectory, host: .init(name: "a", machine: "1"))
+        #expect(marks.leave(BuildStamp(version: "9.0.0")) == nil)
+        marks.host = second
+        #expect(throws: StartFailure.self) { try marks.checkOwner(user) }
+        #expect(user.socket == "\(user.hostDirectory)/api.sock")
+        marks.host = HostIdentity(name: "renamed", machine: "1")
+        try marks.checkOwner(user)
+        #expect(marks.leave()?.contains("on the host a,") == true)
+        #expect(marks.build == BuildStamp(version: "9.0.0"))
+        try Files.makeDirectory(user.hostDirectory)
+        #expect(user.dataDirectory == user.hostDirectory)
+    }
+
+    @Test func `deleting spares volumes and other people's files in the data directory`() throws {
+        for name in ["state.sqlite", "node.key", "blobs/a", "logs/volume/b", "notes"] {
+            try HostLayout.write("", to: "\(folder)/\(name)")
+        }
+        try DataEraser(directory: folder, spared: ["\(folder)/logs/volume"]).erase()
+        #expect(Files.names(in: folder).sorted() == ["logs", "notes"])
+    }
+
+    @Test func `a user's unit runs only on its host, and keeps tasks alive`() {
+        let unit = SystemdService.unit(
+            from: "[Unit]\nExecStart=/x\nStateDirectory=magpie\nKillMode=process\nWantedBy=a",
+            running: ["/a b/100%"], host: "gpu1")
+        #expect(
+            unit.split(separator: "\n").dropFirst() == [
+                "[Unit]", "ConditionHost=gpu1", #"ExecStart="/a b/100%%""#, "KillMode=process",
+                "WantedBy=default.target",
+            ])
+    }
+}
