@@ -106,7 +106,11 @@ boot_plainly() {
             mount -t sysfs sys sys
             mount -t tmpfs -o mode=755 run run
             mount -t tmpfs -o mode=755 cgroup sys/fs/cgroup
-            mount --rbind /dev dev
+            mount -t tmpfs -o mode=755 dev dev
+            cp -a /dev/{null,zero,full,random,urandom,tty,ptmx,fd,stdin,stdout,stderr} dev
+            mkdir -m 1777 dev/{shm,net,pts}
+            mknod -m 666 dev/net/tun c 10 200
+            mount -t devpts -o gid=5,ptmxmode=666 pts dev/pts
             for hierarchy in "${@:2}"; do mount --mkdir --bind "$hierarchy/$1" ".$hierarchy"; done
             find /sys/fs/cgroup -maxdepth 1 -type l -exec cp -P {} sys/fs/cgroup \;
             pivot_root . mnt

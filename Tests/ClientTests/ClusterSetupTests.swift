@@ -133,6 +133,7 @@ private func refusal(_ body: () throws -> Any) -> String {
         let reports = [member("a"), member("b")].compactMap(\.report)
         #expect(ClusterPlan.leaves(reports[0], among: [reports[0]]))
         #expect(!ClusterPlan.leaves(reports[0], among: reports))
+        #expect(!ClusterPlan.leaves(reports[0], among: [reports[0]], silentCount: 1))
     }
 
     @Test func `a host's system and nodes decide what it gets`() {

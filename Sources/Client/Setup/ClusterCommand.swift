@@ -81,7 +81,7 @@ struct ClusterStatusCommand: ParsableCommand {
     func run() throws {
         let spec = try target.spec()
         let hosts = try target.access(spec).open(spec.hosts, installs: false)
-        hosts.each { try $0.inspectInstalled(locks: false) }
+        hosts.inspectInstalled(locks: false)
         let table = ClusterTable(hosts)
         switch output {
         case .table: for line in table.lines { Output.line(line) }

@@ -19,10 +19,12 @@ struct ClusterDownCommand: ParsableCommand {
     func run() throws {
         let spec = try target.spec()
         let hosts = try target.access(spec).open(spec.hosts, installs: false)
-        hosts.each { try $0.inspectInstalled(locks: deleteData || $0.facts?.mayHaveNode == true) }
+        hosts.inspectInstalled(locks: true)
+        let silentCount = hosts.count { $0.failure != nil }
         let going = hosts.compactMap(\.report)
         let leavers = hosts.filter {
-            $0.report.map { ClusterPlan.leaves($0, among: going) } ?? false
+            $0.report.map { ClusterPlan.leaves($0, among: going, silentCount: silentCount) }
+                ?? false
         }
         leavers.each(width: 1) { try stop($0, leaves: true) }
         hosts.filter { host in !leavers.contains { $0 === host } }.each {

@@ -59,11 +59,16 @@ struct ClusterPlan {
     }
 
     /// Whether nodes that go down must hand their work and votes over, since others go on.
-    static func leaves(_ report: HostReport, among going: [HostReport]) -> Bool {
-        report.members.contains { member in
-            ["alive", "suspect"].contains(member.state)
+    ///
+    /// `silentCount` more hosts are to go down, but have not said which members they are.
+    static func leaves(_ report: HostReport, among going: [HostReport], silentCount: Int = 0)
+        -> Bool
+    {
+        let rest = report.members.filter { member in
+            !["left", "evicted"].contains(member.state)
                 && !going.contains { $0.nodeID == member.id }
         }
+        return rest.count > silentCount && rest.contains { $0.state != "dead" }
     }
 
     /// A step in words.

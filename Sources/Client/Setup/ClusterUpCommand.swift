@@ -44,9 +44,10 @@ struct ClusterUpCommand: AsyncParsableCommand {
         Output.error("checking \(spec.hosts.map(\.description).joined(separator: ", "))")
         let hosts = try access.open(spec.hosts, installs: true)
         Self.install(build, on: hosts)
-        hosts.each { try $0.inspect(spec.options(of: $0.host), locks: !dryRun) }
+        hosts.each { try $0.startAgent() }
+        hosts.inspect(for: spec, locks: !dryRun)
         let others = try access.open(new ? [] : unnamed, installs: false, beside: hosts)
-        others.each { try $0.inspectInstalled(locks: false) }
+        others.inspectInstalled(locks: false)
         let cluster = hosts.lazy.compactMap { $0.report?.cluster }.first
         let fellows = others.filter { cluster == nil || $0.report?.cluster == cluster }
 

@@ -35,6 +35,8 @@ struct HostAccess {
             }
             if installs { session.failure = facts.obstacle }
         }
+        // `--rootless` must not hide root's nodes on the hosts that were not named.
+        let wantsRootless = wantsRootless && known.isEmpty
         group.each { session in
             guard let facts = session.facts else { return }
             try session.take(facts.rights(wantsRootless: wantsRootless, isForNewNode: installs))

@@ -1,3 +1,4 @@
+import ControlAPI
 import Foundation
 
 /// Hosts that are worked on side by side.
@@ -30,6 +31,23 @@ extension HostGroup {
             }
         }
         running.wait()
+    }
+
+    /// Gets the first report of each host that has an agent.
+    func inspect(for spec: ClusterSpec = ClusterSpec(), locks: Bool) {
+        let ready = filter(\.hasAgent)
+        if locks {
+            // In one order, so that two runs never wait for each other.
+            ready.sorted { $0.facts?.machine ?? "" < $1.facts?.machine ?? "" }
+                .each(width: 1) { try $0.ask(.lock) }
+        }
+        ready.each { try $0.inspect(spec.options(of: $0.host)) }
+    }
+
+    /// The same without copying a build.
+    func inspectInstalled(locks: Bool) {
+        each { try $0.startInstalledAgent() }
+        inspect(locks: locks)
     }
 
     var haveFailed: Bool { contains { $0.failure != nil } }

@@ -71,18 +71,23 @@ enum HostScript {
         mkdir -p "$base/builds" "$base/hosts/$host" && df -Pk "$base/builds"
         """#
 
-    /// Unpacks the bytes that follow as the chosen build; another host may do so at the same time.
-    static func unpack(sizeBytes: Int) -> String {
+    /// Unpacks the bytes that follow; it reads them all, so that none is taken for a command.
+    static func unpack(sizeBytes: Int, isCompressed: Bool) -> String {
         #"""
         part=$base/hosts/$host/part.$$;
-        head -c \#(sizeBytes) | {
-            mkdir -p "$part" && tar -xzomf - -C "$part" && find "$part" -type f -exec sync {} + &&
-                { [ -e "$build/BUILD" ] || { rm -rf "$build"; mv -T "$part" "$build"; }; };
-            cat >/dev/null;
-        };
-        rm -rf "$part"; [ -e "$build/BUILD" ]
+        head -c \#(sizeBytes) | (
+            mkdir -p "$part" && cd "$part" && tar \#(isCompressed ? "-I ./helpers/zstd" : "") -xomf -;
+            code=$?; cat >/dev/null; exit $code
+        ) || { rm -rf "$part"; false; }
         """#
     }
+
+    /// Makes what was unpacked the chosen build, unless another host with this home folder was faster.
+    static let publish = #"""
+        find "$part" -type f -exec sync {} + &&
+            { [ -e "$build/BUILD" ] || { rm -rf "$build"; mv -T "$part" "$build"; }; };
+        rm -rf "$part"; [ -e "$build/BUILD" ]
+        """#
 
     static func agent(_ facts: HostFacts) -> String {
         let words = [facts.user, facts.address].map { "'\($0.replacing("'", with: #"'\''"#))'" }

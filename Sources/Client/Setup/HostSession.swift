@@ -9,6 +9,7 @@ final class HostSession: @unchecked Sendable {
     private(set) var facts: HostFacts?
     /// `nil` until the shell has the rights of the node.
     private(set) var isRoot: Bool?
+    private(set) var hasAgent = false
     private(set) var report: HostReport?
     /// Why nothing more is done to this host.
     var failure: String?
@@ -75,38 +76,40 @@ final class HostSession: @unchecked Sendable {
             )
         }
         say("copying the build \(build.stamp)")
-        let archive = try build.archive()
-        try shell.run(HostScript.unpack(sizeBytes: archive.count), input: archive)
-            .required(to: "unpack the programs")
+        for (index, archive) in try build.archives().enumerated() {
+            let script = HostScript.unpack(sizeBytes: archive.count, isCompressed: index > 0)
+            try shell.run(script, input: archive).required(to: "unpack the programs")
+        }
+        try shell.run(HostScript.publish).required(to: "store the programs")
     }
 
     func uninstall() throws {
-        if report != nil { try shell.endAgent() }
+        if hasAgent { try shell.endAgent() }
         try shell.run(HostScript.uninstall).required(to: "remove the programs")
     }
 
     // MARK: The agent
 
-    /// Starts the agent of the chosen build, and gets its first report.
-    func inspect(_ options: HostOptions = [:], locks: Bool) throws {
+    /// Starts the agent of the chosen build.
+    func startAgent() throws {
         guard let facts else { return }
         try shell.begin(HostScript.agent(facts))
-        do {
-            if locks { try ask(.lock) }
-            try ask(.inspect(options))
-        } catch {
-            // A data directory that the shell does not know may hold a node.
-            if options["data-dir"] != nil { isEmpty = false }
-            throw error
-        }
-        if isRoot == false, facts.hasRootNode { report?.otherNodes.append("root@\(host.host)") }
+        // The agent may find a node where the shell has not looked.
+        (hasAgent, isEmpty) = (true, false)
     }
 
-    /// The same with a build that is there already; a host that has none gives no report.
-    func inspectInstalled(locks: Bool) throws {
-        if try shell.run(HostScript.chooseAny).succeeded { return try inspect(locks: locks) }
+    /// The same with a build that is there already, if there is one.
+    func startInstalledAgent() throws {
+        if try shell.run(HostScript.chooseAny).succeeded { return try startAgent() }
         guard try shell.run(HostScript.hasNode).succeeded else { return isEmpty = true }
         throw ClientFailure("its node was set up by hand; adopt it with 'client cluster up' first")
+    }
+
+    func inspect(_ options: HostOptions) throws {
+        try ask(.inspect(options))
+        if isRoot == false, facts?.hasRootNode == true {
+            report?.otherNodes.append("root@\(host.host)")
+        }
     }
 
     @discardableResult

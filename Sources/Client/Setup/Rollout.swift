@@ -40,8 +40,9 @@ struct Rollout {
         let changing = due(.start).filter {
             $0.report?.changes.isEmpty == false || $0.report?.build != plan.build
         }
-        // They may need each other for a quorum.
-        start(due(.start), "starting", .resume(needsQuorum: false))
+        // Side by side, since they may need each other for a quorum.
+        let hasQuorum = (hosts + others).contains { $0.report?.hasQuorum == true }
+        start(due(.start), "starting", .resume(needsQuorum: hasQuorum))
         if let failed = changing.first(where: { $0.failure != nil }) { return failed }
         if !due(.start).isEmpty { try await awaitMeeting() }
         for session in due(.restart) where session.failure == nil {
@@ -55,6 +56,8 @@ struct Rollout {
     private func addNodes() {
         let joiners = due(.join)
         guard !joiners.isEmpty else { return }
+        // The founder may have taken a data directory that they share with it.
+        joiners.inspect(for: spec, locks: false)
         for sponsor in hosts + others where sponsor.report?.hasQuorum == true {
             guard let entry = try? sponsor.ask(.invite(count: joiners.count)).entry else {
                 continue
@@ -83,7 +86,7 @@ struct Rollout {
         while true {
             hosts.filter { $0.report != nil }.all {
                 do {
-                    try $0.ask(.inspect(spec.options(of: $0.host)))
+                    try $0.inspect(spec.options(of: $0.host))
                 } catch {
                     $0.failure = $0.failure ?? (error as? ClientFailure)?.message
                 }

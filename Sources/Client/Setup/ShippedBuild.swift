@@ -9,7 +9,7 @@ final class ShippedBuild: Sendable {
     /// The size of its files.
     let sizeBytes: Int
     private let folder: String
-    private let packed = Mutex<[UInt8]?>(nil)
+    private let packed = Mutex<[[UInt8]]>([])
 
     /// The build in a folder or an unpacked archive; by default, the one that this client is part of.
     init(_ chosen: String?) throws {
@@ -47,18 +47,29 @@ final class ShippedBuild: Sendable {
         }
     }
 
-    /// The folder as `.tar.gz`, which every host can unpack; it is packed once, when first needed.
-    func archive() throws -> [UInt8] {
+    /// The folder as two tar archives, which are packed when first needed.
+    ///
+    /// The first has the build's own zstd, which unpacks the second: hosts may have only gzip, which
+    /// would take most of the time of `up`.
+    func archives() throws -> [[UInt8]] {
         try packed.withLock { packed in
-            if let packed { return packed }
-            let script = #"exec tar -C "$0" --mode=a+rX,u+w,go-w -I 'gzip -1' -chf - ."#
-            let tar = try LocalProgram(
-                running: ["/bin/sh", "-c", script, folder], environment: ["PATH": "/usr/bin:/bin"])
-            guard tar.code == 0 else {
-                throw ClientFailure("cannot pack \(folder): \(tar.errors.joined(separator: " "))")
+            if packed.isEmpty {
+                packed = try [
+                    "./helpers/zstd ./lib*.so*",
+                    "-I './helpers/zstd -T0' --exclude=./helpers/zstd --exclude='./lib*.so*' .",
+                ].map(pack)
             }
-            packed = tar.output
-            return tar.output
+            return packed
         }
+    }
+
+    private func pack(_ arguments: String) throws -> [UInt8] {
+        let script = #"cd "$0" && tar --mode=a+rX,u+w,go-w -chf - "# + arguments
+        let tar = try LocalProgram(
+            running: ["/bin/sh", "-c", script, folder], environment: ["PATH": "/usr/bin:/bin"])
+        guard tar.code == 0 else {
+            throw ClientFailure("cannot pack \(folder): \(tar.errors.joined(separator: " "))")
+        }
+        return tar.output
     }
 }

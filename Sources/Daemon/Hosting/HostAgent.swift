@@ -137,7 +137,7 @@ struct HostAgent {
             notes += try group.prepare()
         }
         var change = NodeChange(layout: layout, choices: choices)
-        try await change.apply(entry, known: before.node?.problems ?? [], notes: &notes)
+        try await change.apply(entry, before: before, notes: &notes)
         guard !before.isManaged, before.cluster != nil else { return }
         notes.append(
             former.map {

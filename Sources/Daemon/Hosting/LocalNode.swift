@@ -43,8 +43,8 @@ struct LocalNode {
             ?? report.node.map { BuildStamp(version: $0.version) }
     }
 
-    /// Why a node that has just started is not healthy yet; `known` problems do not count.
-    func ailment(needsQuorum: Bool, known: [String]) async throws -> String? {
+    /// Why a node that has just started is not healthy yet; what it had `before` does not count.
+    func ailment(needsQuorum: Bool, before: HostReport) async throws -> String? {
         guard let metrics = await read(APIPaths.metrics)?.split(separator: "\n") else {
             return "the daemon does not answer"
         }
@@ -54,9 +54,12 @@ struct LocalNode {
         guard needsQuorum else { return nil }
         // Its disk makes a restarted node believe in its peers; a renewed lease proves them.
         let lacksLease = node.eligible && metrics.contains("magpie_leases_extended_total 0")
-        guard report.hasQuorum, !lacksLease, report.members.contains(where: \.leader) else {
+        guard report.hasQuorum, !lacksLease, report.members.contains(where: \.leader),
+            report.seesPeers || !before.seesPeers
+        else {
             return "it does not reach the other nodes, or they do not reach \(node.address)"
         }
+        let known = before.node?.problems ?? []
         return node.problems?.first { !known.contains($0) }.map { code in
             report.health?.findings.first { $0.code == code }?.message ?? code
         }
@@ -73,4 +76,8 @@ struct LocalNode {
             return await group.next()?.map { String(decoding: $0, as: UTF8.self) }
         }
     }
+}
+
+extension HostReport {
+    var seesPeers: Bool { members.contains { $0.id != nodeID && $0.state == "alive" } }
 }

@@ -13,6 +13,8 @@ struct NodeChange {
 
     /// How long a node gets to become healthy: longer than a lease of the profile `wan`.
     private static let settleTimeMax: Duration = .seconds(60)
+    /// How long a node needs to suspect its only peer.
+    private static let probingTime: Duration = .seconds(5)
     private static let pollInterval: Duration = .milliseconds(100)
 
     init(layout: HostLayout, choices: NodeChoices) {
@@ -20,8 +22,8 @@ struct NodeChange {
         stored = StoredOptions(path: layout.optionsFile)
     }
 
-    /// `known` are the problems that the node has had before.
-    mutating func apply(_ entry: HostEntry, known: [String], notes: inout [String]) async throws {
+    mutating func apply(_ entry: HostEntry, before: HostReport, notes: inout [String]) async throws
+    {
         let builds = BuildFolders(layout: layout)
         try NodeChoices.checkScratch(choices.node.directory, making: true)
         try stored.write(choices.former)
@@ -32,9 +34,9 @@ struct NodeChange {
             try stored.write(choices.wanted)
             // A new node has nothing to go back to, and its data must be found after a crash.
             if !entry.isResuming { stored.commitChange() }
-            try await restart(entry, known)
+            try await restart(entry, before)
         } catch {
-            throw StartFailure(HostAgent.cause(error) + (try await undo(entry, known)))
+            throw StartFailure(HostAgent.cause(error) + (try await undo(entry, before)))
         }
         stored.commitChange()
         try service.enable()
@@ -48,7 +50,7 @@ struct NodeChange {
     }
 
     /// Returns what has become of the node; its build stays, since that has opened the data.
-    private mutating func undo(_ entry: HostEntry, _ known: [String]) async throws -> String {
+    private mutating func undo(_ entry: HostEntry, _ before: HostReport) async throws -> String {
         guard entry.isResuming else {
             try stopDaemon()
             // Only the place of its own data stays, where `down` will look for it.
@@ -63,7 +65,7 @@ struct NodeChange {
         stored.rollBack()
         guard choices.former != choices.wanted else { return "" }
         do {
-            try await restart(entry, known)
+            try await restart(entry, before)
             try service.enable()
             return "; it runs with its former options again"
         } catch {
@@ -71,15 +73,19 @@ struct NodeChange {
         }
     }
 
-    private mutating func restart(_ entry: HostEntry, _ known: [String]) async throws {
+    private mutating func restart(_ entry: HostEntry, _ before: HostReport) async throws {
         let launch = NodeLaunch(layout: layout)
         defer { launch.clear() }
         try stopDaemon()
         if !entry.isResuming { try launch.prepare(entry) }
         try service.start()
+        // A sole voter renews its own lease, even if it is cut off.
+        if before.health?.voters == 1, before.node?.voter == true, before.seesPeers {
+            try await Task.sleep(for: Self.probingTime)
+        }
         let deadline = ContinuousClock.now + Self.settleTimeMax
         while let ailment = try await choices.node.ailment(
-            needsQuorum: entry != .resume(needsQuorum: false), known: known)
+            needsQuorum: entry != .resume(needsQuorum: false), before: before)
         {
             guard service.isAlive else { throw StartFailure("it has exited: \(service.lastWords)") }
             guard ContinuousClock.now < deadline else {
