@@ -21,9 +21,13 @@ open_lab() {
     if [ "${ISOLATED_PROCESS:-}" != $$ ]; then
         [ "$(id -u)" -eq 0 ] || fail "namespaces and containers need root"
         install_packages iproute2 procps util-linux jq:jq
+        # The lab is kept in memory, by a mount that ends with the script.
+        [ "${LAB_PROCESS:-}" = $$ ] || LAB_PROCESS=$$ exec unshare --mount "$0" "${@:4}"
         lab=$(mktemp -d -t magpie-lab-XXXXXX)
         export lab
-        trap 'rm -rf --one-file-system "$lab"' EXIT
+        echo $$ >"$lab/keeper"
+        mount -t tmpfs -o mode=755,size=75% lab "$lab"
+        trap tidy_up EXIT
         read -ra extras <<<"$3"
         [[ $3 != *systemd* ]] || install_packages systemd-container
         minimal_debian "$lab/system" openssh-server sudo python3-venv mount "${extras[@]}" >"$lab/system.log" 2>&1 &
@@ -35,7 +39,6 @@ open_lab() {
     fi
     isolate "${@:4}"
     end_with_script
-    echo $$ >"$lab/keeper"
     mount -t tmpfs run /run
     ip link add lab type bridge
     ip link set lab up
@@ -140,6 +143,8 @@ power_on() {
     for host; do
         [ ! -e "$lab/$host.pid" ] || continue
         (
+            # `tidy_up` ends hosts, which ignore SIGTERM.
+            unset MAGPIE_SCRIPT
             enter_groups "$host"
             if [ -x "$lab/$host/usr/lib/systemd/systemd" ]; then boot_systemd "$host"; else boot_plainly "$host"; fi
         ) </dev/null >"$lab/$host.log" 2>&1 &
@@ -204,6 +209,6 @@ later_build() {
 tidy_up() {
     local file
     for file in "$lab"/*.pid; do [ ! -e "$file" ] || power_off "$(basename "$file" .pid)"; done
-    findmnt --list --noheadings --output TARGET | grep "^$lab/" | sort -r | xargs --no-run-if-empty umount --lazy
-    rm -rf --one-file-system "$lab"
+    umount --lazy "$lab"
+    rm -r "$lab"
 }

@@ -41,7 +41,7 @@ traces() {
     find "$lab"/gpu?/{etc,opt,var,root,home} "$lab/laptop/home/me/.config/magpie/nodes" \
         \( -name '*magpie*' -o -name nodes \) -prune -print 2>/dev/null || true
     grep -rs magpie "$lab"/gpu?/{etc/group,var/spool} || true
-    processes 'magpie|conmon' "${three[@]}"
+    processes '/magpie/|conmon' "${three[@]}"
 }
 
 deletes_all() {

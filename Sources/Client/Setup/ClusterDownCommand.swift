@@ -54,8 +54,9 @@ struct ClusterDownCommand: ParsableCommand {
 
     private func delete(_ hosts: HostGroup) throws {
         hosts.filter { $0.report != nil }.each { try $0.ask(.delete) }
+        hosts.filter { $0.isRoot == true }.each { try $0.uninstall() }
         // The last of the hosts that share a home folder takes the programs with it.
-        hosts.each(width: 1) { try $0.uninstall() }
+        hosts.filter { $0.isRoot == false }.each(width: 1) { try $0.uninstall() }
         let (saved, gone) = (SavedCluster(), hosts.filter { $0.failure == nil }.map(\.host))
         let rest = try saved.read().filter { node in
             let host = try? SSHHost(node)
