@@ -17,6 +17,7 @@ MAGPIE_TEST_PACKAGES=(
     patchelf
     podman uidmap slirp4netns chromium mmdebstrap dnsmasq-base curl:curl man-db:man mandoc:mandoc zsh:zsh fish:fish
     python3:python3 nodejs:node maven:mvn default-jre-headless:java runc:runc make:make git:git e2fsprogs
+    openssh-server openssh-client tcsh
 )
 # The same, but these change /usr/include, so they must not be installed while a build runs.
 MAGPIE_TEST_COMPILERS=(g++:g++ openmpi-bin libopenmpi-dev)
@@ -238,6 +239,11 @@ install_test_packages() {
     [ ${#missing[@]} -eq 0 ] && return
     if [ "$(id -u)" -eq 0 ] && command -v apt-get >/dev/null; then
         echo "Installing ${missing[*]} …"
+        # The tests start their own sshds; Debian's would listen on every address.
+        if [[ " ${missing[*]} " == *" openssh-server "* && -d /run/systemd/system ]]; then
+            install -D -m 644 /dev/null /etc/ssh/sshd_not_to_be_run
+            echo "sshd is kept from running as a service; to undo that, remove /etc/ssh/sshd_not_to_be_run"
+        fi
         apt_install "${missing[@]}" && return
     fi
     echo "NOT INSTALLED: ${missing[*]}. The tests that need them are skipped; see Docs/Dependencies.md." >&2

@@ -49,14 +49,14 @@ import Testing
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
         "APITokenStore", "DeviceRecord", "UnpackedTrees.Record", "GrowingFiles.Mark",
         "WorkerRecord", "WorkerRecord.Loss",
-        // Between the client and the agent that it has copied to the user's own host.
-        "BuildStamp", "HostRequest", "HostEntry", "HostReply", "HostReport",
         // The client's own description of its options.
         "UnknownOption.Tool", "UnknownOption.Command", "UnknownOption.Parameter",
         "UnknownOption.Name",
         // Fuzzed as a whole, by the decoder `Runner.SeccompProfile`.
         "SeccompDocument", "SeccompDocument.Rule", "SeccompDocument.Scope",
         "OCIConfiguration.ArgumentCondition",
+        // Between the client and the agent that it has copied to the user's own host.
+        "BuildStamp", "HostRequest", "HostEntry", "HostReply", "HostReport",
     ]
 
     /// Files that take bytes apart, and the decoder that does it; empty where only this node's own

@@ -23,11 +23,14 @@ struct ClusterTable {
     private let health: HealthView?
 
     init(_ hosts: HostGroup) {
+        let dead = hosts.compactMap(\.report).filter(\.hasQuorum).flatMap(\.members)
+            .filter { $0.state == "dead" }.map(\.id)
         rows = hosts.map { session in
             let (report, node) = (session.report, session.report?.node)
             let member = report?.cluster == nil ? nil : report
             return Row(
-                host: "\(session.host)", state: Self.word(for: session.state), node: node?.name,
+                host: "\(session.host)", state: Self.word(for: session.state, dead: dead),
+                node: node?.name,
                 build: member?.build?.description,
                 rootless: member == nil ? nil : session.isRoot == false, cpus: node?.cpus,
                 gpus: node.map { $0.resources?["gpu"]?.total ?? 0 },
@@ -72,13 +75,14 @@ struct ClusterTable {
         }
     }
 
-    private static func word(for state: HostState) -> String {
+    private static func word(for state: HostState, dead: [String]) -> String {
         switch state {
         case .unknown: return "unknown"
         case .unfit: return "absent"
         case .inspected(let report):
             guard report.cluster != nil else { return "absent" }
             guard report.isRunning else { return "stopped" }
+            guard !dead.contains(where: { $0 == report.nodeID }) else { return "unhealthy" }
             return report.hasQuorum && report.node?.problems ?? [] == [] ? "up" : "unhealthy"
         }
     }

@@ -90,6 +90,11 @@ struct ClusterUpCommand: AsyncParsableCommand {
             ]
         }
         for line in table.lines { Output.line(line) }
+        let busy = zip(hosts, plan.steps).filter { $1 == .restart && $0.report?.node?.running != 0 }
+        guard !busy.isEmpty else { return }
+        Output.error(
+            "tasks on \(busy.map(\.0).names) go on, but a restart ends their 'client exec', piped "
+                + "input, and MPICH or srun steps between nodes")
     }
 
     /// Saves the members of this cluster, and those saved hosts that may be.

@@ -2,6 +2,8 @@ import ControlAPI
 import Foundation
 import Gossip
 import Model
+import NIOCore
+import NIOPosix
 import NodeIO
 import Runner
 
@@ -54,8 +56,7 @@ struct LocalNode {
         guard needsQuorum else { return nil }
         // Its disk makes a restarted node believe in its peers; a renewed lease proves them.
         let lacksLease = node.eligible && metrics.contains("magpie_leases_extended_total 0")
-        guard report.hasQuorum, !lacksLease, report.members.contains(where: \.leader),
-            report.seesPeers || !before.seesPeers
+        guard report.hasQuorum, !lacksLease, report.members.contains(where: \.leader)
         else {
             return "it does not reach the other nodes, or they do not reach \(node.address)"
         }
@@ -63,6 +64,20 @@ struct LocalNode {
         return node.problems?.first { !known.contains($0) }.map { code in
             report.health?.findings.first { $0.code == code }?.message ?? code
         }
+    }
+
+    /// Makes sure that the node listens where it tells its peers.
+    ///
+    /// One that does not still seems healthy through its own connections, until a second does the same.
+    func checkAddress() async throws {
+        var report = HostReport()
+        try await describe(in: &report)
+        let address = try DaemonSettings.address(report.node?.address ?? "", option: "--advertise")
+        let channel = try? await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+            .connect(host: address.host, port: Int(address.port)).get()
+        try? await channel?.close()
+        guard channel == nil || address.isLoopback else { return }
+        throw StartFailure("it is unhealthy: other nodes cannot connect to \(address)")
     }
 
     private func read(_ path: String) async -> String? {
@@ -76,8 +91,4 @@ struct LocalNode {
             return await group.next()?.map { String(decoding: $0, as: UTF8.self) }
         }
     }
-}
-
-extension HostReport {
-    var seesPeers: Bool { members.contains { $0.id != nodeID && $0.state == "alive" } }
 }

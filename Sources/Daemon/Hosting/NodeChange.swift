@@ -13,8 +13,6 @@ struct NodeChange {
 
     /// How long a node gets to become healthy: longer than a lease of the profile `wan`.
     private static let settleTimeMax: Duration = .seconds(60)
-    /// How long a node needs to suspect its only peer.
-    private static let probingTime: Duration = .seconds(5)
     private static let pollInterval: Duration = .milliseconds(100)
 
     init(layout: HostLayout, choices: NodeChoices) {
@@ -35,6 +33,11 @@ struct NodeChange {
             // A new node has nothing to go back to, and its data must be found after a crash.
             if !entry.isResuming { stored.commitChange() }
             try await restart(entry, before)
+            if before.members.count > 1,
+                ["bind", "advertise"].contains(where: before.changes.keys.contains)
+            {
+                try await choices.node.checkAddress()
+            }
         } catch {
             throw StartFailure(HostAgent.cause(error) + (try await undo(entry, before)))
         }
@@ -79,10 +82,6 @@ struct NodeChange {
         try stopDaemon()
         if !entry.isResuming { try launch.prepare(entry) }
         try service.start()
-        // A sole voter renews its own lease, even if it is cut off.
-        if before.health?.voters == 1, before.node?.voter == true, before.seesPeers {
-            try await Task.sleep(for: Self.probingTime)
-        }
         let deadline = ContinuousClock.now + Self.settleTimeMax
         while let ailment = try await choices.node.ailment(
             needsQuorum: entry != .resume(needsQuorum: false), before: before)
