@@ -81,16 +81,19 @@ case_faults() {
 
 # kill_at PATTERN client|all ARGUMENT...: kills `client cluster`, or the agents too, soon after it prints PATTERN.
 kill_at() {
-    local victims
-    : >"$lab/killed.log"
-    cluster "${@:3}" >"$lab/killed.log" 2>&1 &
-    await "it prints $1" grep -E "$1" "$lab/killed.log"
-    mapfile -t victims < <(
-        processes 'client cluster' laptop
-        [ "$2" = client ] || processes 'daemon host agent' "${three[@]}"
-    )
-    kill -KILL "${victims[@]}" || true
-    ! wait $! || fail "it has finished before it was killed"
+    local host killers=() mark=/home/lab/signals/killed
+    on laptop install -d -o me "${mark%/*}"
+    laptop rm -f "$mark"
+    for host in "${three[@]}"; do
+        [ "$2" = all ] || break
+        on "$host" sh -c 'until [ -e "$0" ]; do sleep 0.05; done
+            kill -KILL $(pgrep --full "daemon host [a]gent") || true' "$mark" &
+        killers+=($!)
+    done
+    prints 137 laptop bash -c '(echo $BASHPID; exec client cluster "${@:2}" 2>&1) |
+        { read -r client; grep -q "$1" && sleep 0.03 && kill -KILL "$client"; }
+        echo "${PIPESTATUS[0]}"; touch "$0"' "$mark" "$1" "${@:3}" </dev/null
+    [ "$2" != all ] || wait "${killers[@]}"
 }
 
 completes_founding() {

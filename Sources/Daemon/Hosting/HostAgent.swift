@@ -138,7 +138,9 @@ struct HostAgent {
         }
         var change = NodeChange(layout: layout, choices: choices)
         try await change.apply(entry, before: before, notes: &notes)
-        guard !before.isManaged, before.cluster != nil else { return }
+        guard !before.isManaged, before.cluster != nil, former != DataMarks.programFolder else {
+            return
+        }
         notes.append(
             former.map {
                 "the node no longer runs from \($0); uninstall that, and use \(layout.programs)/current"

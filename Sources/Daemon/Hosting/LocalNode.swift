@@ -31,6 +31,14 @@ struct LocalNode {
             of: NodeKey(seed: keys.seed()))
     }
 
+    /// Whether a member knows no other.
+    var isAlone: Bool {
+        let known = try? KnownAddresses(
+            DurableStore.peek(at: .membership, path: "\(directory)/state.sqlite"),
+            of: NodeKey(seed: KeyFiles(path: directory).seed()))
+        return known?.others.isEmpty ?? false
+    }
+
     /// Fills in who the node is, and what its daemon sees.
     func describe(in report: inout HostReport) async throws {
         report.dataDirectory = directory

@@ -34,7 +34,8 @@ struct NodeChoices {
             wanted["user-group"] = [UserGroup.name]
         }
         wanted = wanted.merging(changes) { $1 }.filter { !$0.value.isEmpty }
-        if isNew, wanted["advertise"] == nil, wanted["bind"] == nil, login.address.contains("."),
+        if isNew || !isManaged && node.isAlone, wanted["advertise"] == nil, wanted["bind"] == nil,
+            login.address.contains("."),
             DaemonSettings.ownAddress(towards: nil, isIPv6: false).first == 127
         {
             // Without a default route, a daemon knows no better address than loopback.
