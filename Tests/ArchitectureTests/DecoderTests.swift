@@ -55,6 +55,8 @@ import Testing
         // Fuzzed as a whole, by the decoder `Runner.SeccompProfile`.
         "SeccompDocument", "SeccompDocument.Rule", "SeccompDocument.Scope",
         "OCIConfiguration.ArgumentCondition",
+        // Between the client and the agent that it has copied to the user's own host.
+        "BuildStamp", "HostRequest", "HostEntry", "HostReply", "HostReport",
     ]
 
     /// Files that take bytes apart, and the decoder that does it; empty where only this node's own
@@ -68,6 +70,7 @@ import Testing
         "Client/Login": "",
         "Client/StoredCredentials": "",
         "Client/UnknownOption": "",
+        "ControlAPI/HostMessages": "",
         "FileTrees/DownloadLedger": "",
         "Runner/UnpackedTrees": "",
         "Runner/GrowingFiles": "",
