@@ -5,10 +5,13 @@ import shutil
 import signal
 import sys
 import tempfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 # Beside the package, so that they do not go along wherever the package is sent.
 _FOLDER = Path(__file__).parent.with_name("magpie_cluster.programs")
+# Files that are flushed together share a commit of the journal.
+_SYNCS_MAX = 16
 
 
 def own_client() -> str | None:
@@ -63,9 +66,13 @@ def _copy_to(copy: Path) -> None:
                 if source.stat().st_mode & 0o100:
                     target.chmod(0o755)
             # A power cut must not leave a copy that only looks whole.
-            for target in filter(Path.is_file, draft.rglob("*")):
-                with target.open("rb") as file:
-                    os.fsync(file)
+            with ThreadPoolExecutor(_SYNCS_MAX) as pool:
+                list(pool.map(_sync, filter(Path.is_file, draft.rglob("*"))))
             draft.rename(copy)
     finally:
         os.umask(mask)
+
+
+def _sync(path: Path) -> None:
+    with path.open("rb") as file:
+        os.fsync(file)
