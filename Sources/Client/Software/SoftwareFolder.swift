@@ -43,8 +43,6 @@ struct SoftwareFolder: Sendable {
 
     /// What a conda installation holds for other environments.
     private static let condaStores = ["pkgs", "envs"]
-    /// Where Magpie's wheel has its programs; its `client` command uses the node's in a task.
-    private static let ownPrograms = "magpie_cluster.programs"
 
     /// Gathers those of the parts that lie at or below `path`.
     init(
@@ -71,10 +69,8 @@ struct SoftwareFolder: Sendable {
             if part.kind == .installed { source.keptLinkTargets = needs.linkTargets }
             let isConda = PythonEnvironment(at: part.path)?.kind == .conda
             let stores = isConda ? Self.condaStores.map { "\(part.path)/\($0)" } : []
-            let programs = (needs.siteFolders + [part.path]).distinct
-                .map { "\($0)/\(Self.ownPrograms)" }.filter { LocalPath($0).type != nil }
-            source.omittedPaths = try (stores + programs + part.omitted)
-                .filter { $0.lies(in: part.path) }.map(destination)
+            source.omittedPaths = try (stores + part.omitted).filter { $0.lies(in: part.path) }
+                .map(destination)
             sources.append(source)
         }
     }

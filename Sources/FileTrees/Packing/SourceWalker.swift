@@ -59,6 +59,9 @@ final class SourceWalker {
         var isYielded: Bool
     }
 
+    /// The programs of Magpie's wheel, which stay behind; its `client` uses the node's in a task.
+    private static let wheelPrograms = Array("magpie_cluster.programs".utf8)
+
     /// The entry that the walk is at; `nil` at the end.
     private(set) var current: WalkItem?
     private var levels: [Level] = []
@@ -145,6 +148,7 @@ final class SourceWalker {
         var item = levels[last].item
         if item.source.omitsBytecode, name.elementsEqual(LocalOnlyFolder.bytecodeName) { return }
         if !isUntrusted, DownloadNames.isOurs(name, in: item) { return }
+        if !isUntrusted, name.elementsEqual(Self.wheelPrograms) { return }
         item.path = item.path.appending(name)
         if item.source.omittedPaths.contains(item.path) { return }
         item.folder = levels[last].folder
