@@ -10,7 +10,8 @@ struct SSHTests {
             try await checkStalledForward(lab)
             try await checkTerminal(lab)
             for (host, words) in [
-                ("bare@one", "Magpie is not installed there"), ("stranger@one", "Permission denied"),
+                ("bare@one", "Magpie is not installed there"),
+                ("stranger@one", "Permission denied"),
                 ("127.0.0.1:1", "Connection refused"),
             ] {
                 let result = try await lab.run("client -N ssh://\(host) list")

@@ -23,10 +23,18 @@ final class SSHProcess: Sendable {
     private static let quietTime: Duration = .seconds(3)
     /// How long ssh may take to exit after the end of its output.
     private static let exitTimeMax: Duration = .seconds(2)
+    /// How long the client's exit waits for that of ssh.
+    private static let reapTimeMax: Duration = .milliseconds(100)
     /// How much a login script may print.
     private static let chatterSizeBytesMax = 1 << 20
     /// How much of it, and of ssh's own messages, is kept for an error.
     private static let tailSizeBytesMax = 2 << 10
+
+    /// Those that `exit` ends and waits for: in a container, nobody else may reap them.
+    private static let unreaped: Mutex<[SSHProcess]> = {
+        atexit { SSHProcess.reapAll() }
+        return Mutex([])
+    }()
 
     /// Whether ssh has a terminal on which it can ask.
     static let hasTerminal = (try? Descriptor(reading: "/dev/tty")) != nil
@@ -60,9 +68,17 @@ final class SSHProcess: Sendable {
         }
     }
 
+    private static func reapAll() {
+        for process in unreaped.withLock({ $0 }) { process.stop() }
+        let deadline = ContinuousClock.now + reapTimeMax
+        while !unreaped.withLock({ $0.isEmpty }), .now < deadline { usleep(500) }
+    }
+
     /// Stays until ssh has ended; throws only before `ready`.
     private func run(ready: (Descriptor) -> Void) throws {
         let (id, link, errors) = try spawn()
+        Self.unreaped.withLock { $0.append(self) }
+        defer { Self.unreaped.withLock { $0.removeAll { $0 === self } } }
         var (printed, said) = ([UInt8](), [UInt8]())
         let isReady = awaitGreeting(link, errors, &printed, &said)
         if isReady { ready(link) }
