@@ -18,7 +18,8 @@ extra_javascript: [Docs/Site/search.js]
 
 plugins:
   - search:
-      separator: '[\s\-,:;=$/()\[\]{}"]+|\.(?!\d)'
+      # An option such as `--max-failures` stays one word.
+      separator: '--|[\s,:;=$/()\[\]{}"]+|\.(?!\d)'
       # No stop words: `--here`, `--with` and `why` mean something.
       pipeline: [trimmer]
 
