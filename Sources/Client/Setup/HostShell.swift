@@ -35,7 +35,7 @@ struct HostShell {
     }
 
     func run(_ script: String, input: [UInt8] = []) throws -> Outcome {
-        try begin(script)
+        try begin("{ \(script); } 2>&1")
         try ssh.send(bytes: input)
         return try outcome()
     }
@@ -49,19 +49,17 @@ struct HostShell {
     /// Starts a command that goes on to read requests.
     func begin(_ script: String) throws {
         let line = script.replacing("\n", with: " ")
-        try ssh.send("\(HostScript.tag) { \(line); } 2>&1; printf '\\n\(Self.end)%s\\n' $?")
+        try ssh.send("\(HostScript.tag) \(line); printf '\\n\(Self.end)%s\\n' $?")
     }
 
     func ask(_ request: HostRequest) throws -> HostReply {
         try ssh.send(HostLine.encode(request))
-        var said = "it was killed"
-        while case let line = try ssh.line(), !line.hasPrefix(Self.end) {
+        while true {
+            let line = try ssh.line()
             if let reply: HostReply = HostLine.decode(line) { return reply }
-            if !line.isEmpty { said = line }
+            // The agent has died. The shell follows it, and the next read throws their last words.
+            if line.hasPrefix(Self.end) { try ssh.send("\(HostScript.tag) exit") }
         }
-        // The shell would ignore further requests, and leave them unanswered.
-        try ssh.send("\(HostScript.tag) exit")
-        throw ClientFailure("'daemon host' has ended there: \(said)")
     }
 
     func endAgent() throws {

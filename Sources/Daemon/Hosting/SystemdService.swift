@@ -48,11 +48,9 @@ struct SystemdService: NodeService {
     var isAlive: Bool { property("MainPID") != "0" }
 
     var lastWords: String {
-        let unit = "\(layout.isRoot ? "_SYSTEMD_UNIT" : "_SYSTEMD_USER_UNIT")=\(name)"
         // The journal cannot tell the unit of a process that has ended at once.
-        let matches = [unit, "+", "SYSLOG_IDENTIFIER=daemon"]
-        let line = try? HostTool.run(
-            ["journalctl", "-q", "-n1", "-ocat", "--since=-1min"] + matches)
+        let process = "_PID=\(property("ExecMainPID") ?? "")"
+        let line = try? HostTool.run(["journalctl", "-qb", "-n1", "-ocat", process])
         return "\(line ?? "") (see: journalctl \(layout.isRoot ? "-u" : "--user-unit") \(name))"
     }
 
