@@ -1,6 +1,7 @@
-// The search reads a leading "-" as "without", and rejects "--". Drop them, so that a search for an option finds it.
+// The search reads "-" as an operator or a space. Make a query such as "--max-failures" one plain word.
+const asWords = (query) => query.replace(/(^|\s)-+/g, "$1").replaceAll("-", "\\-");
+
 const postToWorker = Worker.prototype.postMessage;
 Worker.prototype.postMessage = function (message) {
-  const isQuery = typeof message.data === "string";
-  postToWorker.call(this, isQuery ? { ...message, data: message.data.replace(/(^|\s)-+/g, "$1") } : message);
+  postToWorker.call(this, typeof message.data === "string" ? { ...message, data: asWords(message.data) } : message);
 };
