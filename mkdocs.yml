@@ -18,8 +18,7 @@ extra_javascript: [Docs/Site/search.js]
 
 plugins:
   - search:
-      # An option such as `--max-failures` stays one word.
-      separator: '--|[\s,:;=$/()\[\]{}"]+|\.(?!\d)'
+      separator: '[\s\-,:;=$/()\[\]{}"]+|\.(?!\d)'
       # No stop words: `--here`, `--with` and `why` mean something.
       pipeline: [trimmer]
 

@@ -1,5 +1,5 @@
-// The search reads "-" as an operator or a space. Make a query such as "--max-failures" one plain word.
-const asWords = (query) => query.replace(/(^|\s)-+/g, "$1").replaceAll("-", "\\-");
+// The search reads "-" as "without", and rejects "--". For an option, require each of its words: "+max +failures".
+const asWords = (query) => query.replace(/\S*-\S*/g, (option) => option.replace(/-*([^-]+)-*/g, " +$1")).trim();
 
 const postToWorker = Worker.prototype.postMessage;
 Worker.prototype.postMessage = function (message) {
