@@ -176,7 +176,7 @@ power_off() {
 remove_groups() {
     local hierarchy
     for hierarchy in $(hierarchies); do
-        [ ! -d "$hierarchy/${lab##*/}-$1" ] || find "$hierarchy/${lab##*/}-$1" -depth -type d -delete || return
+        [ ! -d "$hierarchy/${lab##*/}-$1" ] || find "$hierarchy/${lab##*/}-$1" -depth -type d -delete || return 1
     done
 }
 
