@@ -137,7 +137,11 @@ struct WorkerTests {
         async throws
     {
         try await RunnerBench.run { bench in
-            for (wrapper, step) in [("trap 'sleep 1; exit 0' TERM;", "1"), ("", "2")] {
+            for (wrapper, step) in [
+                ("trap 'sleep 1; exit 0' TERM;", "1"), ("", "2"),
+                // For a second it shows no variables, as every process does while it exits.
+                ("trap 'exec env -i sleep 1' TERM;", "1"),
+            ] {
                 let job = try await start(
                     bench, "exec python3 torchrun sh -c \"\(wrapper) sh worker & wait\"",
                     first: "trap 'echo 2 >ckpt/step; exit 0' TERM")

@@ -20,7 +20,10 @@ struct Launch {
     private static let proxyPrefix = "hydra_"
 
     /// Asks `/proc`, and ignores what `client exec` has started; blocks.
-    init(in paths: ContainerPaths, _ processes: ContainerProcesses) {
+    ///
+    /// `known` workers stay workers: a process shows no variables while it exits or is replaced, and
+    /// its children would then seem to be the topmost.
+    init(in paths: ContainerPaths, _ processes: ContainerProcesses, known: Set<pid_t> = []) {
         let parent = paths.parent
         let living = processes.all(of: paths).filter { $0 != parent }
             .compactMap { ContainerProcess($0) }.filter(\.isAlive)
@@ -32,7 +35,7 @@ struct Launch {
             // A Slurm job's supervisor signals the tasks of its steps.
             if process.name == TaskClient.supervisorName, process.id != program { continue }
             let found = process.variables(among: Self.variables + [ExecSession.mark])
-            if found.isEmpty {
+            if found.isEmpty, !known.contains(process.id) {
                 hasLauncher = hasLauncher || Self.names.contains(where: process.name.hasPrefix)
                 pending += children.removeValue(forKey: process.id) ?? []
             } else if found.contains(ExecSession.mark) || process.id == program {

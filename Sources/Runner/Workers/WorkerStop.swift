@@ -62,7 +62,7 @@ struct WorkerStop {
         let ended = holds.values.filter(\.hasEnded)
         hasFailed = hasFailed || ended.contains { !$0.hasSucceeded }
         launchers = launchers.filter(ContainerProcess.lives)
-        signalNew(in: Launch(in: paths, processes))
+        signalNew(in: Launch(in: paths, processes, known: Set(holds.keys)))
         guard !ended.isEmpty, ended.count == holds.count else { return }
         if !hasFailed { watch?.workersSucceeded() }
         for hold in ended { hold.release() }
