@@ -152,6 +152,10 @@ founds_rootless() {
     prints gpu2 jq -r .node <(laptop ssh -n gpu2 .local/lib/magpie/current/client health -o json)
 }
 
+calls_python() {
+    prints 8 laptop sh -c 'cd project; python -c "import magpie; print(magpie.Executor().submit(pow, 2, 3).result(120))"'
+}
+
 returns_with_data() {
     local before
     before=$(node_ids)
@@ -173,6 +177,7 @@ spares_other_hosts() {
 case_rootless() {
     check "up makes a rootless cluster of three with one home folder" founds_rootless
     check "--here runs a project on it" runs_project
+    check "an executor needs no option there" calls_python
     check "a second run changes nothing" changes_nothing
     check "down keeps the data, and up brings the nodes back" returns_with_data
     check "deleting one host spares the others, and the last leaves nothing" spares_other_hosts

@@ -24,6 +24,8 @@ from .future import Future
 P = ParamSpec("P")
 T = TypeVar("T")
 
+# Options that best effort would weaken.
+_ENFORCED = ("cpus", "memory", "pids", "disk", "image")
 # Options that the executor sets, or that would take the results away from it.
 _RESERVED = ("array", "chunk", "detach", "each_line", "id_file", "max_parallel", "stdin", "tty")
 # Options that mean one call, or that need an attached task or an array.
@@ -54,7 +56,9 @@ class Executor(concurrent.futures.Executor):
         _require_positive(max_workers=max_workers, max_tasks_per_child=max_tasks_per_child)
         if initializer is not None and not callable(initializer):
             raise TypeError("initializer must be a callable")
-        options = {"cpus": 1, **options}
+        # The default core only reserves room, so a rootless node need not enforce it.
+        is_strict = any(options.get(name) is not None for name in _ENFORCED)
+        options = {"cpus": 1, "best_effort": not is_strict, **options}
         self._cluster = Cluster(node, options)
         _check(options, self._cluster)
         per_call = [name for name in _PER_CALL if options.get(name)]
@@ -154,7 +158,7 @@ def _check(options: Mapping[str, Option], cluster: Cluster) -> None:
         )
     program = cluster.client.command_line("run")[0]
     for name, value in options.items():
-        if name != "cpus" and flag(name) not in _listed_flags(program):
+        if name not in ("cpus", "best_effort") and flag(name) not in _listed_flags(program):
             # The client knows its unlisted options, and what may have been meant.
             cluster.run("run", "--dry-run", *flags({name: value}), "--", "true")
 
