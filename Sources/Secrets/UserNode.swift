@@ -29,11 +29,4 @@ package struct UserNode: Sendable {
         ServiceFile(path: optionsFile).path(for: "data-dir")
             ?? (access(hostDirectory, F_OK) == 0 ? hostDirectory : usualDirectory)
     }
-
-    /// The node's socket, and never that of another machine.
-    package var socket: String {
-        let directory = dataDirectory
-        let isForeign = HostIdentity(owning: directory)?.isStranger(to: host) == true
-        return "\(isForeign ? hostDirectory : directory)/api.sock"
-    }
 }

@@ -39,7 +39,8 @@ import Testing
         }
     }
 
-    @Test func `another host is refused the default directory, and a renamed one is warned`() throws
+    @Test func `another host is offered its own directory, and warned if it takes a node over`()
+        throws
     {
         let second = HostIdentity(name: "b", machine: "2")
         let user = UserNode(["HOME": folder], host: second)
@@ -47,10 +48,10 @@ import Testing
         var marks = DataMarks(directory: user.dataDirectory, host: .init(name: "a", machine: "1"))
         #expect(marks.leave(BuildStamp(version: "9.0.0")) == nil)
         marks.host = second
-        #expect(throws: StartFailure.self) { try marks.checkOwner(user) }
-        #expect(user.socket == "\(user.hostDirectory)/api.sock")
+        #expect(marks.remedy(for: user)?.contains("--data-dir \(user.hostDirectory)") == true)
         marks.host = HostIdentity(name: "renamed", machine: "1")
-        try marks.checkOwner(user)
+        #expect(marks.remedy(for: user) == nil)
+        marks.host = second
         #expect(marks.leave()?.contains("on the host a,") == true)
         #expect(marks.build == BuildStamp(version: "9.0.0"))
         try Files.makeDirectory(user.hostDirectory)

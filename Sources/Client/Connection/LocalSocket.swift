@@ -17,7 +17,7 @@ enum LocalSocket {
         if access(TaskClient.socketFolder, F_OK) == 0 { return TaskClient.socket }
         if user == 0 { return "\(service.runningDirectory())/api.sock" }
         let shared = service.path(for: "user-socket") ?? shared
-        let own = UserNode(environment).socket
+        let own = "\(UserNode(environment).dataDirectory)/api.sock"
         return access(own, F_OK) != 0 && access(shared, F_OK) == 0 ? shared : own
     }
 

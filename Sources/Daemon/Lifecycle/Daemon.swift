@@ -30,8 +30,6 @@ enum Daemon {
         ProcessLimits.allowLockedMemory()
         umask(0o022)
         try settings.service?.checkDirectory(isJoining: join != nil)
-        try DataMarks(directory: settings.dataDirectory)
-            .checkOwner(UserNode(ProcessInfo.processInfo.environment))
         let directory = try DataDirectory(settings.dataDirectory)
         do {
             try await run(settings, join, directory)

@@ -4,6 +4,7 @@ import Glibc
 import Model
 import NodeIO
 import Runner
+import Secrets
 
 /// A node's data directory: made on demand, used by one daemon at a time.
 struct DataDirectory: ~Copyable {
@@ -49,10 +50,12 @@ struct DataDirectory: ~Copyable {
             if attempt < lockTriesMax { usleep(20_000) }
         }
         let holder = (try? String(contentsOfFile: "\(path)/lock", encoding: .utf8)) ?? ""
+        let remedy = DataMarks(directory: path)
+            .remedy(for: UserNode(ProcessInfo.processInfo.environment))
         throw StartFailure(
             "--data-dir \(path): in use by another daemon"
                 + (holder.isEmpty ? "" : " (process \(holder))")
-                + "; stop it first, or choose another directory")
+                + "; \(remedy ?? "stop it first, or choose another directory")")
     }
 
     /// The file that holds the certificate of the API, and its key.

@@ -27,15 +27,15 @@ struct DataMarks {
         Files.text("\(directory)/\(Self.buildName)").flatMap(BuildStamp.init(line:))
     }
 
-    /// Refuses another machine's node in the directory that all hosts with this home folder default to.
-    func checkOwner(_ user: UserNode) throws {
-        guard directory == user.usualDirectory, let owner = HostIdentity(owning: directory),
-            owner.isStranger(to: host)
-        else { return }
-        throw StartFailure(
-            "\(directory) holds the node of the host \(owner.name). If the hosts share this home "
-                + "folder, add --data-dir \(user.hostDirectory) once; later commands find it. If the "
-                + "node has moved here, remove \(directory)/\(HostIdentity.fileName)")
+    /// What to do if the daemon that has locked the directory is another host's.
+    func remedy(for user: UserNode) -> String? {
+        guard let owner = HostIdentity(owning: directory), owner.isStranger(to: host) else {
+            return nil
+        }
+        return "it holds the node of the host \(owner.name), so "
+            + (directory == user.usualDirectory
+                ? "add --data-dir \(user.hostDirectory) once; later commands find it"
+                : "choose another directory")
     }
 
     /// Notes this machine and build, and returns a warning if the directory was another host's.
