@@ -47,11 +47,13 @@ debian_licences() {
 
 # swift_licences DIRECTORY PROGRAMS: writes the licences of what the Swift build has linked in.
 swift_licences() {
-    local checkouts=$2/../../checkouts file
+    local checkouts=$2/../../checkouts file swift
     [ -d "$checkouts" ] || checkouts=$root/.build/checkouts
     [ -d "$checkouts" ] ||
         echo "The Swift packages' licences are left out; run 'swift package resolve' before you pack for others." >&2
-    for file in "$checkouts"/*/{LICENSE,NOTICE}* /usr/share/doc/libicu[0-9]*/copyright; do
+    swift=$(swift -print-target-info | jq -r .paths.runtimeResourcePath)
+    for file in "$checkouts"/*/{LICENSE,NOTICE}* "$swift/../../share/swift/LICENSE.txt" \
+        /usr/share/doc/libicu[0-9]*/copyright; do
         [ ! -f "$file" ] || cat "$file" >>"$1/$(basename "${file%/*}")"
     done
     cat "$root/Packaging/NOTICE" "$root/LICENSE" >"$1/magpie"
