@@ -148,3 +148,22 @@ private func refusal(_ body: () throws -> Any) -> String {
         #expect(BuildStamp(line: "0.4.0 1 $(a)") == nil)
     }
 }
+
+@Suite struct InheritedOptionsTests {
+    @Test func `a new host gets what all members allow, unless it is told otherwise`() throws {
+        var (first, joiner) = (HostReport(), HostReport())
+        first.cluster = "c"
+        first.options = [
+            "allow-host-network": ["true"], "allow-volume": ["/a"], "retain": ["2d"],
+            "log-max": ["1M"], "shared-dir": ["/home"], "cpus": ["4"],
+        ]
+        var second = first
+        second.options?["allow-volume"] = nil
+        joiner.options = ["retain": ["1d"]]
+        var spec = ClusterSpec()
+        spec.add(assignments: ["log-max="])
+        let host = try SSHHost("new")
+        spec.add(defaults: InheritedOptions.among([joiner, first, second], for: joiner), for: host)
+        #expect(spec.options(of: host) == ["allow-host-network": ["true"], "log-max": []])
+    }
+}

@@ -27,8 +27,9 @@ founds_no_second() {
     power_off gpu1
     says 1 'root@gpu1 of your saved cluster cannot be asked' cluster up root@gpu2
     power_on gpu1
-    cluster up
+    cluster up --set allow-volume=/srv --set label=a=b
     says 0 'joining through root@gpu1' cluster up root@gpu2 root@gpu3
+    said_times 2 'join;.* allow-volume=/srv; user-group'
     has_members 3
 }
 
@@ -56,14 +57,18 @@ leaves_and_returns() {
 }
 
 guards_shared_home() {
-    local daemon=.local/lib/magpie/builds/\*/daemon
-    cluster up --dry-run gpu1
+    local daemon=by-hand/daemon
+    says 0 'start a new cluster' cluster up --dry-run gpu1 gpu2 root@gpu3
+    prints '' traces
+    laptop sh -c 'tar -chf - -C venv/lib/*/site-packages/magpie_cluster.programs . |
+        ssh gpu1 "mkdir by-hand && tar -xf - -C by-hand"'
     laptop ssh -n gpu1 "setsid -f $daemon start --cpus 1.25 >by-hand.log 2>&1"
     await "the daemon is ready" grep ^ready "$lab/system/home/lab/by-hand.log"
     says 1 'holds the node of the host gpu1' laptop ssh -n gpu2 "$daemon start"
     says 1 'gpu2 sees the node of gpu1' cluster up gpu2
     says 0 'gpu1 +up .* 1.25 ' cluster up gpu2 gpu1
     has_members 2
+    laptop ssh -n gpu1 rm -r by-hand
     deletes_all
 }
 

@@ -62,6 +62,14 @@ struct ClusterSpec {
         }
     }
 
+    /// Gives a host those of the options that nothing else sets.
+    mutating func add(defaults: HostOptions, for host: SSHHost) {
+        let given = options(of: host)
+        settings += defaults.filter { given[$0.key] == nil }.map {
+            Setting(host: host, option: $0.key, values: $0.value, place: "the members")
+        }
+    }
+
     /// Checks each setting; `objection` is the daemon's verdict.
     func check(by objection: (Setting) throws -> String?) throws {
         for setting in settings {

@@ -24,7 +24,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
             valueName: "name[=value]"))
     var assignments: [String] = []
 
-    @Flag(help: "Copy the build and show the plan, but change no node.")
+    @Flag(help: "Check the hosts and show the plan, but change nothing.")
     var dryRun = false
 
     @Flag(help: "Start a separate cluster, instead of adding empty hosts to the saved one.")
@@ -37,19 +37,22 @@ struct ClusterUpCommand: AsyncParsableCommand {
     var build: String?
 
     func run() async throws {
-        let (spec, build) = (try spec(), try ShippedBuild(build))
+        var spec = try spec()
+        let build = try ShippedBuild(build)
         try build.check(spec)
         let unnamed = try SavedCluster().hosts().filter { !spec.hosts.contains($0) }
         let access = try target.access(spec)
         Output.error("checking \(spec.hosts.map(\.description).joined(separator: ", "))")
         let hosts = try access.open(spec.hosts, installs: true)
-        Self.install(build, on: hosts)
+        install(build, on: hosts)
+        defer { if dryRun { hosts.all { try? $0.discardCopy() } } }
         hosts.each { try $0.startAgent() }
         hosts.inspect(for: spec, locks: !dryRun)
         let others = try access.open(new ? [] : unnamed, installs: false, beside: hosts)
         others.inspectInstalled(locks: false)
         let cluster = hosts.lazy.compactMap { $0.report?.cluster }.first
         let fellows = others.filter { cluster == nil || $0.report?.cluster == cluster }
+        if target.file == nil { Self.inherit(&spec, hosts, from: hosts + fellows) }
 
         let plan = try ClusterPlan(
             hosts.map { ("\($0.host)", $0.state) },
@@ -75,10 +78,23 @@ struct ClusterUpCommand: AsyncParsableCommand {
     }
 
     /// Of the hosts that seem to share a home folder, one goes first; the others then find its copy.
-    private static func install(_ build: ShippedBuild, on hosts: HostGroup) {
+    private func install(_ build: ShippedBuild, on hosts: HostGroup) {
+        guard !dryRun else { return hosts.each { try $0.install(build, keeps: false) } }
         var homes: Set<String?> = []
         let first = hosts.filter { $0.isRoot != false || homes.insert($0.facts?.home).inserted }
         for group in [first, hosts] { group.each { try $0.install(build) } }
+    }
+
+    private static func inherit(_ spec: inout ClusterSpec, _ hosts: HostGroup, from all: HostGroup)
+    {
+        let (joiners, reports) = (
+            hosts.filter { $0.report?.cluster == nil }, all.compactMap(\.report)
+        )
+        for joiner in joiners {
+            guard let report = joiner.report else { continue }
+            spec.add(defaults: InheritedOptions.among(reports, for: report), for: joiner.host)
+        }
+        joiners.inspect(for: spec, locks: false)
     }
 
     private func show(_ plan: ClusterPlan, _ hosts: HostGroup) {

@@ -89,6 +89,15 @@ enum HostScript {
         rm -rf "$part"; [ -e "$build/BUILD" ]
         """#
 
+    /// Chooses it where no other run will find it.
+    static let chooseUnpacked = "build=$part"
+
+    /// Removes that, and the folders that held nothing else.
+    static let discard = #"""
+        rm -rf "$base/hosts/$host/part.$$"; rmdir "$base/hosts/$host" && rmdir "$base/hosts" &&
+            rmdir "$base/builds" "$base"
+        """#
+
     static func agent(_ facts: HostFacts) -> String {
         let words = [facts.user, facts.address].map { "'\($0.replacing("'", with: #"'\''"#))'" }
         return #""$build/daemon" host agent -- "# + words.joined(separator: " ")

@@ -65,7 +65,7 @@ final class HostSession: @unchecked Sendable {
     // MARK: Programs
 
     /// Copies the build unless it is there, and chooses it for the agent.
-    func install(_ build: ShippedBuild) throws {
+    func install(_ build: ShippedBuild, keeps: Bool = true) throws {
         guard try !shell.run(HostScript.choose(build.stamp)).succeeded else { return }
         let disk = try shell.run(HostScript.room).required(to: "make room for the programs")
         let fields = disk.last?.split(separator: " ") ?? []
@@ -75,12 +75,20 @@ final class HostSession: @unchecked Sendable {
                 "the disk \(fields[5]) is full: \(freeKiB >> 10) MiB are free; make it \(neededMiB)"
             )
         }
-        say("copying the build \(build.stamp)")
+        say("copying the build \(build.stamp)\(keeps ? "" : ", only for the checks")")
         for (index, archive) in try build.archives().enumerated() {
             let script = HostScript.unpack(sizeBytes: archive.count, isCompressed: index > 0)
             try shell.run(script, input: archive).required(to: "unpack the programs")
         }
-        try shell.run(HostScript.publish).required(to: "store the programs")
+        try shell.run(keeps ? HostScript.publish : HostScript.chooseUnpacked)
+            .required(to: "store the programs")
+    }
+
+    /// Removes a build that was not to be kept.
+    func discardCopy() throws {
+        guard isRoot != nil else { return }
+        if hasAgent { try shell.endAgent() }
+        _ = try shell.run(HostScript.discard)
     }
 
     func uninstall() throws {

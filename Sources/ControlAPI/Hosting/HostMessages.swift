@@ -72,6 +72,8 @@ package struct HostReport: Codable, Sendable {
     package var isCurrent = false
     /// The options that differ from those that it runs with.
     package var changes: HostOptions = [:]
+    /// The options that it has before those changes.
+    package var options: HostOptions?
     /// Why the node cannot run here with these options.
     package var obstacle: String?
     /// The members that it knows; none if it does not answer.

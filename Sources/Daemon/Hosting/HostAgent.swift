@@ -90,8 +90,9 @@ struct HostAgent {
         report.isCurrent =
             process.map { $0.folder == DataMarks.programFolder && service.isInCharge(of: $0) }
             ?? false
-        report.changes = StoredOptions.changes(
-            from: try process?.options() ?? choices.former, to: choices.wanted)
+        let options = try process?.options() ?? choices.former
+        report.options = options
+        report.changes = StoredOptions.changes(from: options, to: choices.wanted)
         report.service = service.starter
         if report.isRunning { report.remedies += remedies(report, choices.wanted) }
         return report
