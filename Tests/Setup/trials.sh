@@ -72,6 +72,32 @@ guards_shared_home() {
     deletes_all
 }
 
+becomes_root() {
+    cluster up gpu1 gpu2
+    laptop rm .config/magpie/nodes
+    says 0 'it also has gpu1' cluster up gpu2
+    says 0 . cluster up gpu1
+    says 1 'has your rootless node' cluster up root@gpu1
+    prints $'ssh://gpu2\nssh://gpu1' laptop cat .config/magpie/nodes
+    cluster down --delete-data gpu1
+    says 0 'root@gpu1 +up .* root ' cluster up root@gpu1
+    client nodes drain gpu1
+    says 0 'root@gpu1: drained' cluster status
+    says 1 'sees the node of gpu2' laptop env XDG_CONFIG_HOME=/tmp/other client cluster up gpu3
+    deletes_all
+}
+
+uses_older_login() {
+    laptop sh -ec 'echo "  ControlPath ~/.ssh/%C" >>.ssh/config; ssh -MNf ops@gpu1 >/dev/null 2>&1'
+    cluster up ops@gpu1 --set allow-volume=/srv
+    on gpu1 chmod 777 /srv
+    says 1 'Permission denied' laptop ssh -n ops@gpu1 client nodes
+    client run -v /srv:/srv touch /srv/made
+    prints ops:ops on gpu1 stat -c %U:%G /srv/made
+    laptop ssh -O exit ops@gpu1
+    deletes_all
+}
+
 case_faults() {
     check "hosts that are down, full or too old are named" skips_bad_hosts
     check "an outage makes no second cluster, and the next run completes" founds_no_second
@@ -80,6 +106,8 @@ case_faults() {
     check "a host leaves and returns" leaves_and_returns
     check "down leaves nothing" deletes_all
     check "a node that was started by hand in a shared home stays its host's" guards_shared_home
+    check "root's node replaces a rootless one, and no member goes unmentioned" becomes_root
+    check "a master connection from before the group reaches the node" uses_older_login
 }
 
 # ---- kills ---------------------------------------------------------------------------------------

@@ -40,6 +40,7 @@ node_ids() { client nodes -o json | jq -c 'map(.id) | sort'; }
 traces() {
     find "$lab"/gpu?/{etc,opt,var,root,home} "$lab/laptop/home/me/.config/magpie/nodes" \
         \( -name '*magpie*' -o -name nodes \) -prune -print 2>/dev/null || true
+    find "$lab"/gpu?/{usr/local/bin,home} -lname '*magpie*'
     grep -rs magpie "$lab"/gpu?/{etc/group,var/spool} || true
     processes '/magpie/|conmon' "${three[@]}"
 }
@@ -111,7 +112,7 @@ END
     says 0 '^pat@gpu3 +up .* root +1.5 +0 +cpu,memory' cluster up -f cluster.toml
     has_members 3
     says 1 '^$' grep -rIsF -e mgp1- -e "$sudo_password" - "$lab"/gpu?/{var/log,etc/default,opt/magpie/hosts} <<<"$said"
-    says 0 gpu2 laptop ssh -n pat@gpu3 /opt/magpie/current/client nodes
+    says 0 gpu2 laptop ssh -n pat@gpu3 client nodes
 }
 
 changes_under_tasks() {
@@ -149,7 +150,7 @@ founds_rootless() {
     said_times 3 ' up .* rootless '
     said_times 1 copying
     has_members 3
-    prints gpu2 jq -r .node <(laptop ssh -n gpu2 .local/lib/magpie/current/client health -o json)
+    prints gpu2 jq -r .node <(laptop ssh -n gpu2 .local/bin/client health -o json)
 }
 
 calls_python() {
@@ -167,8 +168,15 @@ returns_with_data() {
     says 0 train.py client list --all
 }
 
+runs_on() { client -N "ssh://$1" status -o json "$2" | jq --exit-status '.state == "running"'; }
+
 spares_other_hosts() {
-    says 0 'gpu3: leaving' cluster down --delete-data gpu3
+    local task
+    task=$(client run -d --restart never --constraint @node=gpu3 sleep infinity)
+    await "the task runs" runs_on gpu3 "$task"
+    says 1 "may not run again .$task" cluster down --delete-data gpu3
+    says 0 'gpu3: leaving' cluster down --delete-data --force gpu3
+    said_times 2 "are lost: $task|goes on with gpu1, gpu2"
     prints $'gpu1\ngpu2' ls "$lab/system/home/lab/.local/share/magpie-hosts"
     prints fine client run echo fine
     deletes_all

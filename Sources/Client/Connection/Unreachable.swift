@@ -48,8 +48,8 @@ struct Unreachable: Error {
     init(node: String, _ error: any Error) {
         self.node = node
         remedy =
-            "Is its daemon running? Start one with `daemon start`, or select another "
-            + "node with --node ssh://HOST, HOST:PORT or unix:PATH"
+            "Is its daemon running? Start one with `daemon start` or `client cluster up HOST`, "
+            + "or select another node with --node ssh://HOST, HOST:PORT or unix:PATH"
         // Of several addresses of a name, the first one that was tried.
         let error = (error as? NIOConnectionError)?.connectionErrors.first?.error ?? error
         if node.hasPrefix(SSHHost.scheme) {

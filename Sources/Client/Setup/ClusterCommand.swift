@@ -46,7 +46,9 @@ struct HostArguments: ParsableArguments {
             hosts: hosts.isEmpty && file == nil ? SavedCluster().hosts().map(\.node) : hosts)
         guard !spec.hosts.isEmpty else {
             throw ClientFailure(
-                file.map { "\($0): no hosts; begin the file with: hosts = [\"HOST\", \"HOST\"]" }
+                file.map {
+                    "\($0): no hosts; above any [table], write: hosts = [\"HOST\", \"HOST\"]"
+                }
                     ?? "no cluster is saved on this machine; name its hosts, or a file with -f")
         }
         return spec
@@ -82,7 +84,7 @@ struct ClusterStatusCommand: ParsableCommand {
         let spec = try target.spec()
         let hosts = try target.access(spec).open(spec.hosts, installs: false)
         hosts.inspectInstalled(locks: false)
-        let table = ClusterTable(hosts)
+        let table = ClusterTable(hosts, isWhole: target.hosts.isEmpty)
         switch output {
         case .table: for line in table.lines { Output.line(line) }
         case .json: Output.line(try json(table.rows))

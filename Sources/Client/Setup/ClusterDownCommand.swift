@@ -7,7 +7,8 @@ struct ClusterDownCommand: ParsableCommand {
         commandName: "down", abstract: "Stop nodes and their tasks, and optionally delete them.",
         discussion: """
             The nodes stay down after a reboot, and 'up' brings them back. If other nodes go on, \
-            these first hand over their tasks, files and votes.
+            these first hand over their files and votes. Interrupted tasks start over, or resume \
+            from their checkpoints; to let them finish, run 'client nodes drain' first.
             """)
 
     @OptionGroup var target: HostArguments
@@ -15,6 +16,10 @@ struct ClusterDownCommand: ParsableCommand {
     @Flag(
         help: "Also delete the nodes' data, options and programs. Volumes and shared folders stay.")
     var deleteData = false
+
+    @Flag(
+        help: "Take a node out of a running cluster although some of its tasks may not run again.")
+    var force = false
 
     func run() throws {
         let spec = try target.spec()
@@ -34,13 +39,16 @@ struct ClusterDownCommand: ParsableCommand {
         for session in hosts {
             let directory = session.report.flatMap { $0.cluster == nil ? nil : $0.dataDirectory }
             let result = directory.map {
-                deleteData ? "deleted" : "stopped; its data stays in \($0)"
+                deleteData
+                    ? "deleted" : "stopped; its data stays in \($0), and 'up' starts it again"
             }
             Output.line(
                 session.failure.map { "FAILED \(session.host): \($0)" }
                     ?? "\(session.host): \(result ?? "has no node")")
         }
         guard !hosts.haveFailed else { throw ExitCode.failure }
+        let rest = ClusterPlan.otherMembers(than: going)
+        if !rest.isEmpty { Output.line("the cluster goes on with \(rest.joined(separator: ", "))") }
     }
 
     private func stop(_ session: HostSession, leaves: Bool) throws {
@@ -49,7 +57,7 @@ struct ClusterDownCommand: ParsableCommand {
             let tasks = node.running > 0 ? ", which interrupts its tasks (\(node.running))" : ""
             session.say((leaves ? "leaving the cluster" : "stopping") + tasks)
         }
-        try session.ask(.stop(leaves: leaves))
+        try session.ask(.stop(leaves: leaves, losesTasks: force || !leaves))
     }
 
     private func delete(_ hosts: HostGroup) throws {
@@ -57,10 +65,15 @@ struct ClusterDownCommand: ParsableCommand {
         hosts.filter { $0.isRoot == true }.each { try $0.uninstall() }
         // The last of the hosts that share a home folder takes the programs with it.
         hosts.filter { $0.isRoot == false }.each(width: 1) { try $0.uninstall() }
-        let (saved, gone) = (SavedCluster(), hosts.filter { $0.failure == nil }.map(\.host))
+        let (saved, gone) = (SavedCluster(), hosts.filter { $0.failure == nil })
         let rest = try saved.read().filter { node in
             let host = try? SSHHost(node)
-            return !gone.contains { $0.host == host?.host && $0.port == host?.port }
+            // Another login on that host may have a node of its own.
+            return !gone.contains {
+                $0.host == host
+                    || $0.report?.cluster != nil && $0.host.host == host?.host
+                        && $0.host.port == host?.port
+            }
         }
         if rest.isEmpty { try saved.remove() } else { try saved.write(rest) }
     }

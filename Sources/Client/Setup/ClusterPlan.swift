@@ -47,15 +47,24 @@ struct ClusterPlan {
 
     var skipsHosts: Bool { steps.contains { if case .skip = $0 { true } else { false } } }
 
-    /// Whether the running nodes see each other and a leader, and have their leases.
+    /// Whether the running nodes see each other and a leader, and have no problem.
     static func haveMet(_ reports: [HostReport]) -> Bool {
         let running = reports.filter { $0.node != nil }
         return running.allSatisfy { report in
             let alive = Set(report.members.filter { $0.state == "alive" }.map(\.id))
             return report.members.contains(where: \.leader)
                 && alive.isSuperset(of: running.compactMap(\.nodeID))
-                && report.node?.problems?.contains("no_lease") != true
+                && report.hasQuorum && report.node?.problems ?? [] == []
         }
+    }
+
+    /// The names of the live members that are none of these hosts.
+    static func otherMembers(than reports: [HostReport]) -> [String] {
+        let own = Set(reports.compactMap(\.nodeID))
+        let others = reports.flatMap(\.members).filter {
+            $0.state == "alive" && !own.contains($0.id)
+        }
+        return Set(others.map(\.name)).sorted()
     }
 
     /// Whether nodes that go down must hand their work and votes over, since others go on.

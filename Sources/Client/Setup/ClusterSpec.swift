@@ -74,7 +74,8 @@ struct ClusterSpec {
     func check(by objection: (Setting) throws -> String?) throws {
         for setting in settings {
             if let cause = try objection(setting) {
-                throw ClientFailure("\(setting.place): \(cause)")
+                throw ClientFailure(
+                    "\(setting.place): \(cause)", code: setting.place == "--set" ? 64 : 1)
             }
             let isCommon = setting.host == nil && hosts.count > 1 && !setting.values.isEmpty
             guard isCommon, Self.individual.contains(setting.option) else { continue }
@@ -98,6 +99,8 @@ struct ClusterSpec {
                 throw .init(line: entry.line, cause: "rootless: expected true or false")
             }
             isRootless = value
+        case (_, 2..., _?) where entry.path.last == "hosts":
+            throw .init(line: entry.line, cause: "move 'hosts' above the first [table]")
         case ("options", 2, let values?):
             settings.append(Setting(option: entry.path[1], values: values, place: place))
         case ("host", 2..., nil): _ = try listed(entry.path.dropFirst(), line: entry.line)

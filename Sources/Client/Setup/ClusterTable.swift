@@ -21,13 +21,24 @@ struct ClusterTable {
 
     let rows: [Row]
     private let health: HealthView?
+    private let unlisted: [String]
 
-    init(_ hosts: HostGroup) {
+    /// `isWhole` is set if the user takes these hosts for the whole cluster.
+    init(_ hosts: HostGroup, isWhole: Bool) {
+        unlisted =
+            isWhole && !hosts.haveFailed
+            ? ClusterPlan.otherMembers(than: hosts.compactMap(\.report)) : []
         let dead = hosts.compactMap(\.report).filter(\.hasQuorum).flatMap(\.members)
             .filter { $0.state == "dead" }.map(\.id)
         rows = hosts.map { session in
             let (report, node) = (session.report, session.report?.node)
             let member = report?.cluster == nil ? nil : report
+            let drain =
+                node.flatMap { node in
+                    node.drain.map {
+                        ["\($0.state): it takes no tasks until 'client nodes resume \(node.name)'"]
+                    }
+                } ?? []
             return Row(
                 host: "\(session.host)", state: Self.word(for: session.state, dead: dead),
                 node: node?.name,
@@ -35,8 +46,9 @@ struct ClusterTable {
                 rootless: member == nil ? nil : session.isRoot == false, cpus: node?.cpus,
                 gpus: node.map { $0.resources?["gpu"]?.total ?? 0 },
                 enforced: member?.enforced ?? [],
-                service: member?.service, remedies: member?.remedies ?? [],
-                error: session.failure ?? report?.obstacle)
+                service: member?.service, remedies: (member?.remedies ?? []) + drain,
+                error: session.failure ?? report?.obstacle
+                    ?? member.flatMap { Self.ailment($0, dead: dead) })
         }
         let views = hosts.compactMap { $0.report?.health }
         health = views.first { !$0.healthy } ?? views.first
@@ -61,7 +73,15 @@ struct ClusterTable {
             .filter { $0.severity == "failure" || $0.code == "mixed_options" }
             .map { "cluster: \($0.message)" + ($0.remedy.map { "; \($0)" } ?? "") }
         let errors = grouped { $0.error.map { [$0] } ?? [] }.map { "FAILED \($0)" }
-        let parts = [table.lines, grouped(\.remedies), findings + errors].filter { !$0.isEmpty }
+        let rest =
+            unlisted.isEmpty
+            ? []
+            : [
+                "cluster: it also has \(unlisted.joined(separator: ", ")); to include their hosts, name them in 'up'"
+            ]
+        let parts = [table.lines, grouped(\.remedies), rest + findings + errors].filter {
+            !$0.isEmpty
+        }
         return Array(parts.joined(separator: [""]))
     }
 
@@ -82,8 +102,16 @@ struct ClusterTable {
         case .inspected(let report):
             guard report.cluster != nil else { return "absent" }
             guard report.isRunning else { return "stopped" }
-            guard !dead.contains(where: { $0 == report.nodeID }) else { return "unhealthy" }
-            return report.hasQuorum && report.node?.problems ?? [] == [] ? "up" : "unhealthy"
+            return ailment(report, dead: dead) == nil ? "up" : "unhealthy"
         }
+    }
+
+    /// Why a running member is unhealthy.
+    private static func ailment(_ report: HostReport, dead: [String]) -> String? {
+        guard report.isRunning else { return nil }
+        guard let node = report.node else { return "its daemon does not answer" }
+        if dead.contains(node.id) { return "other nodes do not reach it at \(node.address)" }
+        guard report.hasQuorum else { return "it does not reach a majority of the voters" }
+        return node.problems?.first.map { "it reports \($0); see 'client health'" }
     }
 }

@@ -62,8 +62,13 @@ struct ClusterUpCommand: AsyncParsableCommand {
         guard !dryRun else { throw plan.skipsHosts ? ExitCode.failure : .success }
         try await Rollout(hosts: hosts, others: fellows, plan: plan, spec: spec).run()
 
-        let table = ClusterTable(hosts)
+        let table = ClusterTable(hosts, isWhole: fellows.isEmpty)
         for line in [""] + table.lines { Output.line(line) }
+        if plan.steps.contains(.found), table.isAllUp, spec.settings.isEmpty {
+            Output.error(
+                "for tasks on several nodes, or with internet access: client cluster up "
+                    + "--set allow-host-network --set allow-outbound-network")
+        }
         try Self.save(hosts + others)
         guard table.isAllUp else {
             throw ClientFailure(
@@ -119,15 +124,20 @@ struct ClusterUpCommand: AsyncParsableCommand {
         let saved = SavedCluster()
         let former = try saved.read()
         let members = hosts.filter { $0.report?.cluster == cluster }.map(\.host.node)
-        let silent = hosts.filter { $0.report == nil && $0.failure != nil }.map(\.host.node)
         let isSame = former.contains(where: members.contains)
-        let kept = former.filter { members.contains($0) || isSame && silent.contains($0) }
+        let kept = former.filter { node in
+            // One that was not asked is a named host under another name, which replaces it if it works.
+            let session = hosts.first { $0.host.node == node }
+            let isUnknown =
+                session.map { $0.report == nil && $0.failure != nil } ?? hosts.haveFailed
+            return members.contains(node) || isSame && isUnknown
+        }
         let nodes = kept + members.filter { !kept.contains($0) }
         guard nodes != former else { return }
         try saved.write(nodes)
         let dropped = former.filter { !nodes.contains($0) }.joined(separator: ", ")
         Output.error(
             "saved the hosts in \(saved.file)\(dropped.isEmpty ? "" : ", without \(dropped)"); "
-                + "try: client run hostname")
+                + "try: client run echo hello")
     }
 }

@@ -1,3 +1,4 @@
+import ControlAPI
 import Foundation
 import Secrets
 
@@ -25,6 +26,14 @@ struct HostAccess {
     {
         var group = hosts.map(HostSession.init)
         connect(group)
+        for session in group where session.facts?.hasOwnNode == true {
+            let twin = known.first { $0.facts?.machine == session.facts?.machine }
+            guard let twin, twin.facts?.user != session.facts?.user, twin.report?.cluster == nil
+            else { continue }
+            throw ClientFailure(
+                "the host of \(twin.host) has your rootless node; to replace that, first run "
+                    + "'client cluster down --delete-data \(session.host)'")
+        }
         let machines = known.compactMap { $0.facts?.machine }
         group.removeAll { $0.facts.map { machines.contains($0.machine) } ?? false }
         for (index, session) in group.enumerated() {

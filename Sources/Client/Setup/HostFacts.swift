@@ -29,7 +29,8 @@ struct HostFacts {
     /// The same for hosts that share the home folder, and for a few others.
     var home: String { values["home"] ?? "" }
     var hasRootNode: Bool { values["root-node"] != nil }
-    var mayHaveNode: Bool { hasRootNode || values["own-node"] != nil || values["home-node"] != nil }
+    var hasOwnNode: Bool { values["own-node"] != nil }
+    var mayHaveNode: Bool { hasRootNode || hasOwnNode || values["home-node"] != nil }
 
     /// Why the portable build does not run there.
     var obstacle: String? {
@@ -46,7 +47,7 @@ struct HostFacts {
     /// A node keeps the rights that it has; `isForNewNode` disregards what a failed `up` has left.
     func rights(wantsRootless: Bool, isForNewNode: Bool) -> Rights {
         if values["uid"] == "0" { return .root }
-        if wantsRootless || values["own-node"] != nil { return .rootless }
+        if wantsRootless || hasOwnNode { return .rootless }
         if hasRootNode { return .sudo(required: true) }
         let hasFiles = values["home-node"] != nil || !isForNewNode && values["own-files"] != nil
         return hasFiles ? .rootless : .sudo(required: false)

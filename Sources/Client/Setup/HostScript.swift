@@ -42,7 +42,9 @@ enum HostScript {
     /// Sets the variables of the texts below, as the daemon's `HostLayout` has them.
     static func places(isRoot: Bool) -> String {
         "export LC_ALL=C; umask 022; cd /; "
-            + (isRoot ? "base=/opt/magpie host=local" : "base=~/.local/lib/magpie host=\(hostName)")
+            + (isRoot
+                ? "base=/opt/magpie bin=/usr/local/bin host=local"
+                : "base=~/.local/lib/magpie bin=~/.local/bin host=\(hostName)")
     }
 
     /// Succeeds if the host has this build.
@@ -103,11 +105,15 @@ enum HostScript {
         return #""$build/daemon" host agent -- "# + words.joined(separator: " ")
     }
 
-    /// Removes this host's files, and the programs unless another host has files there.
+    /// Removes this host's files, and the programs unless another host has more than a lock there.
     static let uninstall = #"""
         rm -rf "$base/hosts/$host" && {
-            rmdir "$base/hosts" 2>/dev/null;
-            [ -e "$base/hosts" ] || rm -rf "$base/current" "$base/builds";
+            [ -n "$(find "$base/hosts" -mindepth 2 ! -name lock 2>/dev/null)" ] || {
+                for name in client daemon; do
+                    [ "$(readlink "$bin/$name")" != "$base/current/$name" ] || rm "$bin/$name";
+                done;
+                rm -rf "$base/hosts" "$base/current" "$base/builds";
+            };
         } && { rmdir "$base" 2>/dev/null || :; }
         """#
 }

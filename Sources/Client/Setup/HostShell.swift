@@ -20,7 +20,9 @@ struct HostShell {
 
     private static let end = "magpie-end:"
     /// A host that is off, or goes off, costs at most a minute.
-    private static let options = ["ConnectTimeout=20", "ServerAliveInterval=20"]
+    private static let options = [
+        "ConnectTimeout=20", "ServerAliveInterval=20", "ControlMaster=no",
+    ]
     private static let loginTimeMax: Duration = .seconds(60)
     private static let linesMax = 1_000
 

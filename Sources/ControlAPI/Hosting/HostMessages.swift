@@ -20,7 +20,9 @@ package enum HostRequest: Codable, Sendable {
     /// Runs the node from the agent's build; a node that then fails gets its former options back.
     case start(HostEntry)
     /// Stops the node and its tasks, also for later boots; `leaves` first hands its work over.
-    case stop(leaves: Bool)
+    ///
+    /// Without `losesTasks`, a task that may not run again makes it fail.
+    case stop(leaves: Bool, losesTasks: Bool)
     /// Deletes a stopped node's data, options and service.
     case delete
 }

@@ -35,9 +35,12 @@ struct AccessDenied: Error {
     static func wrongRole(_ caller: Caller, needs roles: [APIRole]) -> AccessDenied {
         let role = (roles.first { $0 != .user } ?? .admin).rawValue
         let subject = caller.token == nil ? caller.name : "token \(caller.name)"
+        let sudo =
+            caller.token == nil && caller.task == nil
+            ? ", or run the command with sudo on a node" : ""
         let remedy =
             caller.isRestricted
-            ? "ask an administrator" : "create one with 'daemon api-token --role \(role)'"
+            ? "ask an administrator\(sudo)" : "create one with 'daemon api-token --role \(role)'"
         return forbidden(
             "this request requires the role \(role), but \(subject) has the role "
                 + "\(caller.role.rawValue); \(remedy)")

@@ -1,5 +1,6 @@
 import ControlAPI
 import Foundation
+import Messaging
 import NodeIO
 import Runner
 import Secrets
@@ -42,7 +43,8 @@ struct HostAgent {
             case .start(let entry):
                 try await start(entry, &reply.notes)
                 reply.report = try await report()
-            case .stop(let leaves): try await stop(leaves: leaves)
+            case .stop(let leaves, let losesTasks):
+                reply.notes = try await stop(leaves: leaves, losesTasks: losesTasks)
             case .delete: reply.notes = try delete()
             }
         } catch {
@@ -139,6 +141,7 @@ struct HostAgent {
         }
         var change = NodeChange(layout: layout, choices: choices)
         try await change.apply(entry, before: before, notes: &notes)
+        notes += CommandLinks(layout: layout).make()
         guard !before.isManaged, before.cluster != nil, former != DataMarks.programFolder else {
             return
         }
@@ -148,8 +151,14 @@ struct HostAgent {
             } ?? "the node was not running, so it has only the options in \(layout.optionsFile)")
     }
 
-    private func stop(leaves: Bool) async throws {
+    private func stop(leaves: Bool, losesTasks: Bool) async throws -> [String] {
         let node = try choices.node
+        let lost = try await node.lastAttempts()
+        guard lost.isEmpty || losesTasks else {
+            throw StartFailure(
+                "it runs tasks that may not run again (\(NameList(lost))); wait for them with "
+                    + "'client nodes drain', or add --force to lose them")
+        }
         // A daemon that was started by hand takes its flags with it.
         if node.process != nil { try StoredOptions(path: layout.optionsFile).write(choices.former) }
         if leaves { try await node.api.leave() }
@@ -159,6 +168,8 @@ struct HostAgent {
         if Files.exists("\(node.directory)/layers"), node.hasState {
             try HostTool.run([daemon, "purge", "--data-dir=\(node.directory)"])
         }
+        return lost.isEmpty
+            ? [] : ["these tasks may not run again, and are lost: \(NameList(lost))"]
     }
 
     private func delete() throws -> [String] {

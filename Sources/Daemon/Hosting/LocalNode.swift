@@ -74,6 +74,17 @@ struct LocalNode {
         }
     }
 
+    /// The IDs of the tasks that run here, and may not run again.
+    func lastAttempts() async throws -> [String] {
+        guard let id = try identity()?.node else { return [] }
+        let tasks: [TaskView]? = await read("\(APIPaths.tasks)?state=running&node=\(id)")
+            .flatMap(HostLine.decode)
+        return (tasks ?? []).filter {
+            $0.restart == "never" || $0.attempt >= $0.maxAttempts ?? .max
+        }
+        .map(\.id)
+    }
+
     /// Makes sure that the node listens where it tells its peers.
     ///
     /// One that does not still seems healthy through its own connections, until a second does the same.

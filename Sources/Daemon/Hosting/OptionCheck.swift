@@ -10,7 +10,12 @@ enum OptionCheck {
             $0.value as? any CheckedOption
         }
         guard let row = rows.first(where: { $0.flag.name == name }) else {
-            throw StartFailure("unknown option '\(name)'; 'daemon start --help' lists them")
+            let meant = rows.map(\.flag.name).first {
+                $0.filter(\.isLetter) == name.lowercased().filter(\.isLetter)
+            }
+            throw StartFailure(
+                "unknown option '\(name)'; "
+                    + (meant.map { "did you mean \($0)?" } ?? "'daemon start --help' lists them"))
         }
         guard !reserved.contains(name) else {
             throw StartFailure("remove '\(name)': 'up' makes tokens and stores options itself")

@@ -24,6 +24,7 @@ enum SSHBridge {
 
     /// Serves until standard input ends.
     static func run() async throws {
+        LateGroup.acquire(for: socket)
         try Output.deliver(greeting.utf8, to: STDOUT_FILENO)
         try await NIOPipeBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .channelInitializer { channel in
@@ -79,7 +80,9 @@ enum SSHBridge {
         func encoded(_ text: String) -> String {
             text.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? ""
         }
-        let absent = "Is a daemon running there, as your user or with --user-group?"
+        let absent =
+            "Is a daemon running there, as your user or with --user-group? "
+            + "'client cluster up' starts it"
         return [
             ":status": "502", TunnelStream.causeHeader: encoded("\(path): \(failure.cause)"),
             TunnelStream.remedyHeader: encoded(failure.isDenied ? failure.remedy : absent),

@@ -55,9 +55,12 @@ struct NodeController: Sendable {
         return nodes.filter { "\($0.id)".hasPrefix(wanted.lowercased()) }
     }
 
-    /// The one node that is meant.
-    func node(_ wanted: String) async throws -> NodeStatus {
-        let found = Self.find(wanted, among: try await nodes())
+    /// The one node that is meant; with `prefersMember`, not one that has left and has a namesake.
+    func node(_ wanted: String, prefersMember: Bool = false) async throws -> NodeStatus {
+        var found = Self.find(wanted, among: try await nodes())
+        if prefersMember, found.contains(where: { $0.name == wanted && $0.state != .left }) {
+            found.removeAll { $0.state == .left }
+        }
         guard let node = found.first else {
             throw Refusal(
                 .notFound,
@@ -89,7 +92,7 @@ struct NodeController: Sendable {
     }
 
     private func send(_ command: DrainCommand, _ context: APIContext) async throws -> Response {
-        let target = try await node(context.id)
+        let target = try await node(context.id, prefersMember: true)
         let reply = try await driver.ask(.drain(target.id, command), audit: context.audit)
         guard case .drain(let report) = reply else {
             throw Refusal(.unavailable, "node \(target.name) sent no drain report; try again")

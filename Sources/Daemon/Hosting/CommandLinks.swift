@@ -1,0 +1,23 @@
+import Foundation
+import Runner
+
+/// Puts `client` and `daemon` on a host's PATH; `client cluster down` removes the links with the programs.
+struct CommandLinks {
+    let layout: HostLayout
+
+    /// Neither replaces nor hides another program, and returns a note for each name that is taken.
+    func make() -> [String] {
+        let local = URL(filePath: layout.programs).deletingLastPathComponent()
+            .deletingLastPathComponent()
+        let folder = layout.isRoot ? "/usr/local/bin" : "\(local.path)/bin"
+        try? Files.makeDirectory(folder, mode: 0o755)
+        return ["client", "daemon"].compactMap { name in
+            let (link, target) = ("\(folder)/\(name)", "\(layout.programs)/current/\(name)")
+            let system = "/usr/bin/\(name)"
+            let isTaken = Files.exists(system) && !Files.realPath(system).contains("/magpie/")
+            if !isTaken { symlink(target, link) }
+            return Files.realPath(link) == Files.realPath(target)
+                ? nil : "'\(name)' is not linked into \(folder); on this host, run \(target)"
+        }
+    }
+}
