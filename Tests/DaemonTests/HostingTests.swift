@@ -58,6 +58,14 @@ import Testing
         #expect(user.dataDirectory == user.hostDirectory)
     }
 
+    @Test func `an adopted node keeps its proxy, but no password goes into the open file`() throws {
+        let path = "\(folder)/proxies"
+        let notes = try StoredOptions(path: path)
+            .keep(["https_proxy": "http://p:1", "HTTP_PROXY": "http://a:secret@p", "TERM": "x"])
+        #expect(ServiceFile(path: path).variables == ["https_proxy": "http://p:1"])
+        #expect(notes.map { $0.contains("HTTP_PROXY") && !$0.contains("secret") } == [true])
+    }
+
     @Test func `deleting spares volumes and other people's files in the data directory`() throws {
         for name in ["state.sqlite", "node.key", "blobs/a", "logs/volume/b", "notes"] {
             try HostLayout.write("", to: "\(folder)/\(name)")

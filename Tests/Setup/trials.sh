@@ -98,6 +98,34 @@ uses_older_login() {
     deletes_all
 }
 
+replaces_lost_host() {
+    cluster up "${roots[@]}"
+    client -N ssh://root@gpu2 nodes evict gpu1
+    await "gpu1 has heard" on gpu1 sh -c '/usr/local/bin/client nodes | grep evicted'
+    says 0 'no longer a member.*using' client run true
+    says 1 'root@gpu1: it was evicted' cluster status
+    power_off gpu1
+    says 1 'no longer in the saved list' cluster down --delete-data --force root@gpu1
+    cluster status
+    power_on gpu1
+    cluster down --delete-data root@gpu1
+    cluster up root@gpu1
+    deletes_all
+}
+
+names_confusions() {
+    on gpu2 hostname gpu1
+    says 1 'have the same host name and home folder' cluster up gpu1 gpu2
+    laptop sh -c 'setsid -f daemon start --no-tasks --bind 127.0.0.1:7946 >own.log 2>&1'
+    await "the laptop's daemon is ready" laptop grep ^ready own.log
+    says 0 'each node is called gpu1' cluster up root@gpu1 root@gpu2
+    said_times 1 "commands go to this machine's daemon"
+    kill "$(daemons laptop)"
+    says 1 'nothing was changed' laptop script -qec 'client cluster down --delete-data' /dev/null <<<n
+    deletes_all
+    on gpu2 hostname gpu2
+}
+
 case_faults() {
     check "hosts that are down, full or too old are named" skips_bad_hosts
     check "an outage makes no second cluster, and the next run completes" founds_no_second
@@ -108,6 +136,8 @@ case_faults() {
     check "a node that was started by hand in a shared home stays its host's" guards_shared_home
     check "root's node replaces a rootless one, and no member goes unmentioned" becomes_root
     check "a master connection from before the group reaches the node" uses_older_login
+    check "the client passes an evicted node by, and its host can be replaced" replaces_lost_host
+    check "twin host names, and a daemon that hides the cluster, are named" names_confusions
 }
 
 # ---- kills ---------------------------------------------------------------------------------------

@@ -154,6 +154,7 @@ founds_rootless() {
 }
 
 calls_python() {
+    cp -r "$cloudpickle" "$lab"/laptop/home/me/venv/lib/*/site-packages/
     prints 8 laptop sh -c 'cd project; python -c "import magpie; print(magpie.Executor().submit(pow, 2, 3).result(120))"'
 }
 

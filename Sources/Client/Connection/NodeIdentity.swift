@@ -9,6 +9,8 @@ struct NodeIdentity: Sendable {
     ///
     /// Every release reports them, and none its cluster's ID.
     private let members: Set<String>
+    /// Such a node still answers, but takes no task.
+    private(set) var isEvicted = false
 
     /// Asks the node.
     init(of node: Connection) async throws {
@@ -16,6 +18,9 @@ struct NodeIdentity: Sendable {
         let all = try await node.ask(.GET, APIPaths.nodes, as: [NodeView].self)
         members = Set(all.filter { !["left", "evicted"].contains($0.state) }.map(\.id))
         user = try await access.name
+        guard all.contains(where: { $0.state == "evicted" }) else { return }
+        let health = try? await node.ask(.GET, APIPaths.clusterHealth, as: HealthView.self)
+        isEvicted = health?.findings.contains { $0.code == "not_member" } ?? false
     }
 
     /// Why a command that has used the node of `earlier` cannot go on with this one; `nil` if it can.

@@ -56,7 +56,13 @@ struct NodeSearch {
                     start(next, in: &group)
                 }
                 switch await group.next() {
-                case .tried(_, .success(let found)): return found
+                case .tried(let endpoint, .success(let found)):
+                    guard found.identity.isEvicted, untried.count > 1 else { return found }
+                    untried.removeAll { $0.name == endpoint.name }
+                    failures[endpoint.name] = Unreachable(
+                        node: endpoint.name, cause: "it is no longer a member",
+                        remedy: "Select another node with --node")
+                    if newest == endpoint.name { newest = nil }
                 case .tried(let endpoint, .failure(let failure)):
                     untried.removeAll { $0.name == endpoint.name }
                     if failure.needsPrompt, earlier == nil, SSHProcess.hasTerminal {

@@ -1,5 +1,6 @@
 import ArgumentParser
 import ControlAPI
+import Glibc
 
 /// `client cluster down`.
 struct ClusterDownCommand: ParsableCommand {
@@ -18,11 +19,15 @@ struct ClusterDownCommand: ParsableCommand {
     var deleteData = false
 
     @Flag(
-        help: "Take a node out of a running cluster although some of its tasks may not run again.")
+        help: """
+            Take a node out although some of its tasks may not run again. With --delete-data, ask nothing, and \
+            remove hosts that do not answer from the saved list.
+            """)
     var force = false
 
     func run() throws {
         let spec = try target.spec()
+        if deleteData, !force, target.hosts.isEmpty { try Self.confirm(spec.hosts) }
         let hosts = try target.access(spec).open(spec.hosts, installs: false)
         hosts.inspectInstalled(locks: true)
         let silentCount = hosts.count { $0.failure != nil }
@@ -51,6 +56,16 @@ struct ClusterDownCommand: ParsableCommand {
         if !rest.isEmpty { Output.line("the cluster goes on with \(rest.joined(separator: ", "))") }
     }
 
+    /// A forgotten host name must not cost the whole cluster.
+    private static func confirm(_ hosts: [SSHHost]) throws {
+        guard isatty(STDIN_FILENO) != 0 else { return }
+        let names = hosts.map(\.description).joined(separator: ", ")
+        Output.error("Delete all tasks, logs and results on \(names)? [y/N]")
+        guard ["y", "yes"].contains(readLine()?.lowercased()) else {
+            throw ClientFailure("nothing was changed")
+        }
+    }
+
     private func stop(_ session: HostSession, leaves: Bool) throws {
         guard let report = session.report else { return }
         if let node = report.node {
@@ -65,7 +80,14 @@ struct ClusterDownCommand: ParsableCommand {
         hosts.filter { $0.isRoot == true }.each { try $0.uninstall() }
         // The last of the hosts that share a home folder takes the programs with it.
         hosts.filter { $0.isRoot == false }.each(width: 1) { try $0.uninstall() }
-        let (saved, gone) = (SavedCluster(), hosts.filter { $0.failure == nil })
+        for session in hosts where session.facts == nil {
+            session.say(
+                force
+                    ? "no longer in the saved list; nothing was deleted on it"
+                    : "if it is gone for good, evict its node, and add --force to forget the host")
+        }
+        let saved = SavedCluster()
+        let gone = hosts.filter { $0.failure == nil || force && $0.facts == nil }
         let rest = try saved.read().filter { node in
             let host = try? SSHHost(node)
             // Another login on that host may have a node of its own.

@@ -77,7 +77,8 @@ struct ClusterPlan {
             !["left", "evicted"].contains(member.state)
                 && !going.contains { $0.nodeID == member.id }
         }
-        return rest.count > silentCount && rest.contains { $0.state != "dead" }
+        return report.node?.state != "evicted" && rest.count > silentCount
+            && rest.contains { $0.state != "dead" }
     }
 
     /// A step in words.

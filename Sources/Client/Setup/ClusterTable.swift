@@ -65,12 +65,13 @@ struct ClusterTable {
             let cells: [String?] = [
                 row.host, row.state, row.build, row.rootless.map { $0 ? "rootless" : "root" },
                 row.cpus.map { String(format: "%g", $0) }, row.gpus.map { "\($0)" },
-                row.node == nil ? nil : limits, row.service,
+                row.node == nil || row.error != nil && row.enforced.isEmpty ? nil : limits,
+                row.service,
             ]
             table.rows.append(cells.map { $0 ?? "-" })
         }
         let findings = (health?.findings ?? [])
-            .filter { $0.severity == "failure" || $0.code == "mixed_options" }
+            .filter { $0.severity == "failure" || $0.code.hasPrefix("mixed_") }
             .map { "cluster: \($0.message)" + ($0.remedy.map { "; \($0)" } ?? "") }
         let errors = grouped { $0.error.map { [$0] } ?? [] }.map { "FAILED \($0)" }
         let rest =
@@ -79,7 +80,12 @@ struct ClusterTable {
             : [
                 "cluster: it also has \(unlisted.joined(separator: ", ")); to include their hosts, name them in 'up'"
             ]
-        let parts = [table.lines, grouped(\.remedies), rest + findings + errors].filter {
+        let names = Dictionary(grouping: rows.compactMap(\.node)) { $0 }
+        let twins = grouped { row in
+            guard let name = row.node, names[name]?.count != 1 else { return [] }
+            return ["each node is called \(name); rename them with 'up HOST --set name=NAME'"]
+        }
+        let parts = [table.lines, grouped(\.remedies) + twins, rest + findings + errors].filter {
             !$0.isEmpty
         }
         return Array(parts.joined(separator: [""]))
@@ -110,6 +116,9 @@ struct ClusterTable {
     private static func ailment(_ report: HostReport, dead: [String]) -> String? {
         guard report.isRunning else { return nil }
         guard let node = report.node else { return "its daemon does not answer" }
+        guard node.state != "evicted" else {
+            return "it was evicted; run 'down --delete-data' for this host, and then 'up'"
+        }
         if dead.contains(node.id) { return "other nodes do not reach it at \(node.address)" }
         guard report.hasQuorum else { return "it does not reach a majority of the voters" }
         return node.problems?.first.map { "it reports \($0); see 'client health'" }

@@ -1,5 +1,7 @@
 import ArgumentParser
 import ControlAPI
+import Foundation
+import NIOHTTP1
 
 /// `client cluster up`.
 struct ClusterUpCommand: AsyncParsableCommand {
@@ -70,6 +72,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
                     + "--set allow-host-network --set allow-outbound-network")
         }
         try Self.save(hosts + others)
+        await Self.warnIfHidden(hosts)
         guard table.isAllUp else {
             throw ClientFailure(
                 "cluster up is incomplete; repair what has failed, and run it again")
@@ -118,6 +121,24 @@ struct ClusterUpCommand: AsyncParsableCommand {
                 + "input, and MPICH or srun steps between nodes")
     }
 
+    /// `MAGPIE_NODE` and a daemon on this machine come before the saved cluster.
+    private static func warnIfHidden(_ hosts: HostGroup) async {
+        let environment = ProcessInfo.processInfo.environment
+        if let chosen = environment["MAGPIE_NODE"], !chosen.isEmpty {
+            return Output.error("commands go to MAGPIE_NODE (\(chosen)) until you unset it")
+        }
+        guard let member = hosts.first(where: { $0.report?.node != nil }),
+            let first = try? NodeList.endpoints(nil, login: nil, environment).first,
+            first.isOnThisMachine,
+            let nodes = try? await Connection(to: first).ask(
+                .GET, APIPaths.nodes, as: [NodeView].self),
+            !nodes.contains(where: { $0.id == member.report?.nodeID })
+        else { return }
+        Output.error(
+            "commands go to this machine's daemon, which is not in that cluster; stop it, or add "
+                + "-N \(member.host.node)")
+    }
+
     /// Saves the members of this cluster, and those saved hosts that may be.
     private static func save(_ hosts: HostGroup) throws {
         guard let cluster = hosts.lazy.compactMap({ $0.report?.cluster }).first else { return }
@@ -135,6 +156,13 @@ struct ClusterUpCommand: AsyncParsableCommand {
         let nodes = kept + members.filter { !kept.contains($0) }
         guard nodes != former else { return }
         try saved.write(nodes)
+        let logins = Set(
+            hosts.filter { members.contains($0.host.node) }.compactMap { $0.facts?.user })
+        if logins.count > 1 {
+            Output.error(
+                "you log in as \(logins.sorted().joined(separator: " and ")); if a node fails, a "
+                    + "running command goes on only through a host with the same login")
+        }
         let dropped = former.filter { !nodes.contains($0) }.joined(separator: ", ")
         Output.error(
             "saved the hosts in \(saved.file)\(dropped.isEmpty ? "" : ", without \(dropped)"); "

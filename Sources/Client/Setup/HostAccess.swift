@@ -51,7 +51,18 @@ struct HostAccess {
             try session.take(facts.rights(wantsRootless: wantsRootless, isForNewNode: installs))
         }
         try givePasswords(group)
+        try Self.checkNames(known + group)
         return group
+    }
+
+    /// In a shared home folder, only the host name keeps two nodes' files apart.
+    private static func checkNames(_ group: HostGroup) throws {
+        let places = Dictionary(grouping: group.filter { $0.isRoot == false }) {
+            $0.facts.map { "\($0.hostName) \($0.home)" }
+        }
+        guard let twins = places.values.first(where: { $0.count > 1 }) else { return }
+        throw ClientFailure(
+            "\(twins.names) have the same host name and home folder; give each its own host name")
     }
 
     /// All try without questions first; then those that have one ask it in turn.

@@ -26,6 +26,7 @@ struct HostFacts {
     }
     /// The same for two names of one host.
     var machine: String { values["machine"] ?? "" }
+    var hostName: Substring { machine.prefix { $0 != " " } }
     /// The same for hosts that share the home folder, and for a few others.
     var home: String { values["home"] ?? "" }
     var hasRootNode: Bool { values["root-node"] != nil }

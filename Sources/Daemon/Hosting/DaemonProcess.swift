@@ -33,6 +33,10 @@ struct DaemonProcess {
     /// The folder of its program.
     var folder: String { Self.folder(of: id) }
 
+    var variables: [String: String] {
+        Dictionary(strings("environ").compactMap(\.keyAndValue)) { $1 }
+    }
+
     /// The options that it was started with.
     func options() throws -> OptionTexts {
         var words = Array(strings("cmdline").dropFirst())
@@ -47,7 +51,6 @@ struct DaemonProcess {
                 "process \(id) uses \(directory), with options that this build cannot read; stop it"
             )
         }
-        let variables = Dictionary(strings("environ").compactMap(\.keyAndValue)) { $1 }
         let folder = Files.realPath("/proc/\(id)/cwd")
         return try StoredOptions.effective(
             variables, given: arguments.given, in: folder == "/" ? "" : folder)

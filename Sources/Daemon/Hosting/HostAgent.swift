@@ -96,7 +96,7 @@ struct HostAgent {
         report.options = options
         report.changes = StoredOptions.changes(from: options, to: choices.wanted)
         report.service = service.starter
-        if report.isRunning { report.remedies += remedies(report, choices.wanted) }
+        if report.isRunning { report.remedies += remedies(report, options) }
         return report
     }
 
@@ -104,7 +104,7 @@ struct HostAgent {
         var remedies: [String] = []
         if layout.hasSystemd, !layout.isRoot, report.service != "systemd" {
             remedies.append(
-                "logouts and reboots: systemd may stop the node, and does not start it; have root "
+                "logouts: systemd may stop the node, and does not restart it; have root "
                     + "run 'loginctl enable-linger \(login.user)', then run 'up' again")
         } else if report.service == nil {
             remedies.append(
@@ -135,6 +135,7 @@ struct HostAgent {
     private func start(_ entry: HostEntry, _ notes: inout [String]) async throws {
         let (choices, before) = (try choices, try await report())
         let former = choices.node.process?.folder
+        if !before.isManaged { notes += try keepVariables() }
         notes += try layout.linger()
         if layout.isRoot, choices.wanted["user-group"] == [UserGroup.name] {
             notes += try group.prepare()
@@ -149,6 +150,10 @@ struct HostAgent {
             former.map {
                 "the node no longer runs from \($0); uninstall that, and use \(layout.programs)/current"
             } ?? "the node was not running, so it has only the options in \(layout.optionsFile)")
+    }
+
+    private func keepVariables() throws -> [String] {
+        try StoredOptions(path: layout.optionsFile).keep(choices.node.process?.variables ?? [:])
     }
 
     private func stop(leaves: Bool, losesTasks: Bool) async throws -> [String] {

@@ -39,7 +39,8 @@ struct NodeChange {
                 try await choices.node.checkAddress()
             }
         } catch {
-            throw StartFailure(HostAgent.cause(error) + (try await undo(entry, before)))
+            let cause = HostAgent.cause(error)
+            throw StartFailure(cause + (try await undo(entry, before, cause: cause)))
         }
         stored.commitChange()
         try service.enable()
@@ -53,7 +54,9 @@ struct NodeChange {
     }
 
     /// Returns what has become of the node; its build stays, since that has opened the data.
-    private mutating func undo(_ entry: HostEntry, _ before: HostReport) async throws -> String {
+    private mutating func undo(_ entry: HostEntry, _ before: HostReport, cause: String) async throws
+        -> String
+    {
         guard entry.isResuming else {
             try stopDaemon()
             // Only the place of its own data stays, where `down` will look for it.
@@ -62,7 +65,8 @@ struct NodeChange {
                 options["data-dir"] = choices.wanted["data-dir"]
             }
             try stored.write(options)
-            guard case .join(let seed, _) = entry else { return "" }
+            // The daemon begins with the flag if that is the cause.
+            guard case .join(let seed, _) = entry, !cause.contains(": --") else { return "" }
             return "; to join, it must reach \(seed) by TCP and UDP"
         }
         stored.rollBack()

@@ -10,6 +10,8 @@ struct StoredOptions {
     /// Holds the file's content from before a change, until the node has proved healthy.
     private var former: String { "\(path).former" }
 
+    private static let otherVariables = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY", "TZDIR"]
+
     static func variable(for option: String) -> String {
         "MAGPIE_" + option.uppercased().replacing("-", with: "_")
     }
@@ -59,14 +61,26 @@ struct StoredOptions {
             return !isDropped
         }
         for (name, values) in changes.sorted(by: { $0.key < $1.key }) where !values.isEmpty {
-            let value = values.joined(separator: ",").replacing(/["\\`$]/) { "\\\($0.output)" }
-            lines.append("\(Self.variable(for: name))=\"\(value)\"")
+            lines.append(Self.line(Self.variable(for: name), values.joined(separator: ",")))
         }
         try save(lines, to: Files.realPath(path))
         guard let stuck = Self.changes(from: try read(), to: options).keys.min() else { return }
         throw StartFailure(
             "\(path) cannot hold this value of \(stuck); change it in the file that MAGPIE_CONFIG "
                 + "names there")
+    }
+
+    /// Adds the variables that a daemon reads beside its options, and names those with a password.
+    func keep(_ variables: [String: String]) throws -> [String] {
+        let known = ServiceFile(path: path).variables
+        let new = variables.filter {
+            Self.otherVariables.contains($0.key.uppercased()) && known[$0.key] == nil
+        }.sorted { $0.key < $1.key }
+        let added = new.filter { !$0.value.contains("@") }.map(Self.line)
+        if !added.isEmpty { try save(lines() + added, to: Files.realPath(path)) }
+        return new.filter { $0.value.contains("@") }.map {
+            "the node loses \($0.key), which may hold a password; set it in \(path) yourself"
+        }
     }
 
     func beginChange() throws { try save(lines(), to: former) }
@@ -76,6 +90,11 @@ struct StoredOptions {
     /// Returns whether a change was under way.
     @discardableResult
     func rollBack() -> Bool { rename(former, Files.realPath(path)) == 0 }
+
+    private static func line(_ name: String, _ value: String) -> String {
+        let escaped = value.replacing(/["\\`$]/) { "\\\($0.output)" }
+        return "\(name)=\"\(escaped)\""
+    }
 
     private func lines() throws -> [String] {
         Files.exists(path) ? try TextFile(path: path).lines.map(\.text) : []
