@@ -40,6 +40,9 @@ def _lasting_copy() -> Path:
     copies = Path(os.environ.get("MAGPIE_PROGRAMS_DIR") or usual).absolute()
     copy = copies / f"wheel-{version}-{digest}"
     if not copy.exists():
+        # Another host with this home folder may run it, so only the user can tell.
+        for other in sorted(copies.glob("wheel-*")):
+            print(f"daemon: delete {other} once no node or task uses it", file=sys.stderr)
         try:
             _copy_to(copy)
         except OSError as error:

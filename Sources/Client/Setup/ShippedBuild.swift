@@ -56,7 +56,9 @@ final class ShippedBuild: Sendable {
             if packed.isEmpty {
                 packed = try [
                     "./helpers/zstd ./lib*.so*",
-                    "-I './helpers/zstd -T0' --exclude=./helpers/zstd --exclude='./lib*.so*' .",
+                    // Side by side and with a long window, client and daemon send their libraries once.
+                    "--sort=name -I './helpers/zstd -T0 --long=27' "
+                        + "--exclude=./helpers/zstd --exclude='./lib*.so*' .",
                 ].map(pack)
             }
             return packed
