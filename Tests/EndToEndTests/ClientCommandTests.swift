@@ -314,7 +314,7 @@ struct ClientCommandTests {
     ]
 
     @Test func `who ends the client ends the task, whatever it is at`() async throws {
-        try await TestCluster.run(of: 2) { cluster in
+        try await TestCluster.run(of: 2, options: TestCluster.longLease) { cluster in
             let node = cluster.nodes[0]
             let errors = cluster.folder.appendingPathComponent("errors")
             for row in ClientCommandTests.farewells {
@@ -409,5 +409,8 @@ struct ClientCommandTests {
         let id = try #require(words.last)
         #expect(try await node.client("cancel", id).code == 0)
         #expect(try await node.client("wait", id).code == 143)
+        // A second attempt that is canceled before it has started would end with 137.
+        let task = try await node.client("status", "-o", "json", id).output
+        #expect(task.contains(/"attempt" *: *1/) && !task.contains(/"attempt" *: *2/), "\(task)")
     }
 }
