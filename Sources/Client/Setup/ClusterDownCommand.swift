@@ -20,7 +20,7 @@ struct ClusterDownCommand: ParsableCommand {
 
     @Flag(
         help: """
-            Take a node out although some of its tasks may not run again. With --delete-data, ask nothing, and \
+            Remove a node even if that loses tasks, as with --restart never. With --delete-data, ask nothing, and \
             remove hosts that do not answer from the saved list.
             """)
     var force = false
@@ -84,7 +84,8 @@ struct ClusterDownCommand: ParsableCommand {
             session.say(
                 force
                     ? "no longer in the saved list; nothing was deleted on it"
-                    : "if it is gone for good, evict its node, and add --force to forget the host")
+                    : "if it is permanently lost, run 'client nodes evict NAME', and repeat this with --force"
+            )
         }
         let saved = SavedCluster()
         let gone = hosts.filter { $0.failure == nil || force && $0.facts == nil }
