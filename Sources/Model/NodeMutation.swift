@@ -40,6 +40,8 @@ package enum NodeMutation: String, MutationSwitch {
     case skipsRoundConfirmation
     /// Makes a final checkpoint of the ranks that are left.
     case mergesWithoutLostRanks
+    /// A final round is in doubt if a rank was stopped before its program had started.
+    case takesUnstartedRanksAsLost
     /// Lets any task use room that is kept for another.
     case givesKeptRoomAway
     /// Stops tasks for a higher priority, preemptible or not.

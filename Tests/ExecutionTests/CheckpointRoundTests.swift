@@ -131,6 +131,33 @@ import Testing
         #expect(cluster.holders(of: tree(9)).count == 2)
     }
 
+    @Test func `a rank that is stopped before its start does not count as lost`() throws {
+        let cluster = try FileCluster.forRanks(3)
+        var spec = FileCluster.ranked(2)
+        spec.checkpoint = CheckpointSpec(folder: "ckpt", interval: .seconds(600))
+        cluster.loses = { [unowned cluster] _, _, _ in !cluster.starts.isEmpty }
+        _ = cluster.ask(0, .submit(spec, id: task, ack: .copies(2)))
+        cluster.run(for: .seconds(40)) { !cluster.starts.isEmpty }
+        let zero = try #require(cluster.starts(ofRank: 0, of: 1).first)
+        cluster.tell(zero.node, .container(zero.id, .exited(ExitStatus(code: 1))))
+        cluster.run(for: .milliseconds(100))
+        cluster.loses = nil
+        func killed() -> Attempt? {
+            cluster.machines.indices.flatMap { node in
+                cluster[node].commands.filter { $0.command == .kill }.map { (node, $0.id) }
+            }.first
+        }
+        cluster.pass(20) { killed() != nil }
+        try #require(cluster.starts.count == 1)
+        cluster.end(try #require(killed()), code: 137)
+        try answer("read", of: zero, in: cluster, .stored(tree(1)))
+        guard case .merge(_, let parts)? = cluster.checkpointRequests(of: zero).last?.step else {
+            Issue.record("the parts are not merged")
+            return
+        }
+        #expect(parts.trees == [tree(1).digest, nil] && parts.unstarted == [1])
+    }
+
     @Test func `with a rank on release 0.3.0 only rank 0's folder is stored, and a remark says so`()
         throws
     {

@@ -35,6 +35,9 @@ import Testing
             mutation: .mergesWithoutLostRanks, faults: [.crash], hasRanks: true,
             message: "at one time"),
         Broken(
+            mutation: .takesUnstartedRanksAsLost, hasRanks: true, share: 1,
+            message: "without its last save"),
+        Broken(
             mutation: .skipsRoundConfirmation, faults: [.slowdisk], tasks: 20, seed: 14,
             hasRanks: true,
             share: 1,

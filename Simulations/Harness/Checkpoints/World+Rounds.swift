@@ -11,7 +11,8 @@ extension World {
         on machine: Machine
     ) -> CheckpointResult {
         if case .merge(_, let parts) = request.step {
-            return merge(parts.trees, request, of: id, on: machine)
+            let started = parts.trees.indices.filter { !parts.unstarted.contains($0) }
+            return merge(started.map { parts.trees[$0] }, request, of: id, on: machine)
         }
         guard request.occasion != .periodic || folder.end == nil && folder.stopped == nil,
             let content = folder.content(at: now)
@@ -67,11 +68,11 @@ extension World {
         return tree.digest == request.previous ? .unchanged : keep(tree, on: machine)
     }
 
-    /// The containers of an attempt's ranks, from 0.
+    /// The containers of an attempt's ranks whose programs have started, from 0.
     private func containers(of attempt: ContainerID) -> [ContainerID] {
         (ranks.attempts[attempt]?.roster.entries ?? []).enumerated().map {
             ContainerID(task: RankNames(task: attempt.task).id(of: $0), token: $1.token)
-        }
+        }.filter { checkpointLedger.attempts[$0]?.folder.started != nil }
     }
 
     private func wereHeldTogether(_ trees: [BlobDigest?], in attempt: ContainerID) -> Bool {

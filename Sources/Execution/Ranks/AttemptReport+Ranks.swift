@@ -1,4 +1,5 @@
 import Model
+import Table
 
 extension AttemptReport {
     /// How a rank ends because of the others; `nil` if its own end counts.
@@ -14,8 +15,16 @@ extension AttemptReport {
         case (.orphaned, nil), (.ranksEnded, nil):
             close(
                 .canceled, exit: allocation.started == nil ? nil : exit,
-                reason: AttemptReason.rankStopped)
+                reason: allocation.phase == .creating
+                    ? AttemptReason.rankUnstarted : AttemptReason.rankStopped)
         default: nil
         }
     }
+}
+
+extension AttemptRow {
+    /// Whether the attempt ended before this rank's program could start.
+    ///
+    /// A missing start time does not prove that: a daemon may die before it reports the start.
+    var isUnstartedRank: Bool { reason.text.hasPrefix(AttemptReason.rankUnstarted) }
 }

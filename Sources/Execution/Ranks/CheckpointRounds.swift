@@ -34,6 +34,7 @@ struct CheckpointRounds: Sendable {
         var step = Step.reading
         var number: UInt64
         var parts: [FileTree?]
+        var unstarted: Set<Int> = []
         /// The ranks that have yet to answer in this step.
         var open: Set<Int>
 
@@ -180,6 +181,9 @@ struct CheckpointRounds: Sendable {
                 return repeatRound(id, context)
             }
             round.parts[rank] = part
+            if row?.isUnstartedRank == true, !mutation.isOn(.takesUnstartedRanksAsLost) {
+                round.unstarted.insert(rank)
+            }
             round.open.remove(rank)
         }
         rounds[id] = round
@@ -231,7 +235,9 @@ struct CheckpointRounds: Sendable {
         if mutation.isOn(.mergesWithoutLostRanks) { trees.removeAll { $0 == nil } }
         var request = round.request
         request.step = .merge(
-            round: round.number, CheckpointRequest.Parts(trees, hasLauncher: round.hasLauncher))
+            round: round.number,
+            CheckpointRequest.Parts(
+                trees, unstarted: round.unstarted, hasLauncher: round.hasLauncher))
         return [.store(.storeCheckpoint(id, request))]
     }
 

@@ -26,13 +26,16 @@ package struct CheckpointRequest: Hashable, Sendable {
 
     /// The parts of one round, which are all on this node.
     package struct Parts: Hashable, Sendable {
-        /// One for each rank, from 0; `nil` for a rank that was lost.
+        /// One for each rank, from 0; `nil` for a rank that was lost, or is `unstarted`.
         package var trees: [BlobDigest?]
+        /// The ranks whose programs never ran, and so have changed nothing.
+        package var unstarted: Set<Int>
         /// Whether rank 0's program has started the processes of all ranks.
         package var hasLauncher: Bool
 
         /// Describes a round's parts.
-        package init(_ trees: [BlobDigest?], hasLauncher: Bool) {
+        package init(_ trees: [BlobDigest?], unstarted: Set<Int>, hasLauncher: Bool) {
+            self.unstarted = unstarted
             self.trees = trees
             self.hasLauncher = hasLauncher
         }

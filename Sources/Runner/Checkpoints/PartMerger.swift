@@ -21,7 +21,7 @@ struct PartMerger {
             defer { withExtendedLifetime((readers, base)) {} }
             var shared = SharedFolder(after: try lastRound(request.previous, from: base))
             var ends = RoundEnds(hasLauncher: round.hasLauncher)
-            for (rank, tree) in round.trees.enumerated() {
+            for (rank, tree) in round.trees.enumerated() where !round.unstarted.contains(rank) {
                 guard let tree, let reader = readers[rank] else {
                     ends.add(lost: rank)
                     continue
