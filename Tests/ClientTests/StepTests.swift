@@ -33,11 +33,45 @@ import Testing
         var ledger = StepLedger(nodeCount: 2, cpus: 4, gpus: 2)
         let one = try demand("-n1 --gpus-per-task=1")
         let grants = (0..<5).compactMap { _ in ledger.take(one) }
-        #expect(grants.map { $0.nodes + $0.gpus[0] } == [[0, 0], [0, 1], [1, 0], [1, 1]])
+        #expect(grants.map { $0.nodes + $0.gpus[0] } == [[0, 0], [1, 0], [0, 1], [1, 1]])
         #expect(ledger.take(try demand("-n5")) == nil)
         #expect(ledger.take(try demand("-n8 --overlap"))?.nodes == [0, 1])
         ledger.giveBack(grants[3], of: one)
         #expect(ledger.take(one) == StepGrant(number: 5, nodes: [1], gpus: [[1]]))
+    }
+
+    @Test func `a step prefers a node that has none, unless it names its place`() throws {
+        var ledger = StepLedger(nodeCount: 2, cpus: 4, gpus: 2)
+        let nodes = try ["-n1", "-n1 -r0", "-n1", "-n1 --whole", "-n1"].map {
+            ledger.take(try demand($0))?.nodes
+        }
+        #expect(nodes == [[0], [0], [1], nil, [0]])
+        #expect(try demand("-n99 -O").cpus == [4, 4])
+    }
+
+    @Test(arguments: [
+        ("none", [[4, 5], [4, 5], [4, 5]]), ("single:2", [[4], [4], [5]]),
+        ("verbose,per_task:1", [[4], [5], [4]]), ("map_gpu:1,0", [[5], [4], [5]]),
+        ("closest", []), ("single:0", []), ("map_gpu:0*2,1", []),
+    ])
+    func `a binding shares out the step's GPUs`(text: String, seen: [[Int]]) {
+        let binding = GPUBinding(text, warningAs: .srun)
+        #expect((0..<3).compactMap { binding?.gpus(ofTask: $0, among: [4, 5]) } == seen)
+    }
+
+    @Test(arguments: [
+        ("-n2", false, true), ("-n2", true, false), ("-n1", false, false), ("-n4", false, false),
+    ])
+    func `torchrun joins the job's nodes only if it runs once on each`(
+        line: String, isStandalone: Bool, joins: Bool
+    ) throws {
+        var job = variables(
+            "MAGPIE_HOSTNAMES=n1,n2", "MAGPIE_SLURM_CPUS=4", "PET_NNODES=2", "PET_NPROC_PER_NODE=1")
+        let site = JobSite(variables: job)
+        job["PET_NPROC_PER_NODE"] = "3"
+        try StepLayout(arguments(line), job, in: site).leaveRendezvous(
+            in: &job, isStandalone: isStandalone, site)
+        #expect(job["PET_NNODES"] == (joins ? "2" : nil) && job["PET_NPROC_PER_NODE"] == "3")
     }
 
     @Test(arguments: ["-n9", "-N3", "-n1 -c5", "-G5", "-w n3", "-x n[1-2]", "-r2", "-n0"])
@@ -64,8 +98,8 @@ import Testing
         #expect(wait.judge(left(53), at: wait.deadline) == .wait)
         #expect(wait.judge(left(53, isBusy: true), at: wait.deadline) == .wait)
         var idle = wait
-        #expect(idle.judge(left(55), at: wait.deadline) == .kill(working: []))
-        #expect(wait.judge(left(99), at: now + JobProgram.killWait) == .kill(working: ["gzip"]))
+        #expect(idle.judge(left(55), at: wait.deadline) == .kill(["gzip"]))
+        #expect(wait.judge(left(99), at: now + JobProgram.killWait) == .kill(["gzip"]))
     }
 
     @Test func `MPI_Abort ends the step with its code`() throws {

@@ -103,9 +103,9 @@ struct SlurmJobTests {
     private func checkRequeue() async throws {
         let script =
             "[ $SLURM_RESTART_COUNT ] || { scontrol requeue $SLURM_JOB_ID; sleep 600; }; "
-            + "echo $SLURM_RESTART_COUNT"
-        let submit = "sbatch -QW --requeue --time 5 -o again --wrap '\(script)'"
-        #expect(try await output("\(submit) && cat again") == "1")
+            + "echo $SLURM_RESTART_COUNT $(scontrol show job $SLURM_JOB_ID | grep -o Restarts=.)"
+        let submit = "sbatch -QW --time 5 -o again --wrap '\(script)'"
+        #expect(try await output("\(submit) && cat again") == "1 Restarts=1")
     }
 
     private func checkNodeNames() async throws {

@@ -33,7 +33,9 @@ struct TaskClientTests {
 
     @Test func `steps, signals and allocations behave as under Slurm`() async throws {
         try await run {
-            try await check($0, "steps", "signals", "chain", "environment", "allocation", "drain")
+            try await check(
+                $0, "steps", "signals", "chain", "environment", "successor", "tracked",
+                "late_requeue", "allocation", "drain")
         }
     }
 

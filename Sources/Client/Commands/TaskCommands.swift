@@ -157,6 +157,21 @@ struct CancelCommand: AsyncParsableCommand {
             let task = try await connection.pathOfOnlyTask(id)
             _ = try await connection.ask(.POST, "\(task)/cancel")
         }
+        if tasks.count == 1 { try? await nameChildren(of: tasks[0], connection) }
+    }
+
+    /// What a head job has submitted outlives it.
+    private func nameChildren(of id: String, _ connection: Connection) async throws {
+        let head = try await connection.findTask(id)
+        guard head.spec?.container.withClient == true else { return }
+        var children: [String] = []
+        try await connection.forEachTask(in: TaskState.open, submitter: head.submitter) {
+            if $0.headTask == head.id, !$0.cancelRequested { children.append($0.id) }
+        }
+        guard !children.isEmpty else { return }
+        Output.error(
+            "client: the tasks that it has submitted go on; to stop them, run: client cancel "
+                + children.joined(separator: " "))
     }
 
     /// Has the node cancel all selected tasks at once; `false` if it is too old for that.
@@ -202,7 +217,9 @@ struct WaitCommand: AsyncParsableCommand {
     func run() async throws {
         try await reporting(code: 125) {
             let connection = try Connection(common.node)
-            let ids = try await targets.tasks(in: [], connection)
+            // A task cannot wait for its own end.
+            let own = targets.selector.isGiven ? Variables.own.listedTask : nil
+            let ids = try await targets.tasks(in: [], connection).filter { $0 != own }
             var tasks: [TaskView] = []
             // All are looked up first: a mistyped ID must not come out after hours.
             for id in ids { tasks.append(try await connection.findTask(id)) }

@@ -93,10 +93,7 @@ struct Endpoint: Sendable {
                     return try await http.execute(request, timeout: timeout)
                 } catch let error as IOError where error.errnoCode == EAGAIN {
                     try await Task.sleep(for: Self.busyPause)
-                } catch let error as IOError
-                    where name == "unix:\(TaskClient.socket)"
-                    && [ENOENT, ECONNREFUSED].contains(error.errnoCode)
-                {
+                } catch let error where isRestart(error, of: request) {
                     try await Task.sleep(for: Self.restartPause)
                 }
             }
@@ -108,9 +105,21 @@ struct Endpoint: Sendable {
             if failure.isRefused, let advice = alternatives?.advice {
                 failure.remedy = failure.isDenied ? "\(failure.remedy). \(advice)" : advice
             }
-            if failure.isRefused, let remedy = LocalSocket.remedyInTask { failure.remedy = remedy }
+            if failure.isRefused, let remedy = LocalSocket.remedyInTask(for: name) {
+                failure.remedy = remedy
+            }
             throw failure
         }
+    }
+
+    /// Whether a task's own daemon has gone, and the request can be repeated without harm.
+    private func isRestart(_ error: any Error, of request: HTTPClientRequest) -> Bool {
+        guard name == "unix:\(TaskClient.socket)" else { return false }
+        let code = (error as? IOError)?.errnoCode
+        let isCut =
+            [ECONNRESET, EPIPE].contains(code) || error is ChannelError
+            || error as? HTTPClientError == .remoteConnectionClosed
+        return [ENOENT, ECONNREFUSED].contains(code) || isCut && request.method == .GET
     }
 
     /// Joins a local connection, which lives on `loop`, to what the node serves at a path.

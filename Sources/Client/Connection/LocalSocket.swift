@@ -21,10 +21,13 @@ enum LocalSocket {
         return access(own, F_OK) != 0 && access(shared, F_OK) == 0 ? shared : own
     }
 
-    /// What to do in a task that has no socket; `nil` anywhere else.
-    static var remedyInTask: String? {
-        guard getenv("MAGPIE_TASK_ID") != nil, access(TaskClient.socketFolder, F_OK) != 0 else {
+    /// What to do in a task that cannot reach `node`; `nil` outside one, and for its own socket.
+    static func remedyInTask(for node: String) -> String? {
+        guard getenv("MAGPIE_TASK_ID") != nil, node != "unix:\(TaskClient.socket)" else {
             return nil
+        }
+        guard access(TaskClient.socketFolder, F_OK) != 0 else {
+            return "This task has a socket of its own; omit --node, MAGPIE_NODE and MAGPIE_DATA_DIR"
         }
         return "A task can use the cluster only if it was submitted with --with-client"
     }

@@ -71,6 +71,7 @@ struct StatusPage {
             ("Command", task.command.map(RunLine.quoted).joined(separator: " ")),
             ("Image", task.spec?.image), ("Node", task.ranks == nil ? task.node : nil),
             ("Nodes", task.ranks.map { "\($0.count)" }), ("Submitter", task.submitter),
+            ("Head task", task.headTask),
         ] + queueFields
     }
 

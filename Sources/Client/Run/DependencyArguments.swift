@@ -41,7 +41,8 @@ struct DependencyArguments: ParsableArguments {
     }
 
     /// The same dependencies with whole IDs, each once.
-    static func resolve(_ named: [DependencyView], _ connection: Connection) async throws
+    static func resolve(_ named: [DependencyView], isJob: Bool, _ connection: Connection)
+        async throws
         -> [DependencyView]
     {
         var ids: [String: String] = [:]
@@ -53,7 +54,7 @@ struct DependencyArguments: ParsableArguments {
             dependency.task = ids[name] ?? name
             if seen.insert(dependency).inserted { resolved.append(dependency) }
         }
-        resolved = try await takingCheckpoints(resolved, connection)
+        resolved = try await takingCheckpoints(resolved, isJob: isJob, connection)
         let failing = Set(resolved.filter { $0.condition == "failure" }.map(\.task))
         if let both = resolved.first(where: { $0.condition == nil && failing.contains($0.task) }) {
             throw InvalidInput(
@@ -64,8 +65,10 @@ struct DependencyArguments: ParsableArguments {
     }
 
     /// Gives an upload the condition that another flag sets for its parent, if that has checkpoints.
+    ///
+    /// A Slurm job needs none: it expects whatever a failed parent has left.
     private static func takingCheckpoints(
-        _ dependencies: [DependencyView], _ connection: Connection
+        _ dependencies: [DependencyView], isJob: Bool, _ connection: Connection
     )
         async throws -> [DependencyView]
     {
@@ -77,7 +80,8 @@ struct DependencyArguments: ParsableArguments {
             }
             guard !uploads.isEmpty else { continue }
             let parent = try await connection.findTask(wait.task)
-            guard parent.spec?.checkpoint != nil, parent.array == nil, wait.condition != "start"
+            guard isJob || parent.spec?.checkpoint != nil, parent.array == nil,
+                wait.condition != "start"
             else {
                 guard wait.condition != "failure" else { continue }
                 Output.error(

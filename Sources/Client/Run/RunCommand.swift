@@ -147,7 +147,8 @@ struct RunCommand: AsyncParsableCommand {
     {
         var spec = given
         if let named = spec.dependencies {
-            spec.dependencies = try await DependencyArguments.resolve(named, connection)
+            spec.dependencies = try await DependencyArguments.resolve(
+                named, isJob: isJob, connection)
         }
         // First: the program that writes the entries may also write the files.
         let entries = try array.readEntries(into: &spec)

@@ -14,6 +14,8 @@ struct LeftBehind: Sendable {
     /// Whether the user has chosen files for the task; otherwise only an environment is named.
     let hasFiles: Bool
 
+    /// A shell's exit code for an unknown command.
+    private static let notFoundCode: Int32 = 127
     /// What programs print about something that is not there, in lower case.
     private static let signs = [
         "no such file", "not found", "not exist", "cannot open", "can't open", "could not open",
@@ -22,7 +24,8 @@ struct LeftBehind: Sendable {
 
     /// Prints the hint if it applies to a task that has ended, or to an array's first failed member.
     func show(for task: TaskView, _ connection: Connection) async {
-        guard task.state == "failed", !task.outOfMemory, hasFiles || plan.omittedEnvironment != nil
+        guard task.state == "failed", !task.outOfMemory,
+            hasFiles || plan.omittedEnvironment != nil || task.exitCode == Self.notFoundCode
         else { return }
         let output = "\(await OutputTail.of(task, connection) ?? "")\n\(task.reason)"
         let start = TreeDownload.nanoseconds(of: task.id) ?? .max

@@ -61,6 +61,8 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var member: MemberView?
     /// Who submitted it; `nil` if an earlier version took it in.
     package var submitter: String?
+    /// The ID of the task that has submitted it, if one has.
+    package var headTask: String?
     /// Its priority; absent from a node of an earlier version.
     package var priority: Int32?
     /// The ID of the schedule that it is a run of.
@@ -88,6 +90,7 @@ package struct TaskView: Codable, Hashable, Sendable {
         case unconfirmed, usage, name, labels, spec, outputs, array, dependencies, member
         case submitter, priority, schedule, waiting
         case checkpoint, ranks
+        case headTask = "head_task"
         case checkpointWarning = "checkpoint_warning"
         case previousCheckpoint = "previous_checkpoint"
         case setAside = "set_aside"
@@ -145,6 +148,7 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encode(spec, forKey: .spec)
         try fields.encode(submitter, forKey: .submitter)
         try fields.encode(priority, forKey: .priority)
+        try fields.encodeIfPresent(headTask, forKey: .headTask)
         try fields.encodeIfPresent(schedule, forKey: .schedule)
         try fields.encodeIfPresent(checkpoint, forKey: .checkpoint)
         try fields.encodeIfPresent(checkpointWarning, forKey: .checkpointWarning)

@@ -28,6 +28,7 @@ extension TaskView {
         retainSeconds = task.spec.retention?.seconds
         array = ArrayProgressView(task)
         (submitter, priority) = (task.spec.submitter, task.spec.priority)
+        headTask = task.spec.submittingTask?.description
         schedule = task.spec.owningSchedule?.description
         if !task.ranks.isEmpty { ranks = task.ranks.map(RankView.init) }
         // A claim that was not counted has the number of the one before.

@@ -34,10 +34,13 @@ struct AccessDenied: Error {
 
     static func wrongRole(_ caller: Caller, needs roles: [APIRole]) -> AccessDenied {
         let role = (roles.first { $0 != .user } ?? .admin).rawValue
+        guard caller.task == nil else {
+            return forbidden(
+                "this request requires the role \(role), but a task has the role user, whoever has "
+                    + "submitted it; make the request outside the task")
+        }
         let subject = caller.token == nil ? caller.name : "token \(caller.name)"
-        let sudo =
-            caller.token == nil && caller.task == nil
-            ? ", or run the command with sudo on a node" : ""
+        let sudo = caller.token == nil ? ", or run the command with sudo on a node" : ""
         let remedy =
             caller.isRestricted
             ? "ask an administrator\(sudo)" : "create one with 'daemon api-token --role \(role)'"

@@ -28,8 +28,10 @@ package struct ParentOutputs {
                 throw .unknown("the results of task \(dependency.parent) are not on its node")
             }
             var imported = ImportedFiles(parent: parent.id, parts: [], path: path)
-            if parent.spec.deletesLocally {
+            // Jobs expect one folder, and have no option for this.
+            if parent.spec.deletesLocally || parent.spec.isSupervisedJob && spec.isSupervisedJob {
                 imported.deletions = ImportedDeletions(patterns: parent.spec.files?.downloads ?? [])
+                imported.deletions?.isSubmitter = spec.submittingTask == parent.id
             }
             if let array = parent.spec.array {
                 var chunks: [ChunkFiles] = []

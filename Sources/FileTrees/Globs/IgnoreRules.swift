@@ -19,6 +19,7 @@ struct IgnoreRules {
     var modules: PythonModules?
 
     private let context: IgnoreContext?
+    private let received: ReceivedFolder?
     /// The `.magpieignore` files, from the weakest to the strongest.
     private var files: [IgnoreFile] = []
     private var git: GitRules
@@ -39,9 +40,11 @@ struct IgnoreRules {
         }
         let chain = resolved.split(separator: .slash)
         func parent(_ depth: Int) -> [UInt8] { chain[..<depth].flatMap { [.slash] + $0 } }
-        let topDepth = (0...chain.count).last { Self.has(.git, in: parent($0)) }
+        var topDepth = (0...chain.count).last { Self.has(.git, in: parent($0)) }
         let answer = context?.answer(about: resolved, isTop: true, repository: topDepth.map(parent))
         self.context = context
+        received = ReceivedFolder().flatMap { topDepth == nil && $0.contains(resolved) ? $0 : nil }
+        topDepth = topDepth ?? received?.path.split(separator: .slash).count
         path = parent(topDepth ?? chain.count)
         git = GitRules(top: path, depth: 0, excludesPath: answer?.excludesPath)
         let listing = answer?.listing
@@ -102,9 +105,15 @@ struct IgnoreRules {
         if rest == .everything || (rest == .whatGitKeeps && git.keeps(names, kind: kind)) {
             return .send
         }
-        guard kind == .folder else { return modules?.has(name, in: path) == true ? .send : .skip }
+        guard kind == .folder else {
+            let isKept =
+                modules?.has(name, in: path) == true
+                || received?.has(path + [.slash] + name) == true
+            return isKept ? .send : .skip
+        }
         let mayInclude =
             files.contains { $0.mayInclude(below: names) }
+            || received?.mayHave(below: path + [.slash] + name) == true
             || modules?.mayHave(below: name, in: path) == true
             || Self.has(Array(Self.ownName.utf8), in: path + [.slash] + name)
         return mayInclude ? .search : .skip

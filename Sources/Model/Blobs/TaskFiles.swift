@@ -35,6 +35,8 @@ package struct ImportedDeletions: Hashable, Sendable {
     package var marks: Set<BlobDigest> = []
     /// Its `TaskFiles.downloads`, which bound the deletions if there are any.
     package let patterns: [String]
+    /// Whether the parent has submitted the task, whose uploads are then the parent's own files.
+    package var isSubmitter = false
 
     /// Begins without marks.
     package init(patterns: [String]) { self.patterns = patterns }
@@ -56,7 +58,7 @@ package struct ImportedFiles: Hashable, Sendable {
     package var overwritten: String?
     /// The parent's newest checkpoint, which replaces that folder of `parts`.
     package var checkpoint: ImportedCheckpoint?
-    /// What the parent has deleted, if it has `--delete`.
+    /// What the parent has deleted, if it has `--delete` or both are Slurm jobs.
     package var deletions: ImportedDeletions?
 
     /// Describes an import.

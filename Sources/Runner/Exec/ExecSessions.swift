@@ -3,8 +3,8 @@ import Model
 
 /// Exec and attach sessions with this node's containers.
 final class ExecSessions: @unchecked Sendable {
-    /// How many programs of calls run at a time, on all containers together.
-    static let countMax = 64
+    /// How many programs of calls run at a time, on all containers together; a job may have a step on each core.
+    static let countMax = max(64, 2 * ProcessInfo.processInfo.processorCount)
 
     /// A session that has not been closed.
     private struct OpenSession {

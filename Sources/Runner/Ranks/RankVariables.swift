@@ -51,7 +51,7 @@ struct RankVariables {
         return [
             "GLOO_SOCKET_IFNAME=\(name)", "TP_SOCKET_IFNAME=\(name)", "NCCL_SOCKET_IFNAME==\(name)",
             "UCX_NET_DEVICES=\(name)",
-        ]
+        ] + (Files.exists("/sys/class/net/\(name)/bridge") ? ["UCX_TCP_BRIDGE_ENABLE=y"] : [])
     }
 
     private var launchers: [String] {

@@ -85,6 +85,8 @@ struct InputLayers {
                 $0.string($1)
             }
             writer.list(imported.marks) { $1.encode(into: &$0) }
+            writer.bool(imported.deletions != nil)
+            writer.bool(imported.deletions?.isSubmitter == true)
             writer.varint(UInt64(imported.omittedMemberCount))
             writer.list(imported.parts) { writer, part in
                 writer.signed(part.firstIndex.map(Int64.init) ?? -1)

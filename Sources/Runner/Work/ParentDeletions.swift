@@ -25,7 +25,8 @@ struct ParentDeletions {
                     deleted: deleted, path: try TreePath(imported.path),
                     patterns: deletions.patterns.isEmpty
                         ? nil : try DownloadGlobs(deletions.patterns),
-                    milliseconds: Int64(imported.parent.value.high >> 16)))
+                    milliseconds: deletions.isSubmitter
+                        ? .max : Int64(imported.parent.value.high >> 16)))
         }
     }
 

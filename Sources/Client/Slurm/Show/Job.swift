@@ -161,7 +161,13 @@ struct Job: Sendable {
     var nodeList: String? { nodes.count > 1 ? SlurmText.hostList(nodes) : node }
 
     var submitted: WallTime? { WallTime(api: task.submitted) }
-    var started: WallTime? { state == .pending ? nil : WallTime(api: run?.started) }
+    /// This process's variables if it is in the job; only they tell of a requeue.
+    private var own: Variables? { JobSite.current?.isNamed(id) == true ? .own : nil }
+    var restartCount: Int { own?.number("SLURM_RESTART_COUNT") ?? max(0, (run?.attempt ?? 0) - 1) }
+    var started: WallTime? {
+        if let time = own?[.requeued].flatMap({ Int64($0) }) { return WallTime(milliseconds: time) }
+        return state == .pending ? nil : WallTime(api: run?.started)
+    }
     /// For a pending job, the latest start that time limits allow, or else its `--begin`.
     var expectedStart: WallTime? {
         guard state == .pending else { return nil }

@@ -1,4 +1,5 @@
 import ControlAPI
+import Glibc
 import Model
 import NIOHTTP1
 
@@ -16,12 +17,29 @@ struct JobFilter {
 
     /// Reads the options that `squeue`, `sacct` and `scancel` spell alike.
     init(_ arguments: SlurmArguments, _ connection: Connection) async throws {
-        users = arguments.list("user")
+        users = try await Self.submitters(for: arguments.list("user"), connection)
         if arguments.has("me") { users = [try await connection.access().name ?? ""] }
         names = arguments.list("name", "jobname")
         partitions = arguments.list("partition")
         accounts = arguments.list("account", "accounts")
         nodes = try SlurmText.hosts(arguments["nodelist"] ?? "")
+    }
+
+    /// Scripts name their own user by `$USER` or `whoami`, which need not be the submitter's name.
+    private static func submitters(for users: [String], _ connection: Connection) async throws
+        -> [String]
+    {
+        let local = [Variables.own["USER"], getuid() == 0 ? "root" : nil]
+        guard let user = users.first(where: local.contains),
+            let own = try await connection.access().name, !users.contains(own)
+        else { return users }
+        guard access(TaskClient.socketFolder, F_OK) != 0 else {
+            return users.map { $0 == user ? own : $0 }
+        }
+        Output.error(
+            "warning: the cluster knows you as \(own), not as \(user); for your jobs, use -u \(own)"
+        )
+        return users
     }
 
     /// Whether a task or array has the wanted user, name, partition and account.

@@ -76,14 +76,13 @@ struct Scontrol: SlurmProgram {
     private static func record(of job: Job) -> [String] {
         let task = job.task
         let array = job.indices.map { " ArrayJobId=\(job.number) ArrayTaskId=\($0)" } ?? ""
-        let restarts = max(0, (job.run?.attempt ?? 0) - 1)
         let lines: [String?] = [
             "JobId=\(job.rawID)\(array) JobName=\(job.name)",
             "UserId=\(job.user)",
             "Priority=\(task.priority ?? 0) Account=\(task[.account] ?? "(null)") QOS=normal",
             "JobState=\(job.state.rawValue) Reason=\(job.why) "
                 + "Dependency=\(task[.dependency] ?? "(null)")",
-            "Requeue=\(task.restart == "never" ? 0 : 1) Restarts=\(restarts) "
+            "Requeue=\(task.restart == "never" ? 0 : 1) Restarts=\(job.restartCount) "
                 + "BatchFlag=\(task[.output] == nil ? 0 : 1) Reboot=0 ExitCode=\(job.exitText)",
             "RunTime=\(SlurmText.duration(job.elapsedSeconds)) "
                 + "TimeLimit=\(job.limit(isShort: false)) TimeMin=N/A",
@@ -93,12 +92,20 @@ struct Scontrol: SlurmProgram {
             "Partition=\(job.partition)", "NodeList=\(job.nodeList ?? "")",
             job.node.map { "BatchHost=\($0)" },
             "NumNodes=\(job.nodeCount) NumCPUs=\(job.cpus) NumTasks=\(task[.tasks] ?? "1")",
-            "TRES=\(job.resources)", "Command=\(task[.script] ?? "(null)")",
-            task[.folder].map { "WorkDir=\($0)" }, task[.comment].map { "Comment=\($0)" },
+            "TRES=\(job.resources)", "Command=\(script(of: task) ?? "(null)")",
+            task.jobFolder.map { "WorkDir=\($0)" }, task[.comment].map { "Comment=\($0)" },
             (task[.error] ?? task[.output]).map { "StdErr=\(file($0, of: job))" },
             task[.output].map { "StdOut=\(file($0, of: job))" }, "MagpieTask=\(task.id)",
         ]
         return lines.compactMap { $0 }
+    }
+
+    /// Scripts find their neighbours by this path.
+    private static func script(of task: TaskView) -> String? {
+        guard let path = task[.script], let sent = task[.folder], path.lies(in: sent) else {
+            return task[.script]
+        }
+        return LocalPath(LocalPath(path).below(sent), in: task.jobFolder ?? sent).path
     }
 
     /// The file that a pattern names, as far as that is known outside the job.
@@ -110,7 +117,7 @@ struct Scontrol: SlurmProgram {
             "%u": job.user, "%x": job.name, "%%": "%",
         ]
         let path = pattern.replacing(/%./) { values[String($0.output)] ?? String($0.output) }
-        return LocalPath(path, in: job.task[.folder] ?? ".").path
+        return LocalPath(path, in: job.task.jobFolder ?? ".").path
     }
 
     private func showNodes(_ list: String?) async throws {

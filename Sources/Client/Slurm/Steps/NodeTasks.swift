@@ -18,8 +18,8 @@ struct NodeTasks: Equatable, Sendable {
     var ranks: [Int] = []
     /// The step's GPUs here; none if it has named none, and sees all.
     var gpus: [Int] = []
-    /// 0 if each task sees all of `gpus`.
-    var gpusPerTask = 0
+    /// For each of `ranks`, the GPUs that it sees; none if it sees what `srun` does.
+    var visibleGPUs: [[Int]] = []
     var source = Source.nothing
     /// The only task that has that source; `nil` for all.
     var reader: Int?
@@ -40,14 +40,13 @@ struct NodeTasks: Equatable, Sendable {
         all.setSlurm("NODEID", to: place)
         all.setSlurm("PROCID", to: ranks[local])
         all.setSlurm("LOCALID", to: local)
-        all.setSlurm("GTIDS", to: Self.list(ranks[...]))
+        all.setSlurm("GTIDS", to: Self.list(ranks))
         if !gpus.isEmpty {
-            all.setSlurm("STEP_GPUS", to: Self.list(gpus[...]))
+            all.setSlurm("STEP_GPUS", to: Self.list(gpus))
             all.setSlurm("GPUS_ON_NODE", to: gpus.count)
-            let own =
-                gpusPerTask == 0
-                ? gpus[...] : gpus.dropFirst(local * gpusPerTask).prefix(gpusPerTask)
-            all["CUDA_VISIBLE_DEVICES"] = Self.list(own)
+        }
+        if !visibleGPUs[local].isEmpty {
+            all["CUDA_VISIBLE_DEVICES"] = Self.list(visibleGPUs[local])
         }
         all["PMI_FD"] = hasPMI ? "\(JobProcess.extraNumber)" : nil
         all["PMI_RANK"] = hasPMI ? "\(ranks[local])" : nil
@@ -55,16 +54,17 @@ struct NodeTasks: Equatable, Sendable {
         return all
     }
 
-    private static func list(_ numbers: ArraySlice<Int>) -> String {
+    private static func list(_ numbers: [Int]) -> String {
         numbers.map(String.init).joined(separator: ",")
     }
 }
 
 extension NodeTasks {
     init(_ reader: inout ByteReader) throws {
-        (place, gpusPerTask, labelWidth) = try (reader.number(), reader.number(), reader.number())
+        (place, labelWidth) = try (reader.number(), reader.number())
         source = Source(rawValue: try reader.number()) ?? .nothing
         (ranks, gpus) = try (reader.numbers(), reader.numbers())
+        visibleGPUs = try ranks.map { _ in try reader.numbers() }
         let files = try (0..<3).map { _ in OutputPattern(try reader.sizedText()) }
         (output, error, input) = (files[0], files[1], files[2])
         (isUnbuffered, hasPMI, mergesErrors) = try (reader.bool(), reader.bool(), reader.bool())
@@ -72,8 +72,8 @@ extension NodeTasks {
     }
 
     func write(to writer: inout ByteWriter) {
-        for number in [place, gpusPerTask, labelWidth, source.rawValue] { writer.number(number) }
-        for list in [ranks, gpus] { writer.numbers(list) }
+        for number in [place, labelWidth, source.rawValue] { writer.number(number) }
+        for list in [ranks, gpus] + visibleGPUs { writer.numbers(list) }
         for file in [output, error, input] { writer.string(file?.text ?? "") }
         for flag in [isUnbuffered, hasPMI, mergesErrors] { writer.bool(flag) }
         writer.numbers(reader.map { [$0] } ?? [])

@@ -23,9 +23,6 @@ struct Step {
             .suffix(arguments.operands.count).compactMap {
                 $0.map { Array(UTF8Input.bytes(of: $0)) }
             }
-        if let folder = arguments["chdir"], chdir(folder) != 0 {
-            throw ClientFailure(errno: errno, to: "enter \(folder)")
-        }
         supervisor = try site.connectToSupervisor()
         supervisor.send(.reserve(layout.demand, process: site.node == 0 ? Int(getpid()) : 0))
         var answer = supervisor.receive()
@@ -51,7 +48,13 @@ struct Step {
         let signals = try Descriptor.catching(JobProgram.passedSignals)
         var variables = options.variables
         layout.describe(grant, in: &variables, site)
+        let isStandalone = command.contains { $0.contains("--standalone".utf8) }
+        layout.leaveRendezvous(in: &variables, isStandalone: isStandalone, site)
         let streams = try StepStreams(options, variables)
+        // Only now: the files that all tasks share are named from the caller's folder.
+        if let folder = options.folder, chdir(folder) != 0 {
+            throw ClientFailure(errno: errno, to: "enter \(folder)")
+        }
         let shell = ShellState(command, variables, options.limits, on: site)
         var tasks = options.tasks(layout, isHere: grant.nodes.first == site.node)
         let links = try grant.nodes.map { try startParent(on: $0, tasks.source, streams) }
@@ -61,6 +64,7 @@ struct Step {
             (tasks.place, tasks.ranks, tasks.gpus) = (
                 place, layout.ranks(at: place), grant.gpus[place]
             )
+            tasks.visibleGPUs = layout.visibleGPUs(at: place, grant, site)
             link.send(.shell(shell))
             link.send(.tasks(tasks))
             let host = site.hosts[grant.nodes[place]]
@@ -71,7 +75,9 @@ struct Step {
             signal(SIGTTIN, SIG_IGN)
             streams.sendInput(to: links)
         }
-        return follow(links, events, signals, isAtTerminal: tasks.source == .terminal)
+        let code = follow(links, events, signals, isAtTerminal: tasks.source == .terminal)
+        if code != 0, let advice = streams.advice { Output.error("srun: \(advice)") }
+        return code
     }
 
     private func startParent(on node: Int, _ source: NodeTasks.Source, _ streams: StepStreams)
@@ -124,7 +130,7 @@ struct Step {
             {
                 // The terminal has sent these to task 0 too.
                 guard !isAtTerminal || ![SIGINT, SIGQUIT].contains(number) else { continue }
-                let isForTasks = [SIGUSR1, SIGUSR2, SIGALRM].contains(number)
+                let isForTasks = JobProgram.taskSignals.contains(number)
                 for link in links { link.send(.signal(number, isForTasks ? .tasks : .families)) }
             }
             for source in sources where ready.contains(source.input.number) {

@@ -5,19 +5,25 @@ struct StepLayout {
     /// The number of tasks on each node that it will use.
     let shares: [Int]
     let demand: StepDemand
-    /// 0 if the tasks on a node share the step's GPUs.
-    let gpusPerTask: Int
+    private let binding: GPUBinding
+    private let threads: StepThreads
 
     var taskCount: Int { shares.reduce(0, +) }
 
     /// What the options leave open comes from the caller's `variables`.
     init(_ arguments: SlurmArguments, _ variables: Variables, in site: JobSite) throws {
-        let allowed = try Self.allowedNodes(arguments, among: site.hosts)
+        var allowed = try Self.allowedNodes(arguments, among: site.hosts)
         shares = try Self.shares(arguments, variables, allowedCount: allowed.count, in: site)
-        let usual = variables.number("SLURM_CPUS_PER_TASK") ?? 1
-        let cpus =
-            try arguments.count("cpus-per-task") ?? (shares[0] * usual > site.cpus ? 1 : usual)
-        guard try shares[0] * cpus <= site.cpus && shares[0] <= arguments.tasksPerNode ?? .max
+        if arguments.has("relative") || arguments.has("pty") {
+            allowed = Array(allowed.prefix(shares.count))
+        }
+        let overcommits = arguments.has("overcommit") || variables["SLURM_OVERCOMMIT"] == "1"
+        let room = overcommits ? site.cpus : site.cpus / shares[0]
+        let usual = variables.number("SLURM_CPUS_PER_TASK").flatMap { $0 <= room ? $0 : nil }
+        let named = try arguments.count("cpus-per-task") ?? usual
+        let cpus = named ?? 1
+        threads = StepThreads(count: max(1, named ?? site.cpus / shares[0]), isNamed: named != nil)
+        guard try cpus <= room && shares[0] <= arguments.tasksPerNode ?? .max
         else {
             throw Self.refusal("More processors requested than permitted", in: site)
         }
@@ -31,7 +37,9 @@ struct StepLayout {
         }
         let count =
             isInner && variables["SLURM_STEP_GPUS"] != nil && shares == [1] ? 0 : wish?.count ?? 0
-        gpusPerTask = wish?.option == "gpus-per-task" ? count : 0
+        binding =
+            try Self.binding(arguments, job: isInner ? nil : variables)
+            ?? (wish?.option == "gpus-per-task" && count > 0 ? .perTask(gpus: count) : .all)
         let gpus =
             switch wish?.option {
             case "gpus-per-task": shares.map { $0 * count }
@@ -44,7 +52,9 @@ struct StepLayout {
                     + "and the job has \(site.gpus)", in: site)
         }
         demand = StepDemand(
-            allowed: allowed, cpus: shares.map { $0 * cpus }, gpus: gpus,
+            allowed: allowed,
+            cpus: shares.map { arguments.has("whole") ? site.cpus : min($0 * cpus, site.cpus) },
+            gpus: gpus,
             overlaps: isInner || arguments.has("overlap"))
     }
 
@@ -58,6 +68,13 @@ struct StepLayout {
         return Array(first..<first + shares[place])
     }
 
+    /// The GPUs that each task on one of its nodes sees; none if it sees what `srun` does.
+    func visibleGPUs(at place: Int, _ grant: StepGrant, _ site: JobSite) -> [[Int]] {
+        let held = grant.gpus[place]
+        let gpus = held.isEmpty && binding != .all ? Array(0..<site.gpus) : held
+        return (0..<shares[place]).map { binding.gpus(ofTask: $0, among: gpus) }
+    }
+
     /// Which of its nodes has a task.
     func place(ofRank rank: Int) -> Int {
         var end = 0
@@ -69,6 +86,7 @@ struct StepLayout {
 
     /// Sets the variables that all its tasks have.
     func describe(_ grant: StepGrant, in variables: inout Variables, _ site: JobSite) {
+        threads.apply(to: &variables, job: site.variables)
         variables[.step] = "\(grant.number)"
         variables.setSlurm("STEP_ID", "STEPID", to: grant.number)
         variables.setSlurm("NTASKS", "NPROCS", "STEP_NUM_TASKS", to: taskCount)
@@ -78,8 +96,33 @@ struct StepLayout {
         variables.setSlurm(
             "TASKS_PER_NODE", "STEP_TASKS_PER_NODE",
             to: SlurmText.spread(taskCount, among: shares.count))
+        if grant.nodes[0] > 0, let usual = site.variables["MASTER_ADDR"],
+            variables["MASTER_ADDR"] == usual,
+            variables["MASTER_PORT"] == site.variables["MAGPIE_PORT"]
+        {
+            // The script has not chosen a rendezvous, and the job's is on a node that this step lacks.
+            variables["MASTER_ADDR"] = site.hosts[grant.nodes[0]]
+        }
         variables["SLURM_LAUNCH_NODE_IPADDR"] =
             site.variables["MAGPIE_HOSTS"]?.fields(separatedBy: ",").first
+    }
+
+    /// Removes what tells PyTorch that all of the job's nodes are one group, unless this step is that group.
+    func leaveRendezvous(in variables: inout Variables, isStandalone: Bool, _ site: JobSite) {
+        let isPartial = shares.count < site.hosts.count
+        guard site.hosts.count > 1, isPartial || isStandalone || shares[0] > 1 else { return }
+        let chosen = (variables[.exported] ?? "").fields(separatedBy: ",")
+        for (name, value) in site.variables.values
+        where variables.values[name] == value && !chosen.contains(name) {
+            if name.hasPrefix("PET_") || isPartial && name == "NODE_RANK" { variables[name] = nil }
+        }
+    }
+
+    private static func binding(_ arguments: SlurmArguments, job: Variables?) throws -> GPUBinding?
+    {
+        let tasks = try arguments.count("ntasks-per-gpu") ?? job?.number("SLURM_NTASKS_PER_GPU")
+        let text = arguments["gpu-bind"] ?? job?["SLURM_GPU_BIND"] ?? tasks.map { "single:\($0)" }
+        return text.flatMap { GPUBinding($0, warningAs: .srun) }
     }
 
     private static func allowedNodes(_ arguments: SlurmArguments, among hosts: [String]) throws
@@ -110,6 +153,10 @@ struct StepLayout {
         }
         if nodes < site.hosts.count {
             perNode = perNode ?? variables.number("SLURM_NTASKS_PER_NODE")
+        }
+        if tasks == nil, let each = try arguments.count("ntasks-per-gpu") {
+            let wish = try arguments.gpuWish
+            tasks = each * (wish?.count ?? site.gpus) * (wish?.option == "gpus" ? 1 : nodes)
         }
         tasks = tasks ?? perNode.map { $0 * nodes } ?? variables.number("SLURM_NTASKS")
         let count = max(1, tasks ?? nodes)

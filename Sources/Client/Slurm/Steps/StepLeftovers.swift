@@ -6,8 +6,8 @@ import Glibc
 struct StepLeftovers {
     enum Verdict: Equatable {
         case wait
-        /// With the names of those that are still at work.
-        case kill(working: [String])
+        /// With the names of those that are left.
+        case kill([String])
     }
 
     /// When to look again.
@@ -34,6 +34,6 @@ struct StepLeftovers {
         }
         (last, deadline) = (processes, now + Self.window)
         return working.isEmpty || end <= now
-            ? .kill(working: working.map(\.value.name).sorted()) : .wait
+            ? .kill(Set(processes.values.map(\.name)).sorted()) : .wait
     }
 }

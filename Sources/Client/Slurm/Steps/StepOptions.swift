@@ -14,6 +14,8 @@ struct StepOptions {
     private let reader: Int?
     private let arguments: SlurmArguments
 
+    var folder: String? { arguments["chdir"] }
+
     init(_ arguments: SlurmArguments, _ own: Variables, taskCount: Int) throws {
         (self.arguments, variables) = (arguments, own)
         limits = try SoftLimits(propagating: arguments["propagate"])
@@ -40,7 +42,6 @@ struct StepOptions {
         var tasks = NodeTasks()
         let own = [output, error, input].map { $0?.isPerTask == true ? $0 : nil }
         (tasks.output, tasks.error, tasks.input) = (own[0], own[1], own[2])
-        tasks.gpusPerTask = layout.gpusPerTask
         tasks.labelWidth = arguments.has("label") ? "\(layout.taskCount - 1)".count : 0
         tasks.isUnbuffered = arguments.has("unbuffered") || arguments.has("pty")
         tasks.hasPMI = layout.taskCount > 1 && arguments["mpi"] != "none"

@@ -49,6 +49,7 @@ struct StepParent {
     }
 
     private mutating func run(_ tasks: NodeTasks, as model: JobProcess) throws {
+        let earlierKillCount = Self.memoryKillCount
         var outputs = TaskOutputs(tasks)
         for local in tasks.ranks.indices { try start(local, of: tasks, as: model, &outputs) }
         let isSent = DispatchSemaphore(value: 0)
@@ -77,6 +78,11 @@ struct StepParent {
                 if let rank = running.removeValue(forKey: child) { report(.ended(task: rank, end)) }
             }
         }
+        if case let count = Self.memoryKillCount - earlierKillCount, count > 0 {
+            let line =
+                "slurmstepd: error: Detected \(count) oom-kill event(s) on \(site.host); ask for more with --mem\n"
+            report(.lines(.errors, task: 0, Array(line.utf8)))
+        }
         Self.killAll()
         report(.done)
         isSent.wait()
@@ -87,11 +93,11 @@ struct StepParent {
         guard waitpid(-1, nil, WNOHANG) >= 0 else { return false }
         let processes = ProcessTree().ownDescendants
         leftovers = leftovers ?? StepLeftovers(processes, at: .now)
-        guard case .kill(let working) = leftovers?.judge(processes, at: .now) else { return true }
-        guard !working.isEmpty else { return false }
+        guard case .kill(let names) = leftovers?.judge(processes, at: .now) else { return true }
+        guard !names.isEmpty else { return false }
         let line =
-            "slurmstepd: warning: killed \(working.joined(separator: ", ")) on \(site.host), still at "
-            + "work after the step's end; make the task wait for its children\n"
+            "slurmstepd: warning: killed \(names.joined(separator: ", ")) on \(site.host), still "
+            + "running after the step's end; make the task wait for its children\n"
         report(.lines(.errors, task: 0, Array(line.utf8)))
         return false
     }
@@ -152,6 +158,14 @@ struct StepParent {
 
     private func report(_ message: JobMessage) {
         reports.queue.async { [reports] in reports.sender.send(message) }
+    }
+
+    /// How many of the job's processes the kernel has killed for lack of memory, by cgroup v2 or v1.
+    private static var memoryKillCount: Int {
+        ["memory.events", "memory/memory.oom_control"].flatMap {
+            LocalPath("/sys/fs/cgroup/\($0)").lines
+        }
+        .compactMap { Int($0.trimmingPrefix("oom_kill ")) }.first ?? 0
     }
 
     private static func killAll() {

@@ -10,6 +10,22 @@ final class StepStreams: Sendable {
     /// How many bytes of input the fastest task has got.
     private let takenCount = Atomic(0)
     private let progress = DispatchSemaphore(value: 0)
+    /// The start of what the tasks have written.
+    private let head = Mutex<[UInt8]>([])
+
+    private static let headSizeBytes = 16 << 10
+    /// What MPI libraries write when they cannot start, and what helps then.
+    private static let mpiFailures = [
+        "direct launched using":
+            "start a program of Open MPI with mpirun, which uses the job's nodes",
+        "PMIU_write error": "if each task starts an MPI program of its own, add --mpi=none",
+    ]
+
+    /// What to do about a step that has failed, if its output tells.
+    var advice: String? {
+        let text = head.withLock { String(decoding: $0, as: UTF8.self) }
+        return Self.mpiFailures.first { text.contains($0.key) }?.value
+    }
 
     init(_ options: StepOptions, _ variables: Variables) throws {
         let shared = [options.output, options.error, options.input].map {
@@ -25,7 +41,8 @@ final class StepStreams: Sendable {
 
     /// Writes whole lines, so that those of other steps cannot get in between.
     func write(_ lines: [UInt8], to stream: JobMessage.Stream) -> WriteFailure? {
-        files.withLock { files in
+        head.withLock { $0 += lines.prefix(Self.headSizeBytes - $0.count) }
+        return files.withLock { files in
             let file = stream == .output ? files.output : files.errors
             let wholeSizeBytes = file.isRegularFile ? lines.count : Int(PIPE_BUF)
             var rest = lines[...]

@@ -38,14 +38,10 @@ struct JobDependencies {
     }
 
     /// Finds the parents, and returns the options of `client run` that wait for them.
-    ///
-    /// A job that `sendsFolder` also gets the files of the parents that must succeed, which it would
-    /// find in a shared folder.
     func runOptions(
-        name: String, submitter: String?, isArray: Bool, sendsFolder: Bool, _ connection: Connection
-    )
-        async throws -> [String]
-    {
+        name: String, submitter: String?, isArray: Bool, in folder: JobFolder,
+        _ connection: Connection
+    ) async throws -> [String] {
         var options: [String] = []
         for (job, wanted) in parents {
             guard let task = try await job.task(connection) else {
@@ -53,14 +49,7 @@ struct JobDependencies {
             }
             // As in Slurm, a job without a counterpart needs the success of the whole parent.
             let lacksMembers = wanted == "--after-member" && (!isArray || task.array == nil)
-            let option = lacksMembers ? "--after" : wanted
-            if sendsFolder, option == "--after-member", task.spec?.files != nil {
-                throw ClientFailure(
-                    "--dependency aftercorr is not supported outside a shared folder: the members "
-                        + "would lack the files of job \(job.number); use afterok")
-            }
-            let takesFiles = sendsFolder && option == "--after" && task.spec?.files != nil
-            options.append("\(takesFiles ? "--upload-from" : option)=\(task.id)")
+            options += try Self.awaiting(task, by: lacksMembers ? "--after" : wanted, in: folder)
         }
         guard isSingleton else { return options }
         let namesakes = TaskFilter(labels: [JobLabel.name.setting(name)])
@@ -68,6 +57,36 @@ struct JobDependencies {
             in: TaskState.open, namesakes, submitter: submitter,
             window: TaskWindow(limit: max(1, Dependency.countMax - parents.count))
         ) { $0.id }
-        return options + earlier.items.map { "--after-any=\($0)" }
+        var ids = earlier.items.sorted()
+        if !folder.isShared, let id = ids.popLast(),
+            let newest = try await JobList(connection).view(of: id)
+        {
+            options += try Self.awaiting(newest, by: "--after-any", in: folder)
+        }
+        return options + ids.map { "--after-any=\($0)" }
+    }
+
+    /// A job with a copy of its folder also gets the parent's files, which it would find in a shared one.
+    private static func awaiting(_ parent: TaskView, by option: String, in folder: JobFolder) throws
+        -> [String]
+    {
+        let (wait, upload) = ("\(option)=\(parent.id)", "--upload-from=\(parent.id)")
+        guard !folder.isShared, parent.spec?.files != nil else { return [wait] }
+        let number = JobID.number(of: parent.id)
+        switch option {
+        case "--after": return [upload]
+        case "--after-member":
+            throw ClientFailure(
+                "--dependency aftercorr is not supported outside a shared folder: the members "
+                    + "would lack the files of job \(number); use afterok")
+        // The files of another project must not replace this one's.
+        case _ where parent.jobFolder != folder.path: return [wait]
+        case _ where parent.array == nil && option != "--after-start": return [wait, upload]
+        default:
+            Output.error(
+                "warning: the job will lack the files of job \(number); to have them, use afterok or a shared folder"
+            )
+            return [wait]
+        }
     }
 }

@@ -11,6 +11,12 @@ struct JobFolder {
 
     var isShared: Bool { !shared.isEmpty }
 
+    /// Why a job has a copy of it.
+    var copyCause: String {
+        "\(path) is not in a shared folder"
+            + (Variables.own.listedTask == nil ? "" : " that this task mounts whole")
+    }
+
     /// Finds the folder that `--chdir` names, or else the current one, among the shared `folders`.
     init(_ wanted: String?, shared folders: [String]) throws {
         let folder = LocalPath(wanted ?? ".")
@@ -47,5 +53,13 @@ struct JobFolder {
         throw ClientFailure(
             "--\(option) \(file): the job cannot reach this file; use a path in "
                 + (isShared ? shared.joined(separator: " or ") : path))
+    }
+}
+
+extension TaskView {
+    /// The job's folder as this process sees it: a job has its own copy at another path.
+    var jobFolder: String? {
+        let isOwn = id == JobSite.current?.variables.listedTask
+        return isOwn && spec?.files != nil ? TaskFiles.directory : self[.folder]
     }
 }

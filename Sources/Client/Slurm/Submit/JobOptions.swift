@@ -10,13 +10,14 @@ enum JobOptions {
             """
             chdir,D= comment= cpus-per-task,c= exclude,x= exclusive? gpus,G= gpus-per-node= gpus-per-task=
             gres= job-name,J= nodelist,w= nodes,N= ntasks,n= ntasks-per-node= quiet,Q tasks-per-node= time,t=
+            gpu-bind= ntasks-per-gpu= overcommit,O
             """
         ),
         (
             all, .honouredForJobs,
             """
             begin,b= constraint,C= cpus-per-gpu= dependency,d= licenses,L= mem= mem-per-cpu= mem-per-gpu=
-            mincpus= nice? no-requeue ntasks-per-gpu= partition,p= requeue signal=
+            mincpus= nice? no-requeue partition,p= requeue signal=
             """
         ),
         ([.sbatch, .srun], .honoured, "error,e= export= input,i= open-mode= output,o= propagate?"),
@@ -25,7 +26,7 @@ enum JobOptions {
             [.srun], .honoured,
             """
             exact jobid= kill-on-bad-exit,K? label,l mpi= overlap preserve-env,E pty relative,r= unbuffered,u
-            wait,W=
+            wait,W= whole
             """
         ),
         ([.salloc], .honoured, "no-shell"),
@@ -33,16 +34,16 @@ enum JobOptions {
             all, .harmless,
             """
             account,A= acctg-freq= clusters,M= contiguous core-spec,S= cores-per-socket= cpu-bind= cpu_bind=
-            cpu-freq= distribution,m= get-user-env? gpu-bind= gpu-freq= gres-flags= hint= kill-on-invalid-dep=
+            cpu-freq= distribution,m= get-user-env? gpu-freq= gres-flags= hint= kill-on-invalid-dep=
             mail-type= mail-user= mem-bind= network= no-kill,k? ntasks-per-core= ntasks-per-socket=
             oversubscribe,s prefer= profile= qos,q= reservation= sockets-per-node= spread-job
             switches= threads-per-core= time-min= tmp= use-min-nodes verbose,v wait-all-nodes= wckey=
             """
         ),
+        ([.srun], .harmless, "resv-ports? slurmd-debug="),
         (all, .refused("a job runs as its submitter"), "uid= gid="),
         (all, .refused("jobs cannot be held; use --begin or --dependency"), "hold,H"),
         (all, .refused("use --time, or scancel"), "deadline="),
-        (all, .refused("each task needs a CPU; lower --ntasks"), "overcommit,O"),
         (all, .refused("use 'client run --image'"), "container= container-image="),
         (all, .refused("export the variables, or use --export"), "export-file="),
         (all, .refused("use --nice"), "priority="),

@@ -66,10 +66,11 @@ struct JobPlan {
         options += ["--hostname=\(ContainerOptions.nodeHostname)", "--grace=30s"]
         if origin.access.hostNetwork == true { options.append("--network=host") }
         if nodeCount > 1 { options += ["--nodes=\(nodeCount)", "--launcher"] }
-        self[.exported] = variables.keys.sorted().joined(separator: ",")
+        self[.exported] = (variables.keys.sorted() + StepThreads.names(setBy: work)).joined(
+            separator: ",")
         // Given this, the node sets no count for the libraries that follow it, so a script's own holds.
         let threads = nodeCount > 1 ? cpus / resources.tasks.share(among: nodeCount) : cpus
-        variables.merge(["OMP_NUM_THREADS": "\(threads)"]) { own, _ in own }
+        variables.merge(["OMP_NUM_THREADS": "\(max(1, threads))"]) { own, _ in own }
         variables.merge(resources.variables) { $1 }
         describe(resources, arguments, origin)
         try readTimes(arguments, work)
@@ -103,7 +104,7 @@ struct JobPlan {
     /// Whether the shell program of release 0.3.0 cannot run it.
     private static func needsSupervisor(_ work: Work, _ arguments: SlurmArguments) -> Bool {
         switch work {
-        case .allocation: true
+        case _ where arguments.has("overcommit"), .allocation: true
         case .step: arguments["mpi"] == "pmi2" || arguments.has("wait")
         case .script, .terminal: false
         }
@@ -159,8 +160,10 @@ struct JobPlan {
         // A requeue renews the limit, so the job keeps it then. Other jobs tell the scheduler theirs.
         let choice = arguments.last(of: "requeue", "no-requeue")
         var mayRequeue = false
-        if case .script = work {
-            mayRequeue = choice.map { $0.name == "requeue" } ?? (warning != nil || minutes == nil)
+        if case .script(let script, _, _) = work {
+            mayRequeue =
+                choice.map { $0.name == "requeue" }
+                ?? (warning != nil || minutes == nil || script.text.contains("requeue"))
         }
         if mayRequeue { self[.requeues] = "\(Self.requeuesMax)" }
         guard let minutes else { return }

@@ -37,11 +37,15 @@ struct JobResources {
         }.map { ($0.name, $0.count) }
         let perTask = try count("cpus-per-task")
         cpus = try max(
-            share * (perTask ?? 1), gpus * (count("cpus-per-gpu") ?? 0), count("mincpus") ?? 1)
+            (arguments.has("overcommit") ? 1 : share) * (perTask ?? 1),
+            gpus * (count("cpus-per-gpu") ?? 0), count("mincpus") ?? 1)
         given["NTASKS"] = named?.description
         given["NPROCS"] = named?.description
         given["NTASKS_PER_NODE"] = perNode?.description
         given["CPUS_PER_TASK"] = perTask?.description
+        given["OVERCOMMIT"] = arguments.has("overcommit") ? "1" : nil
+        given["NTASKS_PER_GPU"] = arguments["ntasks-per-gpu"]
+        given["GPU_BIND"] = arguments["gpu-bind"]
         given["GPUS_ON_NODE"] = gpus > 0 ? "\(gpus)" : nil
         if let option = gpu?.option, option != "gres" {
             given[Self.variable(option)] = arguments[option]

@@ -14,6 +14,9 @@ struct JobScript {
     private static let fileSizeBytesMax = 4 * sizeBytesMax
     private static let mark = "#SBATCH"
 
+    /// For searches.
+    var text: String { String(decoding: Array(lines.joined(separator: "\n".utf8)), as: UTF8.self) }
+
     /// Reads a file or a pipe; `nil` stands for standard input.
     init(path: String?) throws {
         var handle: FileHandle? = .standardInput

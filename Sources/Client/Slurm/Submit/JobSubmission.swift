@@ -20,14 +20,26 @@ struct JobSubmission {
         connection = try Connection(nil)
         let origin = try await Self.origin(arguments, tool, connection)
         folder = origin.folder
+        guard folder.path != "/" || folder.isShared else {
+            throw ClientFailure(
+                "a job gets a copy of its folder, which cannot be /; use cd or --chdir")
+        }
         plan = try JobPlan(arguments, work, name: arguments["job-name"] ?? name, from: origin)
         arguments.warn(as: tool)
         if arguments.has("licenses") {
             Output.error(
                 "\(tool): warning: --licenses are counted for each node, not for the cluster")
         }
-        if origin.access.withClient != true, arguments.has("propagate") {
-            Output.error("\(tool): warning: --propagate is ignored until every node is upgraded")
+        if let text = arguments["gpu-bind"] { _ = GPUBinding(text, warningAs: tool) }
+        for name in ["propagate", "gpu-bind"]
+        where origin.access.withClient != true && arguments.has(name) {
+            Output.error("\(tool): warning: --\(name) is ignored until every node is upgraded")
+        }
+        if origin.access.withClient != true, case .script(let script, _, _) = work,
+            let name = ["sbatch", "squeue", "sacct", "scancel"].first(where: script.text.contains)
+        {
+            Output.error(
+                "\(tool): warning: \(name) fails inside a job until every node is upgraded")
         }
         if let wanted = arguments["partition"], wanted != plan.partition {
             Output.error("\(tool): warning: of \(wanted), only \(plan.partition) is used")
@@ -37,11 +49,16 @@ struct JobSubmission {
         }
         let parents = try await dependencies.runOptions(
             name: plan.name, submitter: origin.access.name, isArray: arguments.has("array"),
-            sendsFolder: !folder.isShared, connection)
+            in: folder, connection)
         run = try RunCommand.parse(plan.runLine(adding: runOptions + parents))
         run.isJob = true
         run.chosenID = try await JobID.newTask(connection)
         guard !folder.isShared else { return }
+        if plan.nodeCount > 1, tool != .srun {
+            Output.error(
+                "\(tool): warning: each node has its own copy of the folder, and does not see what the others write"
+            )
+        }
         // The client cannot tell what a script starts, so it sends an environment that it may need.
         let choice = try SoftwareChoice(
             run.files, for: run.spec(), in: folder.path, variables: origin.variables)
@@ -67,10 +84,6 @@ struct JobSubmission {
         }
         // Another machine's /home is not this one's, whatever it is called.
         let shared = connection.isOnThisMachine ? folders : []
-        let (variables, others) = JobEnvironment.ofProcess()
-        for name in others {
-            Output.error("\(tool): warning: \(name) is not UTF-8, so not exported")
-        }
         let mask = umask(0)
         umask(mask)
         return JobPlan.Origin(
@@ -78,6 +91,6 @@ struct JobSubmission {
             folder: try JobFolder(arguments["chdir"], shared: shared),
             submitFolder: try JobFolder(nil, shared: shared).path,
             host: LocalPath("/proc/sys/kernel/hostname").lines.first ?? "localhost", umask: mask,
-            variables: variables)
+            variables: JobEnvironment.ofProcess(warningAs: tool))
     }
 }

@@ -1,5 +1,4 @@
 import ArgumentParser
-import AsyncHTTPClient
 import CShims
 import ControlAPI
 import Foundation
@@ -39,7 +38,7 @@ struct Salloc: SlurmProgram {
             say("Granted job allocation \(number)")
             if !job.folder.isShared {
                 say(
-                    "\(job.folder.path) is not in a shared folder, so steps have a copy of it as it is now"
+                    "\(job.folder.copyCause), so steps have a copy of it as it is now"
                 )
             }
             guard !arguments.has("no-shell") else { return }
@@ -100,13 +99,7 @@ struct Salloc: SlurmProgram {
 
     private func release(_ task: TaskView, of job: JobSubmission) async throws -> JobState {
         do {
-            let request = ExecRequest(command: [
-                TaskClient.supervisor, JobProgram.Role.release.rawValue,
-            ])
-            let path = "\(APIPaths.task(task.id))/exec"
-            for try await _ in try await job.connection.stream(
-                path, method: .POST, request, accept: APIPaths.frames)
-            {}
+            try await job.connection.run(.release, inJob: task.id)
         } catch is ServerError {
             _ = try? await job.connection.ask(.POST, "\(APIPaths.task(task.id))/cancel")
         }

@@ -53,7 +53,7 @@ struct Sbatch: SlurmProgram {
         guard !arguments.has("wait") else { return try await wait(for: reply.task, of: job) }
         guard !job.folder.isShared else { return }
         Output.error(
-            "sbatch: \(job.folder.path) is not in a shared folder, so the job has a copy; to get "
+            "sbatch: \(job.folder.copyCause), so the job has a copy; to get "
                 + "its output and files, run there: \(FileReturn.command(for: id))")
     }
 

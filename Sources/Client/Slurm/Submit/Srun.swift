@@ -33,11 +33,19 @@ struct Srun: SlurmProgram {
     }
 
     func run() async throws {
+        // A script unsets the job's ID to get a new job. An exec session has the supervisor's variables.
+        let marks = ["SLURM_JOB_ID", "SLURM_JOBID", JobSetting.umask.name]
+        guard arguments.has("jobid") || marks.contains(where: { Variables.own[$0] != nil }) else {
+            return try await runAsJob()
+        }
         let job = arguments["jobid"] ?? Variables.own[.allocation]
         if let site = JobSite.current, job.map(site.isNamed) ?? true {
             arguments.warn(as: .srun)
             if let names = arguments.names(with: .honouredForJobs) {
                 Output.error("srun: warning: ignored, since a step has what its job has: \(names)")
+            }
+            if Variables.own["SLURM_HOSTFILE"] != nil {
+                Output.error("srun: warning: ignored SLURM_HOSTFILE; use --nodelist")
             }
             if arguments.operands.contains(":") {
                 Output.error(

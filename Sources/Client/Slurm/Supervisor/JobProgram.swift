@@ -19,6 +19,8 @@ enum JobProgram {
         case shell
         /// `srun` for a shell outside the job.
         case enter
+        /// Passes a signal on to such an `srun`.
+        case forward
         /// Ends the job of `salloc`.
         case release
     }
@@ -26,7 +28,9 @@ enum JobProgram {
     /// What `mpirun` gets in place of ssh: it passes the script's variables and folder on.
     static let shellName = "slurm-rsh"
     /// The signals that a job's own processes pass on, and never die of.
-    static let passedSignals = [SIGHUP, SIGINT, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGTERM]
+    static let passedSignals = [SIGHUP, SIGINT, SIGQUIT, SIGTERM] + taskSignals
+    /// Those of them that `srun` passes to its tasks alone, without their children.
+    static let taskSignals = [SIGUSR1, SIGUSR2, SIGALRM]
     /// How long processes have between SIGTERM and SIGKILL.
     static let killWait: Duration = .seconds(30)
     /// How long a command from outside waits for a supervisor that has only just started.
@@ -86,6 +90,7 @@ enum JobProgram {
             guard case .shell(let shell) = link.receive() else { return 1 }
             try shell.enter(on: site).replaceOwn()
         case .enter: try StepEntry.process(words).replaceOwn()
+        case .forward: try StepEntry.signal(words)
         case .release: try site.ask(.release)
         }
         return 0

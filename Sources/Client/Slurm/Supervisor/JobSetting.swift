@@ -17,8 +17,10 @@ enum JobSetting: String, CaseIterable {
     case umask
     /// `SoftLimits`.
     case ulimits
-    /// The names of the submitter's variables, with commas.
+    /// The names of the variables that the submitter has chosen, with commas.
     case exported
+    /// Set by the supervisor: when the last requeue was, in milliseconds since 1970.
+    case requeued
     /// Set by `srun` for its tasks.
     case step
     /// Set by `salloc` for its shell: the job's number.

@@ -15,6 +15,9 @@ struct JobSite: Sendable {
     /// Where the supervisor listens, on the first node.
     static let socket = "\(folder)/socket"
 
+    /// A link to the process ID of an `srun` that has come from outside.
+    static func entry(_ name: String) -> String { "\(folder)/entry-\(name)" }
+
     /// `nil` outside a job.
     static let current: JobSite? = {
         guard access(TaskClient.folder, F_OK) == 0,
@@ -124,6 +127,12 @@ struct JobSite: Sendable {
         variables.setSlurm("JOB_GID", to: getgid())
         variables.setSlurm("JOB_NODELIST", "NODELIST", to: hosts.joined(separator: ","))
         variables.setSlurm("NODEID", to: node)
+        if gpus > 0 {
+            // The container has only the job's GPUs, but scripts count them by these.
+            let list = (0..<gpus).map(String.init).joined(separator: ",")
+            variables.setSlurm("JOB_GPUS", to: list)
+            variables["CUDA_VISIBLE_DEVICES"] = variables["CUDA_VISIBLE_DEVICES"] ?? list
+        }
         for name in ["SLURMD_NODENAME", "HOSTNAME"] { variables[name] = host }
         variables["PWD"] = FileManager.default.currentDirectoryPath
         if LocalPath(variables["TMPDIR"] ?? "").type != S_IFDIR { variables["TMPDIR"] = "/tmp" }

@@ -23,27 +23,24 @@ struct StepGrant: Equatable, Sendable {
 struct StepLedger {
     private var freeCPUs: [Int]
     private var freeGPUs: [[Int]]
+    /// How many steps run on each node.
+    private var runningCounts: [Int]
     private var stepCount = 0
 
     /// The counts are those on each node.
     init(nodeCount: Int, cpus: Int, gpus: Int) {
         freeCPUs = Array(repeating: cpus, count: nodeCount)
+        runningCounts = Array(repeating: 0, count: nodeCount)
         freeGPUs = Array(repeating: Array(0..<gpus), count: nodeCount)
     }
 
-    /// Reserves the first nodes that have room; `nil` if the step has to wait.
+    /// Reserves nodes without a step, or else the first that have room; `nil` if the step has to wait.
     mutating func take(_ demand: StepDemand) -> StepGrant? {
-        var grant = StepGrant(number: stepCount)
-        for node in demand.allowed where grant.nodes.count < demand.cpus.count {
-            let (cpus, gpus) = (demand.cpus[grant.nodes.count], demand.gpus[grant.nodes.count])
-            guard demand.overlaps || freeCPUs[node] >= cpus && freeGPUs[node].count >= gpus else {
-                continue
-            }
-            grant.nodes.append(node)
-            grant.gpus.append(
-                demand.overlaps ? Array(0..<gpus) : Array(freeGPUs[node].prefix(gpus)))
+        let idle = demand.allowed.filter { runningCounts[$0] == 0 }
+        guard let grant = fit(demand, on: idle) ?? fit(demand, on: demand.allowed) else {
+            return nil
         }
-        guard grant.nodes.count == demand.cpus.count else { return nil }
+        for node in grant.nodes { runningCounts[node] += 1 }
         stepCount += 1
         for (place, node) in grant.nodes.enumerated() where !demand.overlaps {
             freeCPUs[node] -= demand.cpus[place]
@@ -53,10 +50,25 @@ struct StepLedger {
     }
 
     mutating func giveBack(_ grant: StepGrant, of demand: StepDemand) {
+        for node in grant.nodes { runningCounts[node] -= 1 }
         for (place, node) in grant.nodes.enumerated() where !demand.overlaps {
             freeCPUs[node] += demand.cpus[place]
             freeGPUs[node] = (freeGPUs[node] + grant.gpus[place]).sorted()
         }
+    }
+
+    private func fit(_ demand: StepDemand, on nodes: [Int]) -> StepGrant? {
+        var grant = StepGrant(number: stepCount)
+        for node in nodes where grant.nodes.count < demand.cpus.count {
+            let (cpus, gpus) = (demand.cpus[grant.nodes.count], demand.gpus[grant.nodes.count])
+            guard demand.overlaps || freeCPUs[node] >= cpus && freeGPUs[node].count >= gpus else {
+                continue
+            }
+            grant.nodes.append(node)
+            grant.gpus.append(
+                demand.overlaps ? Array(0..<gpus) : Array(freeGPUs[node].prefix(gpus)))
+        }
+        return grant.nodes.count == demand.cpus.count ? grant : nil
     }
 }
 

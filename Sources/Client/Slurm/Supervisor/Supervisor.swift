@@ -1,4 +1,6 @@
+import ControlAPI
 import Glibc
+import Model
 
 /// A job's main process: runs its script, passes signals on, and keeps its time, without the API.
 final class Supervisor {
@@ -64,6 +66,7 @@ final class Supervisor {
         guard work.mode != .allocation else { return }
         var variables = site.variables
         let restarts = (variables.number("SLURM_RESTART_COUNT") ?? 0) + requeueCount
+        if requeueCount > 0 { variables[.requeued] = "\(WallTime.now.milliseconds)" }
         if restarts > 0 { variables.setSlurm("RESTART_COUNT", to: restarts) }
         do {
             script = try work.start(with: variables)
@@ -97,6 +100,10 @@ final class Supervisor {
     private func answer(_ request: JobMessage, on link: JobLink) {
         switch request {
         case .release where work.mode == .allocation: code = 0
+        case .requeue where requeuesMax > 0 && (ending == .cancel || ending == .byNode):
+            return link.send(.failed("job \(site.id) is being canceled or moved"))
+        // Its processes have had their signal.
+        case .requeue where requeueCount < requeuesMax && ending == .timeout: ending = .requeue
         case .requeue where requeueCount < requeuesMax: stop(.requeue)
         case .requeue where requeuesMax > 0:
             return link.send(.failed("a job can be requeued \(requeuesMax) times"))
@@ -116,6 +123,10 @@ final class Supervisor {
             if let end = script.flatMap({ ends[$0] }) { (script, code) = (nil, end.code) }
         case (SIGTERM, _): stop(.byNode)
         case (JobSignal.cancel, _): stop(.cancel)
+        case (_, (let signal, .steps)?) where !steps.hasRunningSteps:
+            work.report(
+                "slurmstepd: warning: no srun is running, so nothing got signal \(signal); use "
+                    + "scancel --batch or --full, or sbatch --signal=B:")
         case (_, (let signal, .steps)?): steps.signal(signal, .tasks)
         case (_, (let signal, .script)?): if let script { kill(script, signal) }
         case (_, (let signal, .all)?), (let signal, nil): signalAll([signal])

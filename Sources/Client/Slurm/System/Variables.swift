@@ -25,6 +25,9 @@ struct Variables: Equatable, Sendable {
         set { values[name] = newValue.map { Array($0.utf8) } }
     }
 
+    /// The ID under which the task that has them is listed.
+    var listedTask: String? { self["MAGPIE_ARRAY_ID"] ?? self["MAGPIE_TASK_ID"] }
+
     func number(_ name: String) -> Int? { self[name].flatMap { UInt32($0) }.map(Int.init) }
 
     /// Gives some of the `SLURM_*` variables one value.

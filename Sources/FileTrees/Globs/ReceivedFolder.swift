@@ -1,0 +1,37 @@
+import Glibc
+import Model
+
+/// A task's copy of its submitter's folder, which lacks `.git`: what it was sent counts as tracked.
+struct ReceivedFolder: Sendable {
+    let path = Array(TaskFiles.directory.utf8)
+    /// A time after the files were unpacked, and before the program began.
+    private let creation: timespec
+
+    /// Marks of environments, which are sent in their own way.
+    private static let environmentMarks = ["pyvenv.cfg", "conda-meta"]
+
+    /// `nil` outside a task that can submit others.
+    init?() {
+        guard access(TaskClient.folder, F_OK) == 0, let devices = Self.status(Array("/dev".utf8))
+        else { return nil }
+        creation = devices.st_ctim
+    }
+
+    func contains(_ other: [UInt8]) -> Bool { (other + [.slash]).starts(with: path + [.slash]) }
+
+    /// Whether a file is as the task got it.
+    func has(_ file: [UInt8]) -> Bool {
+        guard let changed = Self.status(file)?.st_ctim else { return false }
+        return (changed.tv_sec, changed.tv_nsec) <= (creation.tv_sec, creation.tv_nsec)
+    }
+
+    /// Whether a folder may hold such files; a mounted one does not.
+    func mayHave(below folder: [UInt8]) -> Bool {
+        Self.status(folder)?.st_dev == Self.status(path)?.st_dev
+            && Self.environmentMarks.allSatisfy { Self.status(folder + [.slash] + $0.utf8) == nil }
+    }
+
+    private static func status(_ path: [UInt8]) -> stat? {
+        OpenFile.workingDirectory.rawStatus(of: FileName(path))
+    }
+}
