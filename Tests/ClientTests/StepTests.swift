@@ -18,7 +18,9 @@ import Testing
     }
 
     private func demand(_ line: String) throws -> StepDemand {
-        let job = variables("MAGPIE_HOSTNAMES=n1,n2", "MAGPIE_SLURM_CPUS=4", "MAGPIE_SLURM_GPUS=2")
+        let job = variables(
+            "MAGPIE_HOSTNAMES=n1,n2", "MAGPIE_SLURM_CPUS=4", "MAGPIE_SLURM_GPUS=2",
+            "SLURM_MEM_PER_CPU=125")
         return try StepLayout(arguments(line), job, in: JobSite(variables: job)).demand
     }
 
@@ -72,6 +74,15 @@ import Testing
         try StepLayout(arguments(line), job, in: site).leaveRendezvous(
             in: &job, isStandalone: isStandalone, site)
         #expect(job["PET_NNODES"] == (joins ? "2" : nil) && job["PET_NPROC_PER_NODE"] == "3")
+    }
+
+    @Test func `a step waits for the memory that it names`() throws {
+        var ledger = StepLedger(nodeCount: 2, cpus: 4, gpus: 2, mebibytes: 500)
+        let (large, small) = try (demand("--mem=400"), demand("-n4 --mem-per-cpu=60"))
+        let grant = ledger.take(large)
+        #expect(ledger.take(small) == nil)
+        ledger.giveBack(try #require(grant), of: large)
+        #expect(ledger.take(small) != nil)
     }
 
     @Test(arguments: ["-n9", "-N3", "-n1 -c5", "-G5", "-w n3", "-x n[1-2]", "-r2", "-n0"])

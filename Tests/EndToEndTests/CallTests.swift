@@ -214,23 +214,25 @@ struct CallTests {
         }
     }
 
-    @Test func `input that was cut off is said to be so`() async throws {
-        try await TestCluster.run(of: 1) { cluster in
-            let node = cluster.nodes[0]
+    @Test(arguments: [(1, "cat; sleep 1"), (3, "cat")])
+    func `input that was cut off is said to be so`(nodeCount: Int, script: String) async throws {
+        try await TestCluster.run(of: nodeCount) { cluster in
+            let (node, holder) = (cluster.nodes[0], cluster.nodes[nodeCount - 1])
             let pipe = cluster.folder.appendingPathComponent("pipe").path
             #expect(mkfifo(pipe, 0o600) == 0)
             // The shell itself keeps the pipe open: its input does not end.
             async let ending = shell(
                 node,
-                "exec 3<>\(pipe); echo one >&3; $client run -i sh -c 'cat; sleep 1' < \(pipe)")
+                "exec 3<>\(pipe); echo one >&3; $client run -i --constraint @node=node\(nodeCount) sh -c '\(script)' < \(pipe)"
+            )
             try await eventually("it has read the first line") {
                 let id = try await node.client("list", "-o", "name").output
                     .trimmingCharacters(in: .whitespacesAndNewlines)
                 guard !id.isEmpty else { return false }
                 return try await node.client("logs", id).output == "one\n"
             }
-            await node.stop()
-            try await node.start(["start"])
+            await holder.stop()
+            try await holder.start(["start"])
             let result = try await ending
             #expect(result.output == "one\n")
             #expect(result.code == 125, "\(result.errors)")

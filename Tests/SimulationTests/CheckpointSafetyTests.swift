@@ -32,7 +32,7 @@ import Testing
         Broken(mutation: .hidesCheckpointCaveat, faults: [.damage], message: "does not say so"),
         Broken(mutation: .discardsDoubtfulFolders, message: "discarded the doubtful folder"),
         Broken(
-            mutation: .mergesWithoutLostRanks, faults: [.crash], hasRanks: true,
+            mutation: .mergesWithoutLostRanks, faults: [.reboot], hasRanks: true, share: 1,
             message: "at one time"),
         Broken(
             mutation: .takesUnstartedRanksAsLost, hasRanks: true, share: 1,

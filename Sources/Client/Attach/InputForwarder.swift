@@ -3,6 +3,7 @@ import ControlAPI
 import Dispatch
 import Foundation
 import Glibc
+import Model
 import NIOCore
 import NIOHTTP1
 
@@ -56,9 +57,11 @@ final class InputForwarder: @unchecked Sendable {
         lock.withLock { self.tasks = tasks }
     }
 
-    /// The program has ended.
-    func end() {
+    /// The program has ended; a task's reason tells whether its input was closed early.
+    func end(reason: String? = nil) {
+        let closed = ContainerOptions.closedInputNote
         let tasks = lock.withLock {
+            if reason?.contains(closed) == true { pending.lose(closed) }
             pending.taskEnded(at: .now)
             return self.tasks
         }

@@ -42,7 +42,7 @@ struct AttachedRun {
         await Self.end(following)
         terminal?.restore()
         interrupts.stop()
-        typing?.end()
+        typing?.end(reason: ending.task?.reason)
         if let ended = ending.task { FileNotices.show(ended, isAttached: true) }
         if let ended = ending.task { checkpoints.show(of: ended) }
         var fileCode: Int32?

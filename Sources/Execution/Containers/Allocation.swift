@@ -183,6 +183,12 @@ extension Allocation {
         usage = container.usage
         ended = container.ended
         if !row.phase.isTerminal { note = row.reason.text }
+        // The program takes that for the end of its input, and may succeed with a part of it.
+        if case let closed = ContainerOptions.closedInputNote, spec.options.hasInput,
+            spec.options.terminal == nil, !note.contains(closed)
+        {
+            note = note.isEmpty ? closed : "\(note); \(closed)"
+        }
         // If the lease ended while the daemon was down, another node may hold the claim by now.
         // The guard ends containers with SIGKILL, so any other exit is the program's own and counts.
         var hasOwnExit = false

@@ -102,7 +102,7 @@ final class ExecSessions: @unchecked Sendable {
                 .noInput,
                 kind == nil
                     ? "the task does not accept input; run it with --stdin or --tty"
-                    : "the task's input was closed when the daemon on its node restarted")
+                    : ContainerOptions.closedInputNote)
         }
         return pump.opened
     }

@@ -31,6 +31,9 @@ extension TaskSpec {
         return spec
     }
 
+    /// Whether a successor may go on from what it leaves; jobs expect that, as in a shared folder.
+    fileprivate var leavesFilesOnFailure: Bool { checkpoint != nil || isSupervisedJob }
+
     /// Chunks start and end as a whole, so only those of one member can be matched.
     private func checkMembersMatch(_ parent: TaskRecord) throws(Refusal) {
         guard array?.chunkSize != 1 || parent.spec.array?.chunkSize != 1 else { return }
@@ -81,7 +84,7 @@ extension Dependency {
         guard condition != .start else {
             throw Refusal(.invalid, "\(refused) before it has ended; use another condition")
         }
-        guard condition == .success || record.spec.checkpoint != nil && record.spec.array == nil
+        guard condition == .success || record.spec.leavesFilesOnFailure && record.spec.array == nil
         else {
             throw Refusal(
                 .invalid,

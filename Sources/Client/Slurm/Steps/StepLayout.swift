@@ -51,11 +51,19 @@ struct StepLayout {
                 "Invalid generic resource (gres) specification: it needs \(gpus[0]) GPUs on a node, "
                     + "and the job has \(site.gpus)", in: site)
         }
+        let stepCPUs = shares[0] * cpus
+        let memory = try arguments.last(of: "mem", "mem-per-cpu").map {
+            try SlurmText.mebibytes($0.value, of: $0.name) * ($0.name == "mem" ? 1 : stepCPUs)
+        }
+        if memory ?? 0 > site.mebibytes {
+            Output.error("srun: warning: the step asks for more memory than its job has reserved")
+        }
         demand = StepDemand(
             allowed: allowed,
             cpus: shares.map { arguments.has("whole") ? site.cpus : min($0 * cpus, site.cpus) },
             gpus: gpus,
-            overlaps: isInner || arguments.has("overlap"))
+            overlaps: isInner || arguments.has("overlap"),
+            mebibytes: min(memory ?? 0, site.mebibytes))
     }
 
     static func refusal(_ cause: String, in site: JobSite) -> ClientFailure {

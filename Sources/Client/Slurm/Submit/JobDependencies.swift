@@ -81,7 +81,10 @@ struct JobDependencies {
                     + "would lack the files of job \(number); use afterok")
         // The files of another project must not replace this one's.
         case _ where parent.jobFolder != folder.path: return [wait]
-        case _ where parent.array == nil && option != "--after-start": return [wait, upload]
+        case _
+        where parent.array == nil && option != "--after-start"
+            && parent.command.first == TaskClient.supervisor:
+            return [wait, upload]
         default:
             Output.error(
                 "warning: the job will lack the files of job \(number); to have them, use afterok or a shared folder"

@@ -10,13 +10,13 @@ enum JobOptions {
             """
             chdir,D= comment= cpus-per-task,c= exclude,x= exclusive? gpus,G= gpus-per-node= gpus-per-task=
             gres= job-name,J= nodelist,w= nodes,N= ntasks,n= ntasks-per-node= quiet,Q tasks-per-node= time,t=
-            gpu-bind= ntasks-per-gpu= overcommit,O
+            gpu-bind= mem= mem-per-cpu= ntasks-per-gpu= overcommit,O
             """
         ),
         (
             all, .honouredForJobs,
             """
-            begin,b= constraint,C= cpus-per-gpu= dependency,d= licenses,L= mem= mem-per-cpu= mem-per-gpu=
+            begin,b= constraint,C= cpus-per-gpu= dependency,d= licenses,L= mem-per-gpu=
             mincpus= nice? no-requeue partition,p= requeue signal=
             """
         ),

@@ -37,6 +37,11 @@ struct JobSite: Sendable {
     /// On each node.
     var cpus: Int { variables.number(.cpus) ?? 1 }
     var gpus: Int { variables.number(.gpus) ?? 0 }
+    /// 0 if the job has named no memory.
+    var mebibytes: Int {
+        [("NODE", 1), ("CPU", cpus), ("GPU", gpus)]
+            .map { (variables.number("SLURM_MEM_PER_\($0)") ?? 0) * $1 }.max() ?? 0
+    }
 
     /// Describes the job for later processes on this node; the caller has the container's own variables.
     static func prepare() throws -> JobSite {

@@ -9,6 +9,8 @@ struct StepDemand: Equatable, Sendable {
     var gpus: [Int]
     /// Whether it shares them with other steps.
     var overlaps: Bool
+    /// The memory on each node.
+    var mebibytes: Int
 }
 
 /// What a step has got.
@@ -19,16 +21,18 @@ struct StepGrant: Equatable, Sendable {
     var gpus: [[Int]] = []
 }
 
-/// Shares a job's CPUs and GPUs out among its steps.
+/// Shares a job's CPUs, GPUs and memory out among its steps.
 struct StepLedger {
     private var freeCPUs: [Int]
     private var freeGPUs: [[Int]]
+    private var freeMebibytes: [Int]
     /// How many steps run on each node.
     private var runningCounts: [Int]
     private var stepCount = 0
 
     /// The counts are those on each node.
-    init(nodeCount: Int, cpus: Int, gpus: Int) {
+    init(nodeCount: Int, cpus: Int, gpus: Int, mebibytes: Int = 0) {
+        freeMebibytes = Array(repeating: mebibytes, count: nodeCount)
         freeCPUs = Array(repeating: cpus, count: nodeCount)
         runningCounts = Array(repeating: 0, count: nodeCount)
         freeGPUs = Array(repeating: Array(0..<gpus), count: nodeCount)
@@ -43,6 +47,7 @@ struct StepLedger {
         for node in grant.nodes { runningCounts[node] += 1 }
         stepCount += 1
         for (place, node) in grant.nodes.enumerated() where !demand.overlaps {
+            freeMebibytes[node] -= demand.mebibytes
             freeCPUs[node] -= demand.cpus[place]
             freeGPUs[node].removeFirst(demand.gpus[place])
         }
@@ -52,6 +57,7 @@ struct StepLedger {
     mutating func giveBack(_ grant: StepGrant, of demand: StepDemand) {
         for node in grant.nodes { runningCounts[node] -= 1 }
         for (place, node) in grant.nodes.enumerated() where !demand.overlaps {
+            freeMebibytes[node] += demand.mebibytes
             freeCPUs[node] += demand.cpus[place]
             freeGPUs[node] = (freeGPUs[node] + grant.gpus[place]).sorted()
         }
@@ -61,7 +67,11 @@ struct StepLedger {
         var grant = StepGrant(number: stepCount)
         for node in nodes where grant.nodes.count < demand.cpus.count {
             let (cpus, gpus) = (demand.cpus[grant.nodes.count], demand.gpus[grant.nodes.count])
-            guard demand.overlaps || freeCPUs[node] >= cpus && freeGPUs[node].count >= gpus else {
+            guard
+                demand.overlaps
+                    || freeCPUs[node] >= cpus && freeGPUs[node].count >= gpus
+                        && freeMebibytes[node] >= demand.mebibytes
+            else {
                 continue
             }
             grant.nodes.append(node)
@@ -76,12 +86,13 @@ extension StepDemand {
     init(_ reader: inout ByteReader) throws {
         try self.init(
             allowed: reader.numbers(), cpus: reader.numbers(), gpus: reader.numbers(),
-            overlaps: reader.bool())
+            overlaps: reader.bool(), mebibytes: reader.number())
     }
 
     func write(to writer: inout ByteWriter) {
         for list in [allowed, cpus, gpus] { writer.numbers(list) }
         writer.bool(overlaps)
+        writer.number(mebibytes)
     }
 }
 

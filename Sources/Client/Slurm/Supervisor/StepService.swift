@@ -21,7 +21,9 @@ final class StepService {
 
     init(_ site: JobSite) throws {
         self.site = site
-        ledger = StepLedger(nodeCount: site.hosts.count, cpus: site.cpus, gpus: site.gpus)
+        ledger = StepLedger(
+            nodeCount: site.hosts.count, cpus: site.cpus, gpus: site.gpus, mebibytes: site.mebibytes
+        )
         let draft = "\(JobSite.socket).new"
         listener = try Descriptor(magpie_listen(draft), to: "listen on \(JobSite.socket)")
         listen(listener.number, SOMAXCONN)
@@ -81,6 +83,8 @@ final class StepService {
     /// Forgets all steps, which then end; the next one is step 0.
     func reset() {
         callers = []
-        ledger = StepLedger(nodeCount: site.hosts.count, cpus: site.cpus, gpus: site.gpus)
+        ledger = StepLedger(
+            nodeCount: site.hosts.count, cpus: site.cpus, gpus: site.gpus, mebibytes: site.mebibytes
+        )
     }
 }
