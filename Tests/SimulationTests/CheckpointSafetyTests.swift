@@ -32,8 +32,8 @@ import Testing
         Broken(mutation: .hidesCheckpointCaveat, faults: [.damage], message: "does not say so"),
         Broken(mutation: .discardsDoubtfulFolders, message: "discarded the doubtful folder"),
         Broken(
-            mutation: .mergesWithoutLostRanks, faults: [.reboot], hasRanks: true, share: 1,
-            message: "at one time"),
+            mutation: .mergesWithoutLostRanks, faults: [.vanish], seed: 2, hasRanks: true, share: 1,
+            message: "left out a rank"),
         Broken(
             mutation: .takesUnstartedRanksAsLost, hasRanks: true, share: 1,
             message: "without its last save"),
@@ -60,6 +60,6 @@ import Testing
             scenario.mutation = .node(row.mutation)
             violation = World.run(scenario).violation
         }
-        #expect(violation?.message.contains(row.message) == true)
+        #expect(violation?.message.contains(row.message) == true, "\(violation as Any)")
     }
 }

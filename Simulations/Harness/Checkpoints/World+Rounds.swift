@@ -41,6 +41,9 @@ extension World {
         on machine: Machine
     ) -> CheckpointResult {
         let isFinal = request.occasion != .periodic
+        if parts.count < containers(of: id).count {
+            checker.fail("\(machine.name) left out a rank of \(id) that has run", at: now)
+        }
         guard parts.allSatisfy({ $0.map(machine.blobs.has) ?? true }) else {
             if isFinal { checkpointLedger.attempts[id]?.wasFinalRefused = true }
             return .notStored(CheckpointFailure(.failed))

@@ -41,7 +41,12 @@ struct TreeLibrary {
     /// The tree of a source; the same one each time.
     mutating func tree(of source: TreeSource, sizeBytes: UInt64? = nil) -> FileTree {
         var random = SeededGenerator(seed: words(of: source).reduce(seed, Digest.mix))
-        guard let digest = BlobDigest(random.bytes(BlobDigest.sizeBytes)) else {
+        var drawn: BlobDigest?
+        // A small seed can cancel a source's first word, so that two sources begin alike.
+        repeat {
+            drawn = BlobDigest(random.bytes(BlobDigest.sizeBytes))
+        } while (drawn.flatMap(self.source) ?? source) != source
+        guard let digest = drawn else {
             preconditionFailure("a digest of the right size was refused")
         }
         let factor = random.index(below: Self.largeInterval) == 0 ? Self.largeFactor : 1
