@@ -154,7 +154,8 @@ import Testing
             number == 0 ? try FakeNode.refusal(405, "method_not_allowed") : .whole(200, list)
         } _: { node, connection in
             try await CancelCommand.parse(["-N", connection.name, "-l", "a=b"]).run()
-            #expect(node.requests.last?.path == "\(APIPaths.task(Self.id))/cancel")
+            let cancels = node.requests.map(\.path).dropFirst().filter { $0.hasSuffix("/cancel") }
+            #expect(cancels == ["\(APIPaths.task(Self.id))/cancel"])
         }
     }
 

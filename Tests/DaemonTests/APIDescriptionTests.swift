@@ -51,7 +51,7 @@ import Testing
         task.checkpoint?.token = "t"
         task.checkpoint?.cause = "c"
         task.checkpoint?.message = "m"
-        task.ranks = []
+        (task.ranks, task.headTask) = ([], "h")
         #expect(try keys(task) == schema("Task"))
         #expect(try keys(task.checkpoint) == schema("Checkpoint"))
         #expect(try keys(task.checkpointWarning) == schema("CheckpointWarning"))
