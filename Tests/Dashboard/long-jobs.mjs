@@ -82,10 +82,12 @@ async function showsCheckpoints(page, { api, submit, reaches }) {
   });
 }
 
-async function showsFailures(page, { submit, markup }) {
+async function showsFailures(page, { submit, reaches, markup }) {
   await step("an array lists its failed members in pages, with the ends of their logs", async () => {
     const script = `i=$MAGPIE_ARRAY_INDEX; seq 9; echo '${markup}' $i; [ $((i % 2)) = 0 ] && [ $i != 24 ] || exit 7`;
     const id = await submit("odd", script, { array: { indices: "1-24", chunk: 8 } });
+    // If the last chunk ends first, its members are on the first page for a while, and are read there too.
+    await reaches(id, "failed");
     await page.go(`tasks/${id}`);
     await page.shows("[aria-label='Failed members']", /^Failed members 13 of 24 .* 1–10 of 13/);
     const row = (index) => `${index} failed exit 7 on node\\d after \\w+ 6 7 8 9 <img [^/]*/b> ${index}`;

@@ -115,9 +115,12 @@ struct WorkerTests {
             bench.runner.perform(job.id, .noteEnd(.drained))
             bench.runner.perform(job.id, .stop(nil))
             try await job.reach(2)
-            let status = "/proc/\(try #require(bench.paths(job.id).program))/stat"
-            try await bench.eventually("the script is held") {
-                Files.text(status)?.contains(") t ") == true
+            let process = "/proc/\(try #require(bench.paths(job.id).program))"
+            // A traced process also stops for each signal. These are exit_group on x86-64 and ARM.
+            try await bench.eventually("the script is held at its exit") {
+                let call = Files.text("\(process)/syscall") ?? ""
+                return ["231 ", "94 "].contains(where: call.hasPrefix)
+                    && Files.text("\(process)/stat")?.contains(") t ") == true
             }
             bench.runner.perform(job.id, .kill)
             #expect(try await bench.end(of: job.id) == .exited(ExitStatus(code: 0)))
