@@ -59,9 +59,9 @@ final class InputForwarder: @unchecked Sendable {
 
     /// The program has ended; a task's reason tells whether its input was closed early.
     func end(reason: String? = nil) {
-        let closed = ContainerOptions.closedInputNote
+        let closed = AttemptFact.inputClosed
         let tasks = lock.withLock {
-            if reason?.contains(closed) == true { pending.lose(closed) }
+            if let reason, closed.isSaid(by: reason) { pending.lose(closed.rawValue) }
             pending.taskEnded(at: .now)
             return self.tasks
         }

@@ -184,8 +184,8 @@ extension Allocation {
         ended = container.ended
         if !row.phase.isTerminal { note = row.reason.text }
         // The program takes that for the end of its input, and may succeed with a part of it.
-        if case let closed = ContainerOptions.closedInputNote, spec.options.hasInput,
-            spec.options.terminal == nil, !note.contains(closed)
+        if case let closed = AttemptFact.inputClosed.rawValue, spec.options.hasInput,
+            spec.options.terminal == nil, !AttemptFact.inputClosed.isSaid(by: note)
         {
             note = note.isEmpty ? closed : "\(note); \(closed)"
         }

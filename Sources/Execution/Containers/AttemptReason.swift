@@ -30,8 +30,6 @@ package enum AttemptReason {
     package static let roomTaken = "too few nodes had room left for its ranks"
 
     static let rankStopped = "stopped with the other ranks"
-    /// Rank 0's node reads this one.
-    static let rankUnstarted = "\(rankStopped), before its program had started"
     static let rankOrphaned = "rank 0 was lost"
     static let ranksAbandoned = "its ranks did not all start"
 

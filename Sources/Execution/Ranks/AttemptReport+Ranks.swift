@@ -16,7 +16,7 @@ extension AttemptReport {
             close(
                 .canceled, exit: allocation.started == nil ? nil : exit,
                 reason: allocation.phase == .creating
-                    ? AttemptReason.rankUnstarted : AttemptReason.rankStopped)
+                    ? AttemptFact.rankUnstarted.rawValue : AttemptReason.rankStopped)
         default: nil
         }
     }
@@ -26,5 +26,5 @@ extension AttemptRow {
     /// Whether the attempt ended before this rank's program could start.
     ///
     /// A missing start time does not prove that: a daemon may die before it reports the start.
-    var isUnstartedRank: Bool { reason.text.hasPrefix(AttemptReason.rankUnstarted) }
+    var isUnstartedRank: Bool { AttemptFact.rankUnstarted.isSaid(by: reason.text) }
 }

@@ -95,3 +95,14 @@ package enum ReleasedError: Sendable {
         }
     }
 }
+
+/// A fact that an attempt's stored reason has beside its cause; nodes and clients act on these words.
+package enum AttemptFact: String, Sendable {
+    /// The attempt ended before this rank's program could start.
+    case rankUnstarted = "stopped with the other ranks, before its program had started"
+    /// Its standard input ended with its daemon.
+    case inputClosed = "the task's input was closed when the daemon on its node restarted"
+
+    /// Whether a reason says this.
+    package func isSaid(by reason: String) -> Bool { reason.contains(rawValue) }
+}

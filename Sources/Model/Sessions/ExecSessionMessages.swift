@@ -141,9 +141,3 @@ package enum ExecSessionEnd: Hashable, Sendable {
     /// It could not be started: 125 our error, 126 it can't be executed, 127 there is none.
     case failed(ContainerFailure)
 }
-
-extension ContainerOptions {
-    /// In the reason of an attempt whose input ended with its daemon; the client looks for it.
-    package static let closedInputNote =
-        "the task's input was closed when the daemon on its node restarted"
-}

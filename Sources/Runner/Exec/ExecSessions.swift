@@ -102,7 +102,7 @@ final class ExecSessions: @unchecked Sendable {
                 .noInput,
                 kind == nil
                     ? "the task does not accept input; run it with --stdin or --tty"
-                    : ContainerOptions.closedInputNote)
+                    : AttemptFact.inputClosed.rawValue)
         }
         return pump.opened
     }
