@@ -36,8 +36,8 @@ struct AccessDenied: Error {
         let role = (roles.first { $0 != .user } ?? .admin).rawValue
         guard caller.task == nil else {
             return forbidden(
-                "this request requires the role \(role), but a task has the role user, whoever has "
-                    + "submitted it; make the request outside the task")
+                "this request requires the role \(role), but a task always has the role user; "
+                    + "make the request outside the task")
         }
         let subject = caller.token == nil ? caller.name : "token \(caller.name)"
         let sudo = caller.token == nil ? ", or run the command with sudo on a node" : ""

@@ -25,7 +25,7 @@ enum GPUBinding: Equatable {
         }
     }
 
-    /// The GPUs of the task with this place on its node; past the last GPU, it begins anew.
+    /// The GPUs of the task with this place on its node; after the last GPU comes the first.
     func gpus(ofTask local: Int, among gpus: [Int]) -> [Int] {
         guard !gpus.isEmpty else { return [] }
         let places: [Int] =

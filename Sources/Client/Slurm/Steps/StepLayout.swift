@@ -104,25 +104,18 @@ struct StepLayout {
         variables.setSlurm(
             "TASKS_PER_NODE", "STEP_TASKS_PER_NODE",
             to: SlurmText.spread(taskCount, among: shares.count))
-        if grant.nodes[0] > 0, let usual = site.variables["MASTER_ADDR"],
-            variables["MASTER_ADDR"] == usual,
-            variables["MASTER_PORT"] == site.variables["MAGPIE_PORT"]
-        {
-            // The script has not chosen a rendezvous, and the job's is on a node that this step lacks.
-            variables["MASTER_ADDR"] = site.hosts[grant.nodes[0]]
-        }
         variables["SLURM_LAUNCH_NODE_IPADDR"] =
             site.variables["MAGPIE_HOSTS"]?.fields(separatedBy: ",").first
     }
 
-    /// Removes what tells PyTorch that all of the job's nodes are one group, unless this step is that group.
+    /// Removes what tells torchrun that all of the job's nodes are one group, unless this step is that group.
     func leaveRendezvous(in variables: inout Variables, isStandalone: Bool, _ site: JobSite) {
         let isPartial = shares.count < site.hosts.count
         guard site.hosts.count > 1, isPartial || isStandalone || shares[0] > 1 else { return }
         let chosen = (variables[.exported] ?? "").fields(separatedBy: ",")
         for (name, value) in site.variables.values
         where variables.values[name] == value && !chosen.contains(name) {
-            if name.hasPrefix("PET_") || isPartial && name == "NODE_RANK" { variables[name] = nil }
+            if name.hasPrefix("PET_") { variables[name] = nil }
         }
     }
 
