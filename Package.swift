@@ -36,7 +36,7 @@ let optimisedTests: Set = ["RaftTests", "TableTests"]
 
 /// The virtual cluster of a test target, in a module of its own so that it is optimised.
 func harness(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .target(name: name, dependencies: dependencies, path: "Tests/\(name)", swiftSettings: settings)
+    .target(name: name, dependencies: dependencies, path: "Tests/Harnesses/\(name)", swiftSettings: settings)
 }
 
 func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String] = [])
@@ -254,7 +254,7 @@ let package = Package(
         tests("ModelTests", ["Model"]),
         // The laws of lattices, for the tests of every target that has some.
         .target(
-            name: "LatticeLaws", dependencies: ["CRDT"], path: "Tests/LatticeLaws",
+            name: "LatticeLaws", dependencies: ["CRDT"], path: "Tests/Harnesses/LatticeLaws",
             swiftSettings: settings),
         // All decoders, and what damages and judges what they read: for tests, and for Fuzzing/.
         .target(
@@ -263,10 +263,10 @@ let package = Package(
                 "Model", "Gossip", "Raft", "Lock", "Cluster", "FileTrees", "Runner", "ControlAPI",
                 "Cron", "ProtocolInspection",
             ],
-            path: "Tests/Fuzzing", swiftSettings: settings),
+            path: "Tests/Harnesses/Fuzzing", swiftSettings: settings),
         tests("FuzzTests", ["Model", "Fuzzing"], exclude: ["Corpus"]),
         tests("CRDTTests", ["CRDT", "LatticeLaws"]),
-        tests("GossipFixtures", ["Model", "Gossip"]),
+        harness("GossipFixtures", ["Model", "Gossip"]),
         harness("GossipHarness", ["Model", "Gossip", "ProtocolInspection"]),
         tests("GossipTests", ["Model", "Gossip", "GossipFixtures", "GossipHarness"]),
         tests("RaftTests", ["Model", "Raft"], exclude: ["Transcripts"]),
@@ -282,7 +282,7 @@ let package = Package(
         tests("ReportsTests", ["ClusterHarness"]),
         tests("ClusterTests", ["ClusterHarness"]),
         .target(
-            name: "TreeFixtures", dependencies: ["Model", "FileTrees"], path: "Tests/TreeFixtures",
+            name: "TreeFixtures", dependencies: ["Model", "FileTrees"], path: "Tests/Harnesses/TreeFixtures",
             swiftSettings: settings),
         tests("FileTreesTests", ["Model", "FileTrees", "TreeFixtures"]),
         tests(

@@ -12,7 +12,7 @@ theme:
     - {media: "(prefers-color-scheme: light)", scheme: default, primary: black}
     - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: black}
 
-hooks: [Scripts/manual_hooks.py]
+hooks: [Scripts/lib/manual_hooks.py]
 extra_css: [Docs/Site/style.css]
 extra_javascript: [Docs/Site/search.js]
 

@@ -1,4 +1,4 @@
-"""The programs of Scripts/python-trial. Each fails unless it gets the local result."""
+"""The programs of Scripts/trials/python. Each fails unless it gets the local result."""
 
 import asyncio
 import os

@@ -4,7 +4,7 @@ import Testing
 /// Nothing is made from bytes that fuzzing does not know.
 @Suite struct DecoderTests {
     /// The lists of decoders, one for each target that has some.
-    private static let lists = SourceTree.files(below: "Tests/Fuzzing/Decoders")
+    private static let lists = SourceTree.files(below: "Tests/Harnesses/Fuzzing/Decoders")
 
     private static let listed = lists.flatMap(\.lines).joined(separator: "\n")
 

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Real nodes in a temporary directory, for the scripts in this folder. Sourced, not run.
-# shellcheck source=Scripts/harness.sh
-source "$(dirname "${BASH_SOURCE[0]}")/../../Scripts/harness.sh"
+# shellcheck source=Scripts/lib/harness.sh
+source "$(dirname "${BASH_SOURCE[0]}")/../../Scripts/lib/harness.sh"
 
 api=127.0.0.1:8443
 # The volume of the recorded tasks. They store its path, so it is one that every machine has.

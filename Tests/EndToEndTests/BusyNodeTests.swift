@@ -7,7 +7,7 @@ import Testing
 
 /// What keeps a node's lease while its tasks use the whole machine.
 ///
-/// These tests load nothing, so others can run beside them. `Tests/Load/run` does load a machine.
+/// These tests load nothing, so others can run beside them. `Scripts/trials/load` does load a machine.
 @Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(30)))
 struct BusyNodeTests {
     @Test(.enabled(if: access("/dev/loop-control", W_OK) == 0, "this needs a loop device"))

@@ -66,7 +66,7 @@ final class DashboardPage: Sendable {
             })
         let result = try? await Subprocess.run(
             .path(FilePath(DashboardPage.node)),
-            arguments: [Checkout.path("Tests/Dashboard/watch.mjs"), Program.path("client").string],
+            arguments: [Checkout.path("Tests/Scenarios/Dashboard/watch.mjs"), Program.path("client").string],
             environment: .inherit.updating(overrides), input: .none, output: .sequence,
             error: .fileDescriptor(.standardError, closeAfterSpawningProcess: false)
         ) { execution in

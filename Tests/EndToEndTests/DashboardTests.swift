@@ -19,7 +19,7 @@ struct DashboardTests {
                 "SHARED": cluster.shared.path, "API": api,
             ]
             let views = try await Program.run(
-                DashboardPage.node, [Checkout.path("Tests/Dashboard/page.test.mjs")],
+                DashboardPage.node, [Checkout.path("Tests/Scenarios/Dashboard/page.test.mjs")],
                 environment: node.environment.merging(settings) { $1 })
             try #require(views.code == 0, "\(views.output)\n\(views.errors)")
 

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// The examples that need nothing but a cluster; `Scripts/snakemake-test` runs the other.
+/// The examples that need nothing but a cluster; `Scripts/trials/snakemake` runs the other.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))

@@ -9,7 +9,7 @@ import Testing
 struct ForwardTests {
     private static let python = "/usr/bin/python3"
     private static let peer = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
-        .deletingLastPathComponent().appendingPathComponent("Network/peer.py")
+        .deletingLastPathComponent().appendingPathComponent("Scenarios/Network/peer.py")
 
     @Test func `connections are many, half-closed, stalled and reset, through any node`()
         async throws

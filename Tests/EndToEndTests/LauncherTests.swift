@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// What programs find in the ranks of a task; the command lines are in `Tests/Ranks`.
+/// What programs find in the ranks of a task; the command lines are in `Tests/Scenarios/Ranks`.
 @Suite(
     .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "network namespaces need root"))
@@ -103,7 +103,7 @@ struct LauncherTests {
         try await execute("checks", words, through: cluster.nodes[0])
     }
 
-    /// Runs a script of `Tests/Ranks` in the shared folder, and returns its output.
+    /// Runs a script of `Tests/Scenarios/Ranks` in the shared folder, and returns its output.
     @discardableResult
     private func execute(_ script: String, _ words: [String], through node: TestNode)
         async throws -> String
@@ -113,7 +113,7 @@ struct LauncherTests {
         environment["XDG_CACHE_HOME"] = "\(folder.path)/cache"
         let result = try await Program.run(
             "/usr/bin/env",
-            ["-C", "\(folder.path)/shared", Checkout.path("Tests/Ranks/\(script)")] + words,
+            ["-C", "\(folder.path)/shared", Checkout.path("Tests/Scenarios/Ranks/\(script)")] + words,
             environment: environment)
         try #require(result.code == 0, "\(words): \(result.output)\(result.errors)")
         return result.output

@@ -49,7 +49,7 @@ import Testing
                 "/bin/sh",
                 [
                     "-c", script, Self.promtool ?? "", cluster.folder.path, Self.rules,
-                    Checkout.path("Tests/Monitoring/alerts-test.yml"),
+                    Checkout.path("Tests/Scenarios/Monitoring/alerts-test.yml"),
                 ])
             #expect(result.code == 0, "\(result.output)\(result.errors)")
         }

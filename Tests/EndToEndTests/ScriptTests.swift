@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// The functions in `Scripts/lib.sh` on which building and testing rest.
+/// The functions in `Scripts/lib/common.sh` on which building and testing rest.
 @Suite(.timeLimit(.minutes(30))) struct ScriptTests {
     @Test func `the precompiled headers are renewed when a system header changes, and only then`()
         async throws
@@ -91,6 +91,6 @@ import Testing
         let start = #"set -euo pipefail; source "$0"; work=$(mktemp -d); cd "$work"; "#
         let end = #"trap 'rm -r "$work"' EXIT; "#
         return try await Program.run(
-            "/bin/bash", ["-c", start + end + commands, Checkout.path("Scripts/lib.sh")])
+            "/bin/bash", ["-c", start + end + commands, Checkout.path("Scripts/lib/common.sh")])
     }
 }

@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Testing
 
-/// Tasks use the cluster, and jobs run steps; the command lines are in `Tests/Slurm/checks`.
+/// Tasks use the cluster, and jobs run steps; the command lines are in `Tests/Scenarios/Slurm/checks`.
 @Suite(.timeLimit(.minutes(30)), .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
 struct TaskClientTests {
     private let alice = UInt32.random(in: 300_000_000..<400_000_000)
@@ -63,7 +63,7 @@ struct TaskClientTests {
         ]) { $1 }
         for name in names {
             let result = try await Program.run(
-                "/usr/bin/env", ["-C", "\(top)/home", Checkout.path("Tests/Slurm/checks"), name],
+                "/usr/bin/env", ["-C", "\(top)/home", Checkout.path("Tests/Scenarios/Slurm/checks"), name],
                 environment: environment)
             try #require(result.code == 0, "\(name): \(result.output)\(result.errors)")
         }

@@ -1,6 +1,6 @@
 /// The folder of the archive or the wheel, which brings what the Debian package takes from apt.
 ///
-/// `Scripts/portable.sh` writes this layout.
+/// `Scripts/lib/portable.sh` writes this layout.
 package struct PortableBuild: Sendable {
     /// Holds the programs and all shared libraries.
     let folder: String

@@ -2,7 +2,7 @@ import ControlAPI
 import Foundation
 import Testing
 
-/// Long jobs keep their progress; `Scripts/checkpoint-trial` tries a real training loop.
+/// Long jobs keep their progress; `Scripts/trials/checkpoint` tries a real training loop.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Installed folders that travel with a task; `Scripts/environment-trial` tries real packages.
+/// Installed folders that travel with a task; `Scripts/trials/environment` tries real packages.
 @Suite(
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))

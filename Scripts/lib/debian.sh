@@ -1,0 +1,65 @@
+# shellcheck shell=bash
+# A minimal Debian system and a wheel, for the tests that start from nothing. Sourced, not run.
+#
+# Each is made only once if MAGPIE_TEST_SHARED names a directory, as it does in Scripts/test.
+# shellcheck source=Scripts/lib/harness.sh
+source "$(dirname "${BASH_SOURCE[0]}")/harness.sh"
+
+debian_sources() {
+    # shellcheck disable=SC2016
+    apt-get indextargets --format 'deb $(REPO_URI) $(RELEASE) main' \
+        'Identifier: Packages' 'Origin: Debian' 'Component: main' | sort -u
+}
+
+bootstrap_debian() {
+    local sources settings include=()
+    install_packages mmdebstrap
+    [ -n "$(debian_sources)" ] || apt-get update -qq
+    sources=$(debian_sources)
+    [ -n "$sources" ] || fail "apt has no Debian mirror on this machine"
+    [[ $sources != *"deb https:"* ]] || include=(--include=ca-certificates)
+    # Proxies and the like. Hooks and further indexes belong to programs that the new system lacks.
+    settings=$1.apt.conf
+    apt-config dump --no-empty Acquire | grep -v '^Acquire::IndexTargets' >"$settings"
+    mmdebstrap --mode=root --variant=apt "${include[@]}" --aptopt="$settings" \
+        --dpkgopt=force-unsafe-io --dpkgopt='path-exclude=/usr/share/doc/*' \
+        --dpkgopt='path-include=/usr/share/doc/magpie/*' --skip=cleanup/apt/lists \
+        "$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)" "$1" - <<<"$sources"
+    rm "$settings"
+}
+
+# minimal_debian DIRECTORY [PACKAGE...]: makes a system that has only apt and these packages.
+# Needs root and this machine's mirrors.
+minimal_debian() {
+    local kept=${MAGPIE_TEST_SHARED:+$MAGPIE_TEST_SHARED/debian.tar}
+    if [ -f "$kept" ]; then
+        mkdir -p "$1"
+        tar -C "$1" --numeric-owner -xf "$kept"
+    else
+        bootstrap_debian "$1"
+        [ -z "$kept" ] || { tar -C "$1" --numeric-owner -cf "$kept.$$" . && mv "$kept.$$" "$kept"; }
+    fi
+    [ $# -gt 1 ] || return 0
+    cp /etc/hosts "$1/etc/"
+    # No package may start its server.
+    install <(printf '#!/bin/sh\nexit 101\n') "$1/usr/sbin/policy-rc.d"
+    env -i PATH=/usr/sbin:/usr/bin DEBIAN_FRONTEND=noninteractive ${http_proxy:+"http_proxy=$http_proxy"} \
+        ${https_proxy:+"https_proxy=$https_proxy"} unshare --root="$1" --pid --fork --kill-child \
+        apt-get install -y --no-install-recommends "${@:2}"
+    rm "$1/usr/sbin/policy-rc.d"
+    echo '127.0.0.1 localhost' >"$1/etc/hosts"
+}
+
+# test_package ARGUMENT...: runs Scripts/package with light compression. After Debian 12, glibc 2.34 is out of reach.
+test_package() {
+    local own glibc=()
+    own=$(getconf GNU_LIBC_VERSION)
+    [ "${own##*.}" -le 36 ] || glibc=(--glibc "${own#* }")
+    "$root/Scripts/package" --fast "${glibc[@]}" "$@"
+}
+
+# test_wheel DIRECTORY [--from PROGRAMS]: prints the path of a wheel, which is made in DIRECTORY unless it is shared.
+test_wheel() {
+    local into=${MAGPIE_TEST_SHARED:-$1}
+    compgen -G "$into/magpie_cluster-*.whl" || test_package --only wheel --into "$into" "${@:2}"
+}

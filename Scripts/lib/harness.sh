@@ -1,0 +1,128 @@
+# shellcheck shell=bash
+# Helpers for the tests that are shell scripts. Sourced, not run.
+# shellcheck source=Scripts/lib/common.sh
+source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
+
+# The releases that later versions must stay compatible with, oldest first, and their commits.
+# shellcheck disable=SC2034
+releases=(0.1.0 0.2.0 0.3.0)
+declare -A release_commits=([0.1.0]=a8f379f [0.2.0]=d7adfa5c [0.3.0]=ee637550)
+
+forget_own_cluster
+
+failures=0
+
+# check DESCRIPTION COMMAND...: reports whether COMMAND succeeds, and shows its output if it does not.
+# COMMAND runs in a subshell and stops at its first error. The script goes on; `finish` sums up.
+check() {
+    local description=$1 output status
+    shift
+    set +e
+    output=$(
+        set -e
+        shopt -s inherit_errexit
+        "$@" 2>&1
+    )
+    status=$?
+    set -e
+    if [ "$status" -eq 0 ]; then
+        echo "ok      $description"
+    else
+        printf 'FAILED  %s (exit code %d)\n%s\n' "$description" "$status" "$output"
+        failures=$((failures + 1))
+    fi
+}
+
+# finish LOG...: ends the script. If a check has failed, shows the end of each LOG and exits with 1.
+finish() {
+    if [ "$failures" -gt 0 ]; then
+        tail -n 30 "$@" >&2
+        fail "$failures checks failed"
+    fi
+    echo "All checks passed in $SECONDS s."
+    exit
+}
+
+# prints EXPECTED COMMAND...: succeeds if COMMAND succeeds and its standard output is EXPECTED.
+prints() {
+    local expected=$1 output
+    shift
+    output=$("$@") || return
+    [ "$output" != "$expected" ] || return 0
+    printf 'expected: %s\n  actual: %s\n' "$expected" "$output" >&2
+    return 1
+}
+
+# await CONDITION COMMAND...: waits until COMMAND succeeds. The limit only bounds a failing test.
+await() {
+    local condition=$1 end=$((SECONDS + 300)) output
+    shift
+    until output=$("$@" 2>&1); do
+        [ "$SECONDS" -lt "$end" ] || fail "timed out waiting until $condition: $output"
+        sleep 0.1
+    done
+}
+
+# await_ready PID LOG: waits until a daemon has written its ready line to LOG; fails if it exits first.
+await_ready() {
+    await "the daemon is ready" is_ready_or_gone "$@"
+    grep -q '^ready ' "$2" || fail "the daemon exited: $(tail -n 20 "$2")"
+}
+
+is_ready_or_gone() {
+    grep -qs '^ready ' "$2" || ! kill -0 "$1"
+}
+
+# isolate ARGUMENT...: restarts the script, with its arguments, in new mount, network and UTS namespaces.
+# Its mounts end with it, and it can reach nothing but its own loopback.
+isolate() {
+    [ "$(id -u)" -eq 0 ] || fail "namespaces and containers need root"
+    [ "${ISOLATED_PROCESS:-}" = $$ ] || ISOLATED_PROCESS=$$ exec unshare --mount --net --uts "$0" "$@"
+    ip link set lo up
+}
+
+# require_release VERSION: fails unless there is such a release.
+require_release() {
+    [[ -n $1 && -n ${release_commits[$1]:-} ]] || fail "'$1' is not a release; choose one of: ${releases[*]}"
+}
+
+# build_release VERSION PROGRAM...: prints the path of a directory that holds a release's programs of a node, and
+# those named. They are built once and kept.
+build_release() {
+    local commit=${release_commits[$1]} products=(daemon client magpie-launch magpie-guard "${@:2}")
+    local tree=$root/.build/released-$commit
+    require_swift
+    if [ ! -d "$tree" ]; then
+        git -C "$root" cat-file -e "$commit^{commit}" ||
+            fail "this clone lacks commit $commit; run: git fetch --unshallow"
+        mkdir -p "$tree.new"
+        git -C "$root" archive "$commit" | tar -x -C "$tree.new" || return
+        mv "$tree.new" "$tree"
+    fi
+    if [ "$1" != 0.1.0 ]; then
+        products+=(magpie-chunk)
+        # The scripts of 0.2.0 do not notice that the system's headers have changed.
+        precompiled=$tree/.build/standard-headers.pch precompile_headers || return
+    fi
+    "$tree/Scripts/build" "${products[@]}" >&2 || return
+    swift build --package-path "$tree" -c release --show-bin-path
+}
+
+# released_python VERSION DIRECTORY: writes a release's Python package into DIRECTORY, for PYTHONPATH.
+released_python() {
+    mkdir -p "$2"
+    git -C "$root" archive "${release_commits[$1]}:Python/src" | tar -x -C "$2"
+}
+
+# python_environment NAME PIP-ARGUMENT...: prints the path of a virtual environment with these packages.
+# It is made once and kept.
+python_environment() {
+    local folder=$root/.build/python/$1
+    if [ "$(cat "$folder/packages" 2>/dev/null)" != "${*:2}" ]; then
+        install_packages python3-venv >&2
+        /usr/bin/python3 -m venv --clear "$folder" >&2 || return
+        "$folder/bin/pip" install --quiet "${@:2}" >&2 || return
+        echo "${*:2}" >"$folder/packages"
+    fi
+    echo "$folder"
+}

@@ -1,0 +1,193 @@
+# shellcheck shell=bash
+# The cases of Scripts/checks/cluster-test that CI runs, and what all cases share. Sourced, not run.
+#
+# shellcheck disable=SC2016,SC2154 # Quoted scripts are for other shells; Scripts/lib/lab.sh sets the variables.
+
+three=(gpu1 gpu2 gpu3)
+
+client() { laptop client "$@" </dev/null; }
+
+cluster() { laptop client cluster "$@" --sudo-password-stdin <<<"$sudo_password"; }
+
+# says CODE PATTERN COMMAND...: COMMAND exits with CODE, and a line of its output, $said, matches.
+says() {
+    local status=0
+    said=$("${@:3}" 2>&1) || status=$?
+    printf '+ %s\n%s\n' "${*:3}" "$said"
+    [ "$status" -eq "$1" ] || fail "exit code $status instead of $1"
+    grep -qE -- "$2" <<<"$said" || fail "no line matches $2"
+}
+
+# said_times COUNT PATTERN
+said_times() { prints "$1" grep -cE -- "$2" <<<"$said"; }
+
+# processes PATTERN HOST...: prints the IDs of those processes in the lab.
+processes() {
+    local host
+    for host in "${@:2}"; do pgrep --ns "$(init_of "$host")" --nslist pid --full "$1" || true; done
+}
+
+daemons() { processes '/daemon (start|join)' "$@"; }
+
+# has_members COUNT: the cluster has never had other nodes than so many, and they are alive.
+has_members() {
+    client nodes -o json | jq --exit-status "length == $1 and all(.state == \"alive\")"
+}
+
+node_ids() { client nodes -o json | jq -c 'map(.id) | sort'; }
+
+# Everything of Magpie's on the hosts.
+traces() {
+    find "$lab"/gpu?/{etc,opt,var,root,home} "$lab/laptop/home/me/.config/magpie/nodes" \
+        \( -name '*magpie*' -o -name nodes \) -prune -print 2>/dev/null || true
+    find "$lab"/gpu?/{usr/local/bin,home} -lname '*magpie*'
+    grep -rs magpie "$lab"/gpu?/{etc/group,var/spool} || true
+    processes '/magpie/|conmon' "${three[@]}"
+}
+
+deletes_all() {
+    says 0 deleted cluster down --delete-data
+    prints '' traces
+}
+
+runs_project() {
+    laptop sh -ec 'rm -rf project; mkdir project; cd project; echo 21 >input
+        echo "open(\"model\", \"w\").write(str(2 * int(open(\"input\").read())))" >train.py
+        client run --here python train.py' </dev/null
+    prints 42 laptop cat project/model
+}
+
+installation() {
+    daemons "${three[@]}"
+    find "$lab"/gpu?/{opt,etc} "$lab/system/home/lab" -name share -prune -o ! -type d ! -name '*.log' \
+        -printf '%p %i %C@\n'
+}
+
+changes_nothing() {
+    local before
+    before=$(installation)
+    says 0 . cluster up "$@"
+    said_times 3 'no change$'
+    diff <(echo "$before") <(installation)
+}
+
+# start_tasks CLIENT...: starts a task on each node, which notes each of its starts in /srv there.
+start_tasks() {
+    local host
+    tasks=()
+    for host in "${three[@]}"; do
+        on "$host" sh -c 'rm -f /srv/starts /srv/end; chmod 777 /srv'
+        tasks+=("$("$@" run -d --constraint "@node=$host" -v /srv:/srv \
+            sh -c 'echo once >>/srv/starts; until [ -e /srv/end ]; do sleep 0.2; done')")
+    done
+    for host in "${three[@]}"; do await "a task runs on $host" test -s "$lab/$host/srv/starts"; done
+}
+
+tasks_ran_once() {
+    local host
+    for host in "${three[@]}"; do on "$host" touch /srv/end; done
+    client wait "${tasks[@]}"
+    for host in "${three[@]}"; do prints once on "$host" cat /srv/starts; done
+}
+
+# ---- root ----------------------------------------------------------------------------------------
+
+refuses_bad_file() {
+    printf 'hosts = ["gpu1"]\r\n[options]\r\ncpus = "many"\r\n' | laptop tee bad.toml
+    says 1 'bad.toml, line 3: --cpus many' cluster up -f bad.toml
+    says 64 'expected \[USER@\]HOST' cluster up 'gpu1;touch x'
+    says 1 'Host key verification failed' cluster up root@10.54.0.1
+    prints '' traces
+}
+
+founds_as_root() {
+    laptop tee cluster.toml <<'END'
+hosts = ["ops@gpu1", "root@gpu2", "pat@gpu3"]
+[options]
+allow-volume = ["/srv"]
+cpus = 2
+[host.gpu3]
+cpus = 1.5
+END
+    says 0 '^pat@gpu3 +up .* root +1.5 +0 +cpu,memory' cluster up -f cluster.toml
+    has_members 3
+    says 1 '^$' grep -rIsF -e mgp1- -e "$sudo_password" - "$lab"/gpu?/{var/log,etc/default,opt/magpie/hosts} <<<"$said"
+    says 0 gpu2 laptop ssh -n pat@gpu3 client nodes
+}
+
+changes_under_tasks() {
+    local others
+    start_tasks client
+    others=$(daemons gpu2 gpu3)
+    # The port is sshd's.
+    says 1 'FAILED ops@gpu1: .*0:22.*runs with its former options again' cluster up --set api=0.0.0.0:22
+    prints "$others" daemons gpu2 gpu3
+    says 0 . cluster up --build build1
+    said_times 3 'restart; upgrade from [^;]*$'
+    said_times 3 " up +$(laptop sed -E 's/ [0-9]+ (.{12}).*/-\1/' build1/BUILD) "
+    tasks_ran_once
+    says 1 'newer than this client' cluster up
+}
+
+deletes_but_volumes() {
+    deletes_all
+    prints once on gpu1 cat /srv/starts
+}
+
+case_root() {
+    check "a bad file, host name or host key touches no host" refuses_bad_file
+    check "up makes a cluster of three, as root and through sudo" founds_as_root
+    check "--here runs a project from the laptop" runs_project
+    check "a second run changes nothing" changes_nothing -f cluster.toml
+    check "bad options are rolled back and a new build comes in, and no task runs twice" changes_under_tasks
+    check "down --delete-data leaves only the volumes" deletes_but_volumes
+}
+
+# ---- rootless ------------------------------------------------------------------------------------
+
+founds_rootless() {
+    says 0 'limits are not enforced' cluster up "${three[@]}"
+    said_times 3 ' up .* rootless '
+    said_times 1 copying
+    has_members 3
+    prints gpu2 jq -r .node <(laptop ssh -n gpu2 .local/bin/client health -o json)
+}
+
+calls_python() {
+    cp -r "$cloudpickle" "$lab"/laptop/home/me/venv/lib/*/site-packages/
+    prints 8 laptop sh -c 'cd project; python -c "import magpie; print(magpie.Executor().submit(pow, 2, 3).result(120))"'
+}
+
+returns_with_data() {
+    local before
+    before=$(node_ids)
+    says 0 'its data stays' cluster down
+    prints '' daemons "${three[@]}"
+    says 1 'gpu2 +stopped' cluster status
+    cluster up
+    prints "$before" node_ids
+    says 0 train.py client list --all
+}
+
+runs_on() { client -N "ssh://$1" status -o json "$2" | jq --exit-status '.state == "running"'; }
+
+spares_other_hosts() {
+    local task
+    task=$(client run -d --restart never --constraint @node=gpu3 sleep infinity)
+    await "the task runs" runs_on gpu3 "$task"
+    says 1 "may not run again .$task" cluster down --delete-data gpu3
+    says 0 'gpu3: leaving' cluster down --delete-data --force gpu3
+    said_times 2 "are lost: $task|goes on with gpu1, gpu2"
+    prints $'gpu1\ngpu2' ls "$lab/system/home/lab/.local/share/magpie-hosts"
+    prints fine client run echo fine
+    deletes_all
+}
+
+case_rootless() {
+    check "up makes a rootless cluster of three with one home folder" founds_rootless
+    check "--here runs a project on it" runs_project
+    check "an executor needs no option there" calls_python
+    check "a second run changes nothing" changes_nothing
+    check "down keeps the data, and up brings the nodes back" returns_with_data
+    check "deleting one host spares the others, and the last leaves nothing" spares_other_hosts
+}
