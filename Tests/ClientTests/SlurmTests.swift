@@ -50,6 +50,14 @@ import Testing
         return "no failure"
     }
 
+    @Test(arguments: [
+        (#"ALL,L="a,b",M=1"#, [#"L="a,b""#, "M=1"]), (#"'L=a,b',"M=c,d""#, ["L=a,b", "M=c,d"]),
+        ("L=it's,M=1", ["L=it's", "M=1"]),
+    ])
+    func `a comma in quotes does not end an exported value`(text: String, expected: [String]) {
+        #expect(ExportList(text).items.map { "\($0.name)=\($0.value ?? "")" } == expected)
+    }
+
     @Test func `a job in a shared folder mounts it, and names no user`() throws {
         let spec = try spec("-t 1-2:3:4 -n2 -c 3 --mem-per-cpu=1GB -p short --nice=5 --no-requeue")
         #expect(spec.volumes == ["/usr:/usr"] && spec.workdir == "/usr/lib" && spec.files == nil)

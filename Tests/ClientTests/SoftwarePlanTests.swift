@@ -146,6 +146,15 @@ struct SoftwarePlanTests {
                 == ["/work\nM = {'a': '/work/a', 'b': \"~/project2\"}\n"])
     }
 
+    @Test func `only relative lines that leave the project become absolute`() async throws {
+        for name in ["project/src/x", "my lib/x"] { try home.write(name) }
+        let layout = SoftwareLayout(project: "\(home.path)/project")
+        let kept = "../../src\n\n#/../../../../my lib\n../../../gone\nimport os\n"
+        let text = layout.anchoring(
+            kept + "./../../../my lib/ \r\n../../../project/src", in: "\(home.path)/project/env/site")
+        #expect(home.shown([text]) == [kept + "~/my lib\n/work/src"])
+    }
+
     @Test mutating func `uv goes along alone, and installs nothing`() async throws {
         for name in ["uv", "secret"] { try home.write(".local/bin/\(name)") }
         home.variables["PATH"] = "\(home.path)/.local/bin"

@@ -381,6 +381,22 @@ struct ClientCommandTests {
         return result
     }
 
+    @Test(arguments: [[], ["-it"]])
+    func `one Ctrl-C cancels a task that is still queued`(options: [String]) async throws {
+        try await TestCluster.run(of: 1) { cluster in
+            let node = cluster.nodes[0]
+            let shell = ["/bin/sh", "-c", #"trap : INT; env "$@"; echo "ended with $?""#, "sh"]
+            let client = node.environment.map { "\($0)=\($1)" } + [Program.path("client").string]
+            let run = ["run", "--constraint", "nowhere=1"] + options + ["true"]
+            try await TestTerminal.run(shell + client + run) { terminal in
+                try await eventually("the client says why") { terminal.screen.contains("nowhere") }
+                try terminal.type("\u{3}")
+                #expect(try await terminal.line(from: "ended with") == "ended with 143")
+            }
+            #expect(try await cluster.tasks(seenBy: node).map(\.state) == ["canceled"])
+        }
+    }
+
     /// A task that no node has taken is canceled.
     private func checkQueued(_ node: TestNode) async throws {
         let client = Program.path("client")

@@ -75,6 +75,7 @@ struct SlurmJobTests {
         let raw = try await output("sacct -nXPj \(job)_2 -o JobIDRaw")
         #expect(try await output("cat slurm-\(job)_2.out") == "0: 2 \(user) hello \(home) \(raw)")
         #expect(try await output("sinfo -ho '%P %D %N'") == "all* 2 node[1-2]")
+        #expect(try await output("sinfo -aho '%P %G %l %p'") == "all* (null) infinite 1")
         #expect(try await run("echo in | srun sh -c 'grep -q in && exit 7'").code == 7)
         #expect(try await run("client run sh job.sh").errors.contains("client slurm sbatch job.sh"))
     }

@@ -91,6 +91,7 @@ final class InputForwarder: @unchecked Sendable {
                     if !frames.contains(where: { $0.exitCode != nil }) { heard() }
                     for frame in frames {
                         guard let id = frame.call else { continue }
+                        terminal?.passInterrupt()
                         connect(to: id, on: node, at: frame.inputAt ?? 0)
                         await tellSize()
                     }

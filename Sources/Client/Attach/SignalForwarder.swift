@@ -8,8 +8,8 @@ import NIOHTTP1
 /// Forwards the signals of `client run` to its task, or cancels the task.
 ///
 /// The first Ctrl-C is passed on to the program, a second within a second cancels the task, and one
-/// more ends the client. Before the cluster has taken the task in, the first one does. An array has
-/// no one program to pass a signal on to, so the first Ctrl-C cancels it.
+/// more ends the client. Before the cluster has taken the task in, the first one does. An array, or a
+/// task that waits, has no one program to pass a signal on to, so the first Ctrl-C cancels it.
 ///
 /// SIGTERM and SIGHUP come from others who want the work to end, and may have it done anew. They
 /// are passed on too; a task that does not run yet, or would run again, is canceled. So is one whose
@@ -343,7 +343,19 @@ final class SignalForwarder: @unchecked Sendable {
                 : "the node can't be reached; the task continues; see: client status \(task)")
     }
 
+    /// Whether the task is queued, or its node is still preparing it.
+    private func isWaiting(_ connection: Connection) async -> Bool {
+        let end = ContinuousClock.now + SignalForwarder.wordMax
+        while let state = try? await look(connection).state {
+            guard state == "claimed" else { return state == "queued" }
+            guard .now < end else { return true }
+            try? await Task.sleep(for: .milliseconds(100))
+        }
+        return false
+    }
+
     private func passOn(_ connection: Connection) async {
+        if await isWaiting(connection) { return await cancel(connection) }
         do {
             try await connection.ask(
                 .POST, "\(APIPaths.task(task))/signal", SignalRequest(signal: SIGINT))

@@ -38,14 +38,28 @@ final class Terminal: @unchecked Sendable {
     }
 
     /// From now on each key goes to the program as it is.
-    func makeRaw() {
+    ///
+    /// - Parameter keepsInterrupt: Whether Ctrl-C still signals the client, until `passInterrupt`.
+    func makeRaw(keepsInterrupt: Bool = false) {
         guard isRead else { return }
         lock.withLock {
-            var raw = before
-            cfmakeraw(&raw)
-            tcsetattr(0, TCSADRAIN, &raw)
+            setRaw(keepsInterrupt: keepsInterrupt)
             isRaw = true
         }
+    }
+
+    /// There is a program now, so Ctrl-C is a key like any other.
+    func passInterrupt() { lock.withLock { if isRaw { setRaw(keepsInterrupt: false) } } }
+
+    private func setRaw(keepsInterrupt: Bool) {
+        var raw = before
+        cfmakeraw(&raw)
+        if keepsInterrupt {
+            raw.c_lflag |= tcflag_t(ISIG)
+            // These would stop or end the client, and leave the terminal raw.
+            withUnsafeMutableBytes(of: &raw.c_cc) { for key in [VSUSP, VQUIT] { $0[Int(key)] = 0 } }
+        }
+        tcsetattr(0, TCSADRAIN, &raw)
     }
 
     /// Whoever ends the client from now on finds the terminal as it was.

@@ -31,8 +31,9 @@ struct RunCommand: AsyncParsableCommand {
             With --nodes the command runs on several nodes at once, as the ranks of one task. Their \
             output comes in whole lines, and the exit code is that of the first rank that failed.
 
-            Ctrl-C sends SIGINT to the task. A second Ctrl-C within one second cancels the task, \
-            and a third exits the client. SIGTERM and SIGHUP are forwarded too; they cancel a \
+            Ctrl-C sends SIGINT to the task, or cancels it if it has not started. A second Ctrl-C \
+            within one second cancels the task, and a third exits the client. \
+            SIGTERM and SIGHUP are forwarded too; they cancel a \
             task that has not started yet or that --restart would run again. Losing the \
             connection to the node never stops a task.
 
@@ -216,8 +217,8 @@ struct RunCommand: AsyncParsableCommand {
         guard !detach, task.stdin || task.tty else { return nil }
         let link = InputForwarder(
             connection: connection, sendsInput: task.stdin, terminal: terminal)
+        if task.stdin { terminal?.makeRaw(keepsInterrupt: true) }
         link.begin(.task(id))
-        if task.stdin { terminal?.makeRaw() }
         return link
     }
 

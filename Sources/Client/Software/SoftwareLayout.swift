@@ -120,6 +120,27 @@ struct SoftwareLayout {
         return relocating(text, between: ["\n", "'", "\""])
     }
 
+    /// The text of a `.pth` file in the folder `site`, with absolute paths in place of the relative
+    /// ones that would lead elsewhere in the container.
+    func anchoring(_ text: String, in site: String) -> String {
+        /// Python applies `..` to the names, before it follows any link.
+        func path(_ line: String, from folder: String) -> String {
+            let names = LocalPath("\(folder)/\(line)").names.reduce(into: [String]()) {
+                if $1 == ".." { _ = $0.popLast() } else { $0.append($1) }
+            }
+            return "/" + names.joined(separator: "/")
+        }
+        return text.fields(separatedBy: "\n").map { whole -> String in
+            let line = String(whole.reversed().drop(while: \.isWhitespace).reversed())
+            guard !["/", "#", "import ", "import\t"].contains(where: line.hasPrefix),
+                case let local = path(line, from: site),
+                place(of: local) != path(line, from: place(of: site)),
+                LocalPath(local).type != nil
+            else { return whole }
+            return place(of: local)
+        }.joined(separator: "\n")
+    }
+
     private func isSystemLink(_ link: String, to end: String, _ folders: [String]) -> Bool {
         isSystem(link) && isSystem(end) && !folders.contains(where: end.lies(in:))
     }

@@ -54,7 +54,7 @@ struct SoftwarePlan: Sendable {
                 !tops.contains(where: file.lies(in:))
             }
         variables = needs.variables.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
-        if layout.breaksHooks { try relocateHooks(of: needs) }
+        try relocateHooks(of: needs)
         if let uv = choice.uv, let environment = needs.environments.first {
             try add(uv: uv, for: layout.place(of: environment.realPath), needs, rules)
         }
@@ -103,8 +103,13 @@ struct SoftwarePlan: Sendable {
             guard
                 let text = LocalPath(hook).content().flatMap({
                     String(validating: $0, as: UTF8.self)
-                }),
-                case let relocated = layout.relocating(text), relocated != text,
+                })
+            else { continue }
+            var relocated = layout.breaksHooks ? layout.relocating(text) : text
+            if hook.hasSuffix(".pth") {
+                relocated = layout.anchoring(relocated, in: LocalPath(hook).parent.path)
+            }
+            guard relocated != text,
                 let index = folders.firstIndex(where: { hook.lies(in: $0.path) })
             else { continue }
             try folders[index].replace(hook, with: relocated)

@@ -36,6 +36,8 @@ struct EnvironmentTests {
         said 'add: --with-env$'
         client run --here sh -c 'python3 train.py'
         exits 1 client wait "$(client retry second)"
+        mkdir ../beside; echo 'print(4)' >../beside/beside.py; echo ../../../../../beside >"$site/up.pth"
+        [ "$(python -m beside) $(client run --here python -m beside)" = '4 4' ]
         """#
 
     private static let tool = #"""

@@ -15,8 +15,8 @@ final class TunnelStream: ChannelDuplexHandler {
     static let causeHeader = "magpie-cause"
     static let remedyHeader = "magpie-remedy"
 
-    /// How much of one stream may be under way; ssh's own window is no larger.
-    private static let windowSizeBytes = 2 << 20
+    /// How much may be under way: twice ssh's own window, as ours is renewed only when half is used.
+    private static let windowSizeBytes = 4 << 20
     /// More than a daemon lets one user have.
     private static let streamCountMax = 8_192
 
@@ -35,6 +35,7 @@ final class TunnelStream: ChannelDuplexHandler {
             HTTP2Setting(parameter: .maxConcurrentStreams, value: streamCountMax),
             HTTP2Setting(parameter: .maxFrameSize, value: SpliceEnd.bufferSizeBytesMax),
         ]
+        connection.targetWindowSize = windowSizeBytes
         var stream = NIOHTTP2Handler.StreamConfiguration()
         stream.targetWindowSize = windowSizeBytes
         stream.outboundBufferSizeHighWatermark = SpliceEnd.bufferSizeBytesMax
