@@ -1,19 +1,26 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-/// The part of the package to build; the scripts set it (`HANDBOOK.md`, "Building and testing").
+/// The programs and test targets to build, separated by spaces; the scripts set it.
 ///
-/// Unset, it is everything. Otherwise it is the name of a target, which is built with its dependencies.
-let part = Context.environment["MAGPIE_BUILD"]
+/// Unset, it is everything but the benchmarks.
+let chosen = Context.environment["MAGPIE_BUILD"]?.split(separator: " ").map(String.init)
 
-/// Settings that every Swift target shares: warnings are errors, imports are internal.
+// A newer compiler's new warnings must not stop a user's build. `Scripts/check` sets the variable.
+#if compiler(>=6.3.2)
+    let warningsAreErrors = Context.environment["MAGPIE_STRICT"] != nil
+#else
+    let warningsAreErrors = true
+#endif
+
+/// Settings that every Swift target shares: imports are internal.
 let settings: [SwiftSetting] =
     [
         .swiftLanguageMode(.v6),
         .enableUpcomingFeature("ExistentialAny"),
         .enableUpcomingFeature("InternalImportsByDefault"),
         .enableUpcomingFeature("MemberImportVisibility"),
-        .treatAllWarnings(as: .error),
+        .treatAllWarnings(as: warningsAreErrors ? .error : .warning),
         // Tests run against the optimised build that ships. The libraries do not need this.
         .unsafeFlags(["-enable-testing"]),
     ]
@@ -34,9 +41,11 @@ func inspection(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
 /// these: most of the gain comes from specialising generics.
 let optimisedTests: Set = ["RaftTests", "TableTests"]
 
-/// The virtual cluster of a test target, in a module of its own so that it is optimised.
+/// What test targets share, or their virtual cluster, in a module of its own so that it is optimised.
 func harness(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .target(name: name, dependencies: dependencies, path: "Tests/Harnesses/\(name)", swiftSettings: settings)
+    .target(
+        name: name, dependencies: dependencies, path: "Tests/Harnesses/\(name)",
+        swiftSettings: settings)
 }
 
 func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String] = [])
@@ -44,8 +53,9 @@ func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String
 {
     let flags = optimisedTests.contains(name) ? ["-Xfrontend", "-disable-llvm-optzns"] : ["-Onone"]
     return .testTarget(
-        name: name, dependencies: dependencies + ["Mutations"], exclude: exclude,
-        swiftSettings: settings + [.unsafeFlags(flags)])
+        name: name, dependencies: dependencies + ["Mutations", "TestSupport"], exclude: exclude,
+        swiftSettings: settings + [.unsafeFlags(flags)],
+        linkerSettings: [.unsafeFlags(["-use-ld=lld"])])
 }
 
 /// Links a program with Swift's libraries in it: it runs where there are none, starts sooner, and is
@@ -251,11 +261,10 @@ let package = Package(
             ],
             path: "Benchmarks", swiftSettings: settings, linkerSettings: selfContained),
 
+        harness("TestSupport", []),
         tests("ModelTests", ["Model"]),
         // The laws of lattices, for the tests of every target that has some.
-        .target(
-            name: "LatticeLaws", dependencies: ["CRDT"], path: "Tests/Harnesses/LatticeLaws",
-            swiftSettings: settings),
+        harness("LatticeLaws", ["CRDT"]),
         // All decoders, and what damages and judges what they read: for tests, and for Fuzzing/.
         .target(
             name: "Fuzzing",
@@ -281,9 +290,7 @@ let package = Package(
         tests("AdministrationTests", ["ClusterHarness"]),
         tests("ReportsTests", ["ClusterHarness"]),
         tests("ClusterTests", ["ClusterHarness"]),
-        .target(
-            name: "TreeFixtures", dependencies: ["Model", "FileTrees"], path: "Tests/Harnesses/TreeFixtures",
-            swiftSettings: settings),
+        harness("TreeFixtures", ["Model", "FileTrees"]),
         tests("FileTreesTests", ["Model", "FileTrees", "TreeFixtures"]),
         tests(
             "RunnerTests",
@@ -359,33 +366,13 @@ for target in package.targets where target.type != .system {
     target.dependencies = seen.sorted().map { .byName(name: $0) } + own
 }
 
-// MARK: Building a part
-
-/// Drops the targets, products and libraries that the targets named `roots` do not need.
-func keepOnly(_ roots: Set<String>, of package: Package) {
-    var needed = roots
-    var libraries: Set<String> = []
-    var pending = Array(roots)
-    while let name = pending.popLast() {
-        for dependency in package.targets.first(where: { $0.name == name })?.dependencies ?? [] {
-            if case .productItem(_, let library?, _, _) = dependency { libraries.insert(library) }
-            if case .byNameItem(let target, _) = dependency, needed.insert(target).inserted {
-                pending.append(target)
-            }
-        }
-    }
-    package.targets.removeAll { !needed.contains($0.name) }
-    package.products.removeAll {
-        ($0 as? Product.Executable)?.targets.allSatisfy(needed.contains) != true
-    }
-    package.dependencies.removeAll { dependency in
-        guard case .sourceControl(_, let url, _) = dependency.kind else { return false }
-        return !libraries.contains { url.hasSuffix("/\($0)") }
-    }
+// The libraries stay listed, so every choice has the same checkouts and compiles them alike.
+let programs = package.products.compactMap { $0 as? Product.Executable }
+var needed = Set(
+    chosen?.flatMap { name in programs.first { $0.name == name }?.targets ?? [name] }
+        ?? package.targets.map(\.name).filter { $0 != "Benchmarks" })
+for target in package.targets.filter({ needed.contains($0.name) }) {
+    for case .byNameItem(let name, _) in target.dependencies { needed.insert(name) }
 }
-
-switch part {
-case nil: break
-case "SimulationTests": keepOnly(["SimulationTests", "SimulateProgram"], of: package)
-case let target?: keepOnly([target], of: package)
-}
+package.targets.removeAll { !needed.contains($0.name) }
+package.products = programs.filter { $0.targets.allSatisfy(needed.contains) }

@@ -1,4 +1,4 @@
-# Shared by the scripts in this folder: what they need, and how it gets there. Sourced, not run.
+# Shared by the scripts: what they need, and how it gets there. Sourced, not run.
 
 # Debian packages; Docs/Dependencies.md says what each is for.
 # What a node needs to pull images and run tasks. These are also the Debian package's dependencies.
@@ -20,110 +20,16 @@ MAGPIE_TEST_PACKAGES=(
     openssh-server openssh-client tcsh
 )
 # The same, but these change /usr/include, so they must not be installed while a build runs.
+# None may need the newest libc6-dev, as gcc-multilib does: after its upgrade every library compiles again.
 MAGPIE_TEST_COMPILERS=(g++:g++ openmpi-bin libopenmpi-dev)
-[ "$(uname -m)" != x86_64 ] || MAGPIE_TEST_COMPILERS+=(gcc-multilib)
 
 # The programs that are installed on a node.
 MAGPIE_PROGRAMS=(daemon client magpie-launch magpie-guard magpie-chunk)
 
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 
-# Where Scripts/build and Scripts/test put the optimised programs.
-release=$root/.build/release
-
-# See `precompile_headers`.
-precompiled=$root/.build/standard-headers.pch
-
-# The flags of every optimised build, so the programs that are tested are the ones that ship. Installed programs are
-# stripped, so debug information would only slow the build. The last flag shortens a daemon's start by a sixth.
-optimised=(
-    -c release -debug-info-format none
-    -Xcxx -include-pch -Xcxx "$precompiled"
-    -Xswiftc -Xfrontend -Xswiftc -disable-concrete-type-metadata-mangled-name-accessors
-)
-
-# Prints the directory of the compilers that `swift` uses. The PATH may lead to others.
-toolchain() {
-    local resources
-    resources=$(swift -print-target-info | sed -n 's/.*"runtimeResourcePath": "\(.*\)".*/\1/p')
-    printf '%s\n' "${resources%/lib/swift}/bin"
-}
-
-# Prints the path of a copy of Scripts/lib/swiftc that has the toolchain's libraries beside it, where SwiftPM looks for them.
-#
-# The path changes with the script and the toolchain, so SwiftPM then compiles everything again.
-wrapped_compiler() {
-    local real sum directory draft
-    real=$(toolchain)
-    sum=$(swift --version 2>&1 | cat - "$root/Scripts/lib/swiftc" <(echo "$real") | cksum)
-    directory=$root/.build/compiler-${sum%% *}
-    if [ ! -d "$directory" ]; then
-        mkdir -p "$root/.build"
-        draft=$(mktemp -d "$directory.XXXXXX")
-        install -D "$root/Scripts/lib/swiftc" "$draft/bin/swiftc"
-        ln -s "${real%/bin}/lib" "$draft/lib"
-        # Another script may have been faster.
-        mv -T "$draft" "$directory" 2>/dev/null || rm -r "$draft"
-    fi
-    printf '%s\n' "$directory/bin/swiftc"
-}
-
-# swift_build FLAGS: runs `swift build`. With jemalloc and huge pages the compiler is about a tenth faster.
-swift_build() {
-    local settings=()
-    if PATH=$PATH:/sbin ldconfig -p 2>/dev/null | grep -F libjemalloc.so.2 >/dev/null; then
-        settings=(LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always)
-    fi
-    if is_optimised "$@"; then
-        settings+=("MAGPIE_TOOLCHAIN=$(toolchain)" "SWIFT_EXEC=$(wrapped_compiler)")
-        settings+=("SWIFT_EXEC_MANIFEST=$(toolchain)/swiftc")
-    fi
-    env "${settings[@]}" swift build "$@"
-}
-
-# is_optimised FLAGS: whether these flags of `swift build` are those of an optimised build.
-is_optimised() {
-    [[ " $* " == *" ${optimised[*]} "* ]]
-}
-
-# Precompiles the standard headers that the 500 C++ files of BoringSSL include, unless the last result is still valid.
-#
-# The flags are those that SwiftPM gives these files; clang rejects the result if they differ. Unless it is told
-# to, clang compares a system header with the result only when it needs that header's text, as an empty file never does.
-precompile_headers() {
-    local clang=("$(toolchain)/clang" -x c++-header -std=c++17 -O2 -fPIC -fblocks) headers=${precompiled%.pch}.h
-    "${clang[@]}" -include-pch "$precompiled" -Xclang -fmodules-validate-system-headers -fsyntax-only /dev/null \
-        2>/dev/null && return
-    mkdir -p "${precompiled%/*}"
-    printf '#include <%s>\n' algorithm array atomic functional iterator limits memory optional string_view \
-        type_traits utility >"$headers"
-    "${clang[@]}" -fpch-instantiate-templates "$headers" -o "$precompiled"
-}
-
-# build FLAGS: runs `swift build` on the whole package.
-#
-# One job more than there are cores keeps them all busy while a large module holds up its dependents.
-build() {
-    ! is_optimised "$@" || precompile_headers
-    swift_build --package-path "$root" --jobs $(($(nproc) + 1)) "$@"
-}
-
-# part_package PART: prints the directory in which a part of the package (see Package.swift) is built.
-#
-# It holds links to this checkout, so each part has its own build products and its own list of libraries.
-part_package() {
-    local package=$root/.build/parts/$1/magpie entry
-    mkdir -p "$package"
-    for entry in "$root"/*; do
-        [[ $entry == */Package.resolved || -L $package/${entry##*/} ]] || ln -s "../../../../${entry##*/}" "$package/"
-    done
-    printf '%s\n' "$package"
-}
-
-# build_part PART FLAGS: runs `swift build` on a part of the package.
-build_part() {
-    MAGPIE_BUILD=$1 swift_build --package-path "$(part_package "$1")" "${@:2}"
-}
+# shellcheck source=Scripts/lib/build.sh
+source "$root/Scripts/lib/build.sh"
 
 # run_tests DIRECTORY ARGUMENTS: runs the tests that were built into DIRECTORY. Exits with 69 if none matches.
 run_tests() {
@@ -175,7 +81,7 @@ failed_tests() {
     awk -v shown_max=8 '
         is_shown && /^↳/ { print }
         { is_shown = 0 }
-        /^✘ .* recorded an issue|Fatal error|Program crashed|^(FAILED|ERROR) / {
+        /^✘ .* recorded an issue|Fatal error|Program crashed|^(FAILED|ERROR) |^the daemons. logs are in / {
             name = $0
             sub(/ recorded an issue.*/, "", name)
             if (!seen[name]++ && ++count <= shown_max) { print; is_shown = 1 }
@@ -309,7 +215,7 @@ forget_own_cluster() {
     for variable in "${!MAGPIE_@}"; do
         case $variable in
             MAGPIE_SCRIPT | MAGPIE_TEST_* | MAGPIE_FUZZ_* | MAGPIE_*_SEEDS | MAGPIE_REWRITE) ;;
-            MAGPIE_TURNOVER_JOINS | MAGPIE_SCHEDULE_RUNS) ;;
+            MAGPIE_TURNOVER_JOINS | MAGPIE_SCHEDULE_RUNS | MAGPIE_STRICT) ;;
             *) export -n "${variable?}" ;;
         esac
     done

@@ -33,10 +33,20 @@ check() {
     fi
 }
 
-# finish LOG...: ends the script. If a check has failed, shows the end of each LOG and exits with 1.
+# keep_logs LOG...: copies the logs of a failed test to where they outlast it, and says where.
+keep_logs() {
+    local folder=${MAGPIE_TEST_LOGS:-$root/.build/test-logs}
+    mkdir -p "$folder"
+    folder=$(mktemp -d "$folder/${0##*/}-XXXXXX")
+    cp --backup=numbered "$@" "$folder" || true
+    echo "the daemons' logs are in $folder" >&2
+}
+
+# finish LOG...: ends the script. If a check has failed, shows the end of each LOG, keeps it, and exits with 1.
 finish() {
     if [ "$failures" -gt 0 ]; then
-        tail -n 30 "$@" >&2
+        tail -n 30 "$@" >&2 || true
+        keep_logs "$@"
         fail "$failures checks failed"
     fi
     echo "All checks passed in $SECONDS s."
@@ -53,13 +63,14 @@ prints() {
     return 1
 }
 
-# await CONDITION COMMAND...: waits until COMMAND succeeds. The limit only bounds a failing test.
+# await CONDITION COMMAND...: waits until COMMAND succeeds, with growing pauses. The limit only bounds a failing test.
 await() {
-    local condition=$1 end=$((SECONDS + 300)) output
+    local condition=$1 end=$((SECONDS + 300)) output hundredths=102
     shift
     until output=$("$@" 2>&1); do
         [ "$SECONDS" -lt "$end" ] || fail "timed out waiting until $condition: $output"
-        sleep 0.1
+        sleep "0.${hundredths#1}"
+        ((hundredths >= 150)) || ((hundredths += 3))
     done
 }
 
@@ -102,7 +113,7 @@ build_release() {
     if [ "$1" != 0.1.0 ]; then
         products+=(magpie-chunk)
         # The scripts of 0.2.0 do not notice that the system's headers have changed.
-        precompiled=$tree/.build/standard-headers.pch precompile_headers || return
+        precompile_headers "$tree/.build/standard-headers.pch" -O2 || return
     fi
     "$tree/Scripts/build" "${products[@]}" >&2 || return
     swift build --package-path "$tree" -c release --show-bin-path

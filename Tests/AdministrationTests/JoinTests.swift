@@ -1,3 +1,4 @@
+import TestSupport
 import Gossip
 import Model
 import NodeInspection
@@ -42,7 +43,7 @@ import Testing
         #expect(pair.unwritten.isEmpty)
     }
 
-    @Test(arguments: [false, true])
+    @Test(.slow, arguments: [false, true])
     func `output is copied once somebody is there to keep it, however late`(hasEnded: Bool) throws {
         let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63))
         var pair = try JoiningPair(task: task, hasEnded: hasEnded)

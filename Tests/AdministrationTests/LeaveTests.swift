@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -12,7 +13,7 @@ import Testing
 @testable import Table
 
 /// A node that leaves takes no task with it.
-@Suite struct LeaveTests {
+@Suite(.slow) struct LeaveTests {
     private static func task(_ number: UInt64) -> TaskID {
         TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | number))
     }

@@ -1,3 +1,4 @@
+import TestSupport
 import LatticeLaws
 import Testing
 
@@ -41,7 +42,7 @@ import Testing
         }
     }
 
-    @Test func `all lattices obey the laws`() {
+    @Test(.slow) func `all lattices obey the laws`() {
         expectLaws(
             "RaisedFlag",
             LatticeLaws(

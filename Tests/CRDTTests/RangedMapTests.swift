@@ -1,3 +1,4 @@
+import TestSupport
 import LatticeLaws
 import Testing
 
@@ -9,7 +10,7 @@ import Testing
         var fingerprint: UInt64
     }
 
-    @Test(arguments: 0..<60 as Range<UInt64>)
+    @Test(.slow, arguments: 0..<60 as Range<UInt64>)
     func `it agrees with a dictionary`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         var map = RangedMap<Int, Word>(chunkCountMax: Int.random(in: 2...9, using: &generator))

@@ -1,3 +1,4 @@
+import TestSupport
 import ArgumentParser
 import ControlAPI
 import Foundation
@@ -7,7 +8,7 @@ import Testing
 @testable import Client
 
 /// What the client says to people who type what they know from other tools.
-@Suite(.timeLimit(.minutes(30))) struct AdviceTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct AdviceTests {
     @Test(arguments: [
         ("--mem 4G", "use --memory 4G"), ("--mem=4000", "use --memory 4000M"),
         ("-m 1g", "use --memory 1g"), ("--mem-per-cpu 1G", "for the whole task"),

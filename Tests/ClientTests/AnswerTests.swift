@@ -1,10 +1,11 @@
+import TestSupport
 import ControlAPI
 import Testing
 
 @testable import Client
 
 /// Answers without end, of a node that stands still.
-@Suite(.timeLimit(.minutes(30))) struct AnswerTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct AnswerTests {
     @Test func `a node that says nothing for long is asked again`() async throws {
         var task = TaskView(id: "a", state: "complete", command: ["true"], submitted: "t")
         task.exitCode = 0

@@ -1,3 +1,4 @@
+import TestSupport
 import ArgumentParser
 import ControlAPI
 import FileTrees
@@ -7,7 +8,7 @@ import Testing
 
 @testable import Client
 
-@Suite(.timeLimit(.minutes(30))) struct ArrayTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ArrayTests {
     private static let id = "01900000-0000-7000-8000-000000000001"
 
     private static func lines(_ frames: [some Encodable]) throws -> String {

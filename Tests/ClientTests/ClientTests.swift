@@ -1,3 +1,4 @@
+import TestSupport
 import ArgumentParser
 import ControlAPI
 import Foundation
@@ -8,7 +9,7 @@ import Testing
 
 @testable import Client
 
-@Suite struct RunCommandTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct RunCommandTests {
     struct Row: CustomTestStringConvertible, Sendable {
         let words: [String]
         let command: [String]
@@ -89,7 +90,7 @@ import Testing
     }
 }
 
-@Suite struct GivenTextTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct GivenTextTests {
     @Test func `a word that is not UTF-8 is named, and never passed on as another`() {
         let good = ["rm", "", "ü €", "a\u{FFFD}"].map { Array($0.utf8) }
         #expect(throws: Never.self) { try UTF8Input.check(good) }
@@ -153,7 +154,7 @@ import Testing
     }
 }
 
-@Suite struct NodeOptionTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct NodeOptionTests {
     @Test func `the node may be named before the command`() {
         let moved = ClientCommand.withNodeBehindCommand(["-N", "unix:/x", "run", "ls", "-l"])
         #expect(moved == ["run", "-N", "unix:/x", "ls", "-l"])
@@ -169,7 +170,7 @@ import Testing
     }
 }
 
-@Suite struct ExitCodeTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ExitCodeTests {
     struct Row: CustomTestStringConvertible, Sendable {
         let state: String
         let exit: Int32?
@@ -202,7 +203,7 @@ import Testing
     }
 }
 
-@Suite struct EndWordTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct EndWordTests {
     @Test(
         arguments: [
             ("lost", "its node was lost", "was lost: its node was lost"), ("lost", "", "was lost"),
@@ -217,7 +218,7 @@ import Testing
     }
 }
 
-@Suite struct LogFrameTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct LogFrameTests {
     @Test func `what a lost attempt lacks does not condemn a later one`() {
         var progress = Attachment.Progress()
         progress.heed(LogFrame(cursor: "1.7-0-5", hasGap: true))
@@ -229,7 +230,7 @@ import Testing
     }
 }
 
-@Suite struct TableTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct TableTests {
     @Test func `columns are as wide as their widest cell, without blanks at the end`() {
         var table = Table(header: ["A", "LONG"])
         table.rows.append(["wide cell", "x"])
@@ -280,7 +281,7 @@ import Testing
     }
 }
 
-@Suite(.timeLimit(.minutes(30))) struct ConnectionTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ConnectionTests {
     @Test(arguments: [
         "unix:", "host", "host:port", "a:b:c", "", "http://x:1", ":80", "h/p:1", "u@h:1", "h:70000",
         "unix:/" + String(repeating: "x", count: 107),
@@ -340,7 +341,7 @@ import Testing
     }
 }
 
-@Suite struct LoginBookTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct LoginBookTests {
     @Test func `logins are kept where nobody else can read them, and not read from elsewhere`()
         throws
     {

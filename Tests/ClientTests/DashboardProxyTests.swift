@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import NIOCore
@@ -9,7 +10,7 @@ import Testing
 @testable import Client
 
 /// `client dashboard`'s proxy, on a real listener in front of a fake node.
-@Suite(.timeLimit(.minutes(30))) struct DashboardProxyTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct DashboardProxyTests {
     /// A request as its first line and the headers in which it differs from the page's own.
     ///
     /// `~` stands for the session's path, and an empty value leaves a header out.
@@ -135,8 +136,8 @@ import Testing
         }
         try await Browser.run(answer: .begun("quiet")) { browser, node in
             try await browser.send("GET ~/v1/events") { _ = try await $0.first { _ in true } }
-            while node.closedCount.load(ordering: .relaxed) == 0 {
-                try await Task.sleep(for: .milliseconds(10))
+            try await eventually("the node sees the end") {
+                node.closedCount.load(ordering: .relaxed) > 0
             }
         }
     }
@@ -163,7 +164,7 @@ import Testing
             let body = String(repeating: "x", count: BrowserRequest.bodySizeBytesMax + 1)
             let answer = try await browser.ask("POST ~/v1/tasks/ab/retry", body: body)
             #expect(answer.hasPrefix("HTTP/1.1 413 ") && node.requests.isEmpty)
-            while idle.allSatisfy(\.isActive) { try await Task.sleep(for: .milliseconds(10)) }
+            try await eventually("one is closed") { !idle.allSatisfy(\.isActive) }
         }
     }
 }

@@ -1,3 +1,4 @@
+import TestSupport
 import ArgumentParser
 import ControlAPI
 import FileTrees
@@ -9,7 +10,7 @@ import TreeFixtures
 @testable import Client
 
 /// Which runs are desks, what an older cluster gets, and what the user is told.
-@Suite(.timeLimit(.minutes(30))) struct DeskTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct DeskTests {
     private static let id = "019b0000-0000-7000-8000-000000000001"
     private static let task = TaskView(id: id, state: "running", command: ["sh"], submitted: "t")
 

@@ -1,3 +1,4 @@
+import TestSupport
 import AsyncHTTPClient
 import ControlAPI
 import Foundation
@@ -9,7 +10,7 @@ import Testing
 @testable import Client
 
 /// Events of a node that is quicker than whoever reads them.
-@Suite(.timeLimit(.minutes(30))) struct EventTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct EventTests {
     /// Two events at a time, as often as somebody asks for them.
     private final class Endless: AsyncSequence, Sendable {
         let count = Mutex(0)

@@ -1,3 +1,4 @@
+import TestSupport
 import ArgumentParser
 import ControlAPI
 import FileTrees
@@ -9,7 +10,7 @@ import TreeFixtures
 @testable import Client
 
 /// Uploads and downloads against a node that answers as the test says.
-@Suite(.timeLimit(.minutes(30))) struct FileTransferTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct FileTransferTests {
     /// An ID from the year 2100, and one from 2025: before and after any local file was written.
     private static let lateID = "03bb2cc3-d800-7000-8000-000000000001"
     private static let earlyID = "01942000-0000-7000-8000-000000000001"

@@ -1,3 +1,4 @@
+import TestSupport
 import ArgumentParser
 import ControlAPI
 import Foundation
@@ -7,7 +8,7 @@ import Testing
 @testable import Client
 
 /// `client list`, `client status` and names, against a node that ignores the list's window.
-@Suite(.timeLimit(.minutes(30))) struct HistoryTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct HistoryTests {
     private static let now = WallTime(milliseconds: 1_800_000_000_000)
 
     /// A task that was submitted `age` seconds ago, started a second later, and ran for `time`.

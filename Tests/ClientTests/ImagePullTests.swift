@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Model
@@ -6,7 +7,7 @@ import Testing
 @testable import Client
 
 /// Stored credentials, and pulls through a node of the previous version.
-@Suite(.timeLimit(.minutes(30))) struct ImagePullTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImagePullTests {
     private final class Home {
         let path = FileManager.default.temporaryDirectory.path + "/magpie-home-\(UUID())"
 

@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import FileTrees
 import Model
@@ -7,7 +8,7 @@ import TreeFixtures
 @testable import Client
 
 /// Which of a task's stored trees a file comes from, and what the user is told of the others.
-@Suite(.timeLimit(.minutes(30))) struct KeptWorkTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct KeptWorkTests {
     private typealias Files = [String: String]
 
     private static let id = "03bb2cc3-d800-7000-8000-000000000001"

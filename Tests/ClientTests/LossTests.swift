@@ -1,3 +1,4 @@
+import TestSupport
 import AsyncHTTPClient
 import ControlAPI
 import NIOCore
@@ -7,7 +8,7 @@ import Testing
 @testable import Client
 
 /// What the client does when its node is gone without a word.
-@Suite(.timeLimit(.minutes(30))) struct LossTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct LossTests {
     @Test func `the kernel looks after connections to other machines`() async throws {
         let configuration = try HTTPClients.configuration(.authorities(nil))
         let prepare = try #require(configuration.http1_1ConnectionDebugInitializer)

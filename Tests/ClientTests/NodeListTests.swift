@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import NIOHTTP1
@@ -6,7 +7,7 @@ import Testing
 
 @testable import Client
 
-@Suite(.timeLimit(.minutes(30))) struct NodeListTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct NodeListTests {
     @Test(arguments: [
         "", "-oProxyCommand=x", "a b", "a;b", "$(a)", "-l@a", "@a", "a:0", "a:", "a:70000", "::1",
         "a/b", "a%h", "a,", "user:secret@a",

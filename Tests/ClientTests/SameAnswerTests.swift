@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import FileTrees
 import Foundation
@@ -7,7 +8,9 @@ import Testing
 @testable import Client
 
 /// What `--here` takes from the interpreters and the shell, so that a task sees what the shell sees.
-@Suite(.enabled(if: !FakeHome.python.isEmpty, "needs /usr/bin/python3"))
+@Suite(
+    .sharesCore, .timeLimit(.minutes(30)),
+    .enabled(if: !FakeHome.python.isEmpty, "needs /usr/bin/python3"))
 struct SameAnswerTests {
     private var home: FakeHome
 

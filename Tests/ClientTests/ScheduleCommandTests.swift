@@ -1,3 +1,4 @@
+import TestSupport
 import ArgumentParser
 import ControlAPI
 import Foundation
@@ -6,7 +7,7 @@ import Testing
 
 @testable import Client
 
-@Suite(.timeLimit(.minutes(30))) struct ScheduleCommandTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ScheduleCommandTests {
     private func request(_ words: [String]) throws -> AddScheduleRequest {
         let words = ClientCommand.withNodeBehindCommand(words)
         let first = try #require(try ClientCommand.parseAsRoot(words) as? ScheduleAddCommand)

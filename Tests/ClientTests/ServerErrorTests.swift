@@ -1,10 +1,11 @@
+import TestSupport
 import ControlAPI
 import NIOHTTP1
 import Testing
 
 @testable import Client
 
-@Suite struct ServerErrorTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ServerErrorTests {
     /// What the client makes of a node's refusal.
     private func error(_ status: Int, _ body: ErrorBody) async throws -> ServerError? {
         let text = try FakeNode.text(body)

@@ -1,3 +1,4 @@
+import TestSupport
 import ArgumentParser
 import ControlAPI
 import FileTrees
@@ -8,7 +9,9 @@ import Testing
 @testable import Client
 
 /// Which installed folders a command line sends, and how they appear in the container.
-@Suite(.enabled(if: !FakeHome.python.isEmpty, "needs /usr/bin/python3"))
+@Suite(
+    .sharesCore, .timeLimit(.minutes(30)),
+    .enabled(if: !FakeHome.python.isEmpty, "needs /usr/bin/python3"))
 struct SoftwarePlanTests {
     private var home: FakeHome
 
@@ -151,7 +154,8 @@ struct SoftwarePlanTests {
         let layout = SoftwareLayout(project: "\(home.path)/project")
         let kept = "../../src\n\n#/../../../../my lib\n../../../gone\nimport os\n"
         let text = layout.anchoring(
-            kept + "./../../../my lib/ \r\n../../../project/src", in: "\(home.path)/project/env/site")
+            kept + "./../../../my lib/ \r\n../../../project/src",
+            in: "\(home.path)/project/env/site")
         #expect(home.shown([text]) == [kept + "~/my lib\n/work/src"])
     }
 

@@ -1,3 +1,4 @@
+import TestSupport
 import ArgumentParser
 import ControlAPI
 import FileTrees
@@ -9,7 +10,9 @@ import Testing
 @testable import Client
 
 /// Sending installed folders to a node that answers as the test says, and showing them.
-@Suite(.enabled(if: !FakeHome.python.isEmpty, "needs /usr/bin/python3"), .timeLimit(.minutes(30)))
+@Suite(
+    .sharesCore, .enabled(if: !FakeHome.python.isEmpty, "needs /usr/bin/python3"),
+    .timeLimit(.minutes(30)))
 struct SoftwareUploadTests {
     @Test(arguments: [400, 404, 409], [false, true])
     func `an older cluster refuses named folders before the upload, and runs without the others`(
@@ -46,7 +49,9 @@ struct SoftwareUploadTests {
         try home.write("base/conda-meta/history")
         let plan = try await home.software("--with ~/base true")
         let caches = UploadCacheFolder(["HOME": home.path])
-        while try SourceSurvey(plan.folders[0].sources).fingerprint == nil { await Task.yield() }
+        try await eventually("the files have settled") {
+            try SourceSurvey(plan.folders[0].sources).fingerprint != nil
+        }
         let isLost = Mutex(false)
         try await FakeNode.run { request, _ in
             if request.path.hasSuffix("/copies") {

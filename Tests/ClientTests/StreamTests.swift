@@ -1,3 +1,4 @@
+import TestSupport
 import Dispatch
 import Glibc
 import Synchronization
@@ -6,7 +7,7 @@ import Testing
 @testable import Client
 
 /// Standard streams that another program has made non-blocking.
-@Suite(.timeLimit(.minutes(30))) struct StreamTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct StreamTests {
     @Test func `a full stream is waited for, and an empty one is not at its end`() throws {
         var ends: [Int32] = [0, 0]
         try #require(pipe(&ends) == 0)

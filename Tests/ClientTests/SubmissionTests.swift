@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Testing
@@ -5,7 +6,7 @@ import Testing
 @testable import Client
 
 /// What becomes of a submission whose answer does not come.
-@Suite(.timeLimit(.minutes(30))) struct SubmissionTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct SubmissionTests {
     private static let id = "019b0000-0000-7000-8000-000000000001"
 
     private func submission(to connection: Connection) -> Submission {

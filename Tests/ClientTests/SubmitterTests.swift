@@ -1,3 +1,4 @@
+import TestSupport
 import ArgumentParser
 import ControlAPI
 import Model
@@ -6,7 +7,7 @@ import Testing
 @testable import Client
 
 /// Selecting and showing tasks by submitter, and `client usage`.
-@Suite(.timeLimit(.minutes(30))) struct SubmitterTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct SubmitterTests {
     @Test(
         arguments: [
             (["--mine"], "ann", "ann"), (["--submitter", "b&c"], "ann", "b%26c"),

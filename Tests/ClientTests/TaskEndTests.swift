@@ -1,10 +1,11 @@
+import TestSupport
 import ControlAPI
 import Testing
 
 @testable import Client
 
 /// Waiting for several tasks, of which each is known for a while only once it has ended.
-@Suite(.timeLimit(.minutes(30))) struct TaskEndTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct TaskEndTests {
     private func task(_ id: String, _ state: String, retain: Double? = nil) -> TaskView {
         var task = TaskView(id: id, state: state, command: ["true"], submitted: "t")
         task.exitCode = state == "failed" ? 3 : nil

@@ -1,3 +1,4 @@
+import TestSupport
 import ArgumentParser
 import ControlAPI
 import FileTrees
@@ -9,7 +10,7 @@ import TreeFixtures
 @testable import Client
 
 /// What the flags of `client run` send, and under which names.
-@Suite struct UploadPlanTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct UploadPlanTests {
     private let folder: ScratchFolder
 
     init() throws {

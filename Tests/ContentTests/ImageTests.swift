@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -107,7 +108,7 @@ import Testing
         }
     }
 
-    @Test func `a row is read as it was written, and noise is refused`() throws {
+    @Test(.slow) func `a row is read as it was written, and noise is refused`() throws {
         for seed in 0..<300 {
             var random = SeededGenerator(seed: UInt64(seed))
             for row in catalog(&random).rows {
@@ -126,7 +127,7 @@ import Testing
         }
     }
 
-    @Test func `a name beyond the bound is refused, and known ones still change`() throws {
+    @Test(.slow) func `a name beyond the bound is refused, and known ones still change`() throws {
         let bench = ImageBench(1)
         let image = bench.image(1, parts: [10])
         for index in 0..<ImageCatalog.namesMax {

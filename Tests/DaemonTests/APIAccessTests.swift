@@ -1,3 +1,4 @@
+import TestSupport
 import AsyncHTTPClient
 import ControlAPI
 import Foundation
@@ -11,7 +12,7 @@ import Testing
 @testable import Daemon
 
 /// Tokens and connections over TLS; `AccessTableTests` has what each role may do.
-@Suite(.timeLimit(.minutes(30)))
+@Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct APIAccessTests {
     private static func path(_ route: APIRoute) -> String {
         route.path.replacing("{id}", with: "ff").replacing("{numbers}", with: "0")
@@ -134,8 +135,8 @@ struct APIAccessTests {
                 if count == tooMany { break }
             }
             for channel in channels { try? await channel.close() }
-            while (try? await api.ask(.GET, APIPaths.health).status) != 200 {
-                try await Task.sleep(for: .milliseconds(1))
+            try await eventually("the API answers again") {
+                (try? await api.ask(.GET, APIPaths.health).status) == 200
             }
         }
     }

@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import HTTPTypes
@@ -6,7 +7,7 @@ import Testing
 
 @testable import Daemon
 
-@Suite(.timeLimit(.minutes(30))) struct APIDescriptionTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct APIDescriptionTests {
     private func document() throws -> [String: Any] {
         let data = Data(APIDescription.openAPI)
         return try #require(try JSONSerialization.jsonObject(with: data) as? [String: Any])

@@ -1,3 +1,4 @@
+import TestSupport
 import AsyncHTTPClient
 import Cluster
 import ControlAPI
@@ -11,7 +12,7 @@ import Testing
 
 @testable import Daemon
 
-@Suite(.timeLimit(.minutes(30))) struct APITests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct APITests {
     struct Refused: CustomTestStringConvertible, Sendable {
         let method: HTTPMethod
         let path: String
@@ -401,7 +402,7 @@ import Testing
     }
 }
 
-@Suite(.timeLimit(.minutes(30))) struct PrometheusTextTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct PrometheusTextTests {
     @Test func `samples of a family stand together, and labels are escaped`() {
         var text = PrometheusText()
         text.counter("a", "A.", [("x", "1\"\\\n")], 1)

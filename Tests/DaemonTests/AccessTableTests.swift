@@ -1,3 +1,4 @@
+import TestSupport
 import AsyncHTTPClient
 import Cluster
 import ControlAPI
@@ -14,7 +15,7 @@ import TreeFixtures
 @testable import Daemon
 
 /// What each role may do on every route, and the ways around that a user must not find.
-@Suite(.timeLimit(.minutes(30))) struct AccessTableTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct AccessTableTests {
     /// The callers; `{id}` always names something of alice's.
     private static let callers: [(name: String, role: APIRole)] = [
         ("reader", .read), ("bob", .user), ("alice", .user), ("ci", .submit), ("boss", .admin),

@@ -1,3 +1,4 @@
+import TestSupport
 import Gossip
 import Model
 import NIOCore
@@ -6,7 +7,7 @@ import Testing
 @testable import NodeIO
 
 /// Whoever has opened a stream is answered on it, by the right node and under the right key.
-@Suite(.timeLimit(.minutes(30)))
+@Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct AnswerTests {
     /// Opens two nodes, of which the first one has called the second, and closes them in the end.
     private func withCall(

@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Model
@@ -7,7 +8,7 @@ import Testing
 @testable import Daemon
 
 /// Arrays, dependencies, retry and bulk cancel on a node that runs nothing.
-@Suite(.timeLimit(.minutes(30))) struct ArrayAPITests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ArrayAPITests {
     @Test func `an array is one task, and what makes no sense for it says what does`() async throws
     {
         try await TestAPI.run { api in

@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import HTTPTypes
@@ -10,7 +11,7 @@ import Testing
 @testable import Daemon
 
 /// The audit log, and the routes that report by submitter.
-@Suite(.timeLimit(.minutes(30))) struct AuditTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct AuditTests {
     /// A log at the default level that keeps its audit lines.
     private final class Capture: TextOutputStream, Sendable {
         private let text = Mutex("")

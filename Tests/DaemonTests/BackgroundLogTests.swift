@@ -1,3 +1,4 @@
+import TestSupport
 import Dispatch
 import Logging
 import Synchronization
@@ -5,7 +6,7 @@ import Testing
 
 @testable import Daemon
 
-@Suite(.timeLimit(.minutes(30))) struct BackgroundLogTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct BackgroundLogTests {
     /// An output whose first write blocks until `gate` is signaled.
     private final class BlockedOutput: TextOutputStream, Sendable {
         let gate = DispatchSemaphore(value: 0)

@@ -1,3 +1,4 @@
+import TestSupport
 import Cluster
 import FileTrees
 import Foundation
@@ -167,9 +168,9 @@ final class BlobNode: Sendable {
         return Array(try #require(try file.read(upToCount: count)))
     }
 
-    /// Waits until a condition holds; the suite's time limit ends the wait.
-    static func wait(until condition: () async throws -> Bool) async throws {
-        while try await !condition() { try await Task.sleep(for: .milliseconds(10)) }
+    /// Waits until a condition holds; a failure names the caller's line.
+    static func wait(line: Int = #line, until condition: () async throws -> Bool) async throws {
+        try await eventually("the condition in line \(line)", condition)
     }
 }
 

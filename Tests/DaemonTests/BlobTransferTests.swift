@@ -1,3 +1,4 @@
+import TestSupport
 import Cluster
 import Foundation
 import Model
@@ -9,7 +10,7 @@ import Testing
 @testable import NodeIO
 
 /// Blobs on their way between nodes, over real sockets and onto real disks.
-@Suite(.timeLimit(.minutes(30))) struct BlobTransferTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct BlobTransferTests {
     private static var impatient: BlobLimits {
         var limits = BlobLimits.patient
         // The transfers before and after the stall must not reach it.

@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Model
@@ -8,7 +9,7 @@ import Testing
 @testable import Daemon
 
 /// Output of programs on its way to clients that take their time.
-@Suite(.timeLimit(.minutes(30)))
+@Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct CallOutputTests {
     @Test func `a program is not given up while its client takes nothing`() async throws {
         let sent = (0..<3 * ExecSessionCommand.chunkSizeBytesMax).map {

@@ -1,3 +1,4 @@
+import TestSupport
 import AsyncHTTPClient
 import Cluster
 import ControlAPI
@@ -15,7 +16,7 @@ import TreeFixtures
 @testable import Daemon
 
 /// The dashboard's page, the routes that feed it, and what keeps other sites out.
-@Suite(.timeLimit(.minutes(30))) struct DashboardAPITests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct DashboardAPITests {
     /// Checks that a reply's keys are described, and returns it.
     @discardableResult
     private func described(_ object: Any?, as name: String) throws -> [String: Any] {

@@ -1,3 +1,4 @@
+import TestSupport
 import AsyncHTTPClient
 import Cluster
 import ControlAPI
@@ -10,7 +11,7 @@ import Testing
 
 @testable import Daemon
 
-@Suite(.timeLimit(.minutes(30))) struct EventStreamTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct EventStreamTests {
     /// Reads a stream until it ends, or has `last`; gives each event as a task's state or a gap's reason.
     private static func read(
         _ path: String, after id: String?, until last: String? = nil, _ api: TestAPI

@@ -1,3 +1,4 @@
+import TestSupport
 import AsyncHTTPClient
 import Cluster
 import ControlAPI
@@ -14,7 +15,7 @@ import TreeFixtures
 @testable import Daemon
 
 /// The routes for blobs and trees, and the bounds behind them.
-@Suite(.timeLimit(.minutes(30))) struct FileAPITests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct FileAPITests {
     private static let unknown = "sha256:" + String(repeating: "a", count: 64)
 
     private func text(_ value: some Encodable) throws -> String {
@@ -125,15 +126,13 @@ import TreeFixtures
                     ByteBuffer(string: head + "Content-Length: 9\r\n\r\nx"))
                 channels.append(channel)
             }
-            while channels.contains(where: \.isActive) {
-                try await Task.sleep(for: .milliseconds(20))
-            }
+            try await eventually("all are closed") { !channels.contains(where: \.isActive) }
             let path = "/v1/blobs/\(BlobDigest(hashing: [0]))"
             // On a busy machine this upload may stall too; one without a slot would get an answer.
             var status: UInt?
-            while status == nil {
-                try Task.checkCancellation()
+            try await eventually("an upload is answered") {
                 status = try? await send(.PUT, path, [0], to: api).status
+                return status != nil
             }
             #expect(status == 204)
         }
@@ -144,7 +143,7 @@ import TreeFixtures
         let slots = TransferSlots(count: 1, waitersMax: 1, waitMax: .seconds(600), refusal: busy)
         var held: TransferSlots.Slot? = try await slots.take()
         async let next = slots.take()
-        while slots.waiterCount == 0 { try await Task.sleep(for: .milliseconds(1)) }
+        try await eventually("one waits") { slots.waiterCount > 0 }
         await #expect(throws: Refusal.self) { try await slots.take() }
         withExtendedLifetime(held) {}
         held = nil

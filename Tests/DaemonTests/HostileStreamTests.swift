@@ -1,3 +1,4 @@
+import TestSupport
 import Crypto
 import Foundation
 import Gossip
@@ -10,7 +11,7 @@ import Testing
 @testable import NodeIO
 
 /// Whoever is not a node, or not the node that it says, gets nothing out of a stream's port.
-@Suite(.timeLimit(.minutes(30)))
+@Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct HostileStreamTests {
     /// Opens a node, and closes it however the test ends.
     private func withPeer(
@@ -177,7 +178,7 @@ struct HostileStreamTests {
             raw.write([22, 3, 1, 2, 0, 1])
             try await raw.channel.close()
             #expect(await peer.refusal() == .failedHandshake)
-            while try await peer.counts() != (0, 0) {}
+            try await eventually("no stream is left") { try await peer.counts() == (0, 0) }
         }
     }
 
@@ -188,7 +189,9 @@ struct HostileStreamTests {
             var silent: [RawConnection] = []
             for number in 1...3 {
                 silent.append(try await RawConnection.open(to: peer.address))
-                while try await peer.counts().handshakes < number {}
+                try await eventually("the handshake has begun") {
+                    try await peer.counts().handshakes >= number
+                }
             }
             silent.append(try await RawConnection.open(to: peer.address))
             #expect(await peer.refusal() == .displaced)
@@ -237,7 +240,7 @@ struct HostileStreamTests {
             }
             // The first one for the third, the others when their time is over.
             for _ in 1...3 { #expect(await peer.refusal() == .strangerEnded) }
-            while try await peer.counts() != (0, 0) {}
+            try await eventually("no stream is left") { try await peer.counts() == (0, 0) }
             let large = StreamPeer.frame(of: strangers[0].id, [1, 2])
             try await strangers[0].send(large, to: peer.address, of: peer.id)
             #expect(await peer.refusal() == .badFrame)

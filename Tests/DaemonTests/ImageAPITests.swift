@@ -1,3 +1,4 @@
+import TestSupport
 import ArgumentParser
 import ControlAPI
 import Foundation
@@ -10,7 +11,7 @@ import Testing
 @testable import Daemon
 
 /// The routes and the setting that pulls depend on.
-@Suite(.timeLimit(.minutes(30))) struct ImageAPITests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageAPITests {
     @Test func `every field of an image's answers is described, and nothing else`() throws {
         func check(_ value: some Encodable, _ name: String) throws {
             let object = try JSONSerialization.jsonObject(with: JSONEncoder().encode(value))

@@ -1,3 +1,4 @@
+import TestSupport
 import Cluster
 import Foundation
 import Model
@@ -7,7 +8,7 @@ import Testing
 @testable import Daemon
 
 /// What a node takes in of images at a time.
-@Suite(.timeLimit(.minutes(30))) struct ImageServiceTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageServiceTests {
     @Test func `of one manifest too many the longest unused one begins anew`() async throws {
         let bench = try ImageServiceFixture()
         let images = (0...ImageService.incomingMax).map { ImageDigest(of: [UInt8($0)]) }

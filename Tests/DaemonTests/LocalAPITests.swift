@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Glibc
@@ -11,7 +12,7 @@ import Testing
 
 @testable import Daemon
 
-@Suite(.timeLimit(.minutes(30))) struct LocalAPITests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct LocalAPITests {
     /// Runs `body` with an empty data directory whose name has characters that are special in URLs.
     private static func withDirectory(_ body: (LocalAPI) async throws -> Void) async throws {
         let name = "A b%41#?ü:\(UInt32.random(in: 0...UInt32.max))"

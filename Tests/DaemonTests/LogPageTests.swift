@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import HummingbirdCore
 import Model
@@ -7,7 +8,7 @@ import Testing
 @testable import Daemon
 
 /// How requests for a log end when its node stops answering in the middle.
-@Suite(.timeLimit(.minutes(30))) struct LogPageTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct LogPageTests {
     private struct Gone: Error {}
 
     /// What a request is given when there is a first line, and then no answer.

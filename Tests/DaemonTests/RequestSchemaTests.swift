@@ -1,10 +1,11 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import NIOHTTP1
 import Testing
 
 /// The schemas of requests accept what the server accepts, and nothing else.
-@Suite(.timeLimit(.minutes(30))) struct RequestSchemaTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct RequestSchemaTests {
     /// Each row is `TEMPLATE | ACCEPTED | REFUSED`, with JSON values that replace the template's `%`.
     ///
     /// A line that begins with a method starts the rows of a route, and may give a body around them.

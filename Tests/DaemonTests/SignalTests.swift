@@ -1,9 +1,10 @@
+import TestSupport
 import Glibc
 import Testing
 
 @testable import Daemon
 
-@Suite(.serialized, .timeLimit(.minutes(30))) struct SignalTests {
+@Suite(.sharesCore, .serialized, .timeLimit(.minutes(30))) struct SignalTests {
     /// A daemon that was told to end in the moment in which it became ready went on for ever.
     @Test func `a signal that comes as soon as it is caught is not lost`() async throws {
         for _ in 0..<200 {

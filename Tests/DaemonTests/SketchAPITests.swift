@@ -1,3 +1,4 @@
+import TestSupport
 import AsyncHTTPClient
 import Cluster
 import ControlAPI
@@ -12,7 +13,7 @@ import TreeFixtures
 @testable import Daemon
 
 /// The node that takes a task in describes its large trees.
-@Suite(.timeLimit(.minutes(30))) struct SketchAPITests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct SketchAPITests {
     @Test(arguments: [TreeSketch.sizeBytesMin - 1, TreeSketch.sizeBytesMin])
     func `a large tree gets a sketch, which the API does not show`(sizeBytes: UInt64) async throws {
         let file = FileManager.default.temporaryDirectory.path + "/magpie-file-\(UUID())"

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import GRDB
 import Model
@@ -28,7 +29,7 @@ final class Told: @unchecked Sendable {
     var transactions: Int { lock.withLock { list.count } }
 }
 
-@Suite(.timeLimit(.minutes(30))) struct StoreTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct StoreTests {
     private func folder() throws -> String {
         let path =
             FileManager.default.temporaryDirectory.path + "/magpie-store-\(UUID().uuidString)"

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import NIOCore
 import NIOPosix
@@ -6,7 +7,7 @@ import Testing
 @testable import NodeIO
 
 /// Somebody listens on the wire between two nodes.
-@Suite(.timeLimit(.minutes(30)))
+@Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct StreamCaptureTests {
     @Test func `nothing of a frame can be read on the wire`() async throws {
         let (here, there) = (try await StreamPeer.open(), try await StreamPeer.open())

@@ -1,9 +1,10 @@
+import TestSupport
 import ControlAPI
 import NIOHTTP1
 import Testing
 
 /// The window of the task list.
-@Suite(.timeLimit(.minutes(30))) struct TaskListingTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct TaskListingTests {
     @Test func `a limit keeps the newest tasks in order, and counts the others`() async throws {
         try await TestAPI.run { api in
             for digit in 1...3 {

@@ -1,3 +1,4 @@
+import TestSupport
 import CNIOLinux
 import Foundation
 import Glibc
@@ -10,7 +11,7 @@ import Testing
 @testable import NodeIO
 
 /// Datagrams and frames between nodes that mean well, over real sockets on loopback.
-@Suite(.timeLimit(.minutes(30)))
+@Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct TransportTests {
     private static let ipv6: [UInt8] = Array(repeating: 0, count: 15) + [1]
 
@@ -152,8 +153,8 @@ struct TransportTests {
             let frame = StreamPeer.frame(of: here.id, [content])
             try await here.send(frame, to: there.address, of: there.id)
             #expect(await there.next()?.bytes == frame)
-            while try await here.outgoingCount() > 0 {}
-            while try await there.counts().all > 0 {}
+            try await eventually("it is closed here") { try await here.outgoingCount() == 0 }
+            try await eventually("it is closed there") { try await there.counts().all == 0 }
         }
         await here.close()
         await there.close()

@@ -1,3 +1,4 @@
+import TestSupport
 import Cluster
 import FileTrees
 import Model
@@ -8,7 +9,7 @@ import Testing
 @testable import Daemon
 
 /// Which holder a relayed blob is read from.
-@Suite(.timeLimit(.minutes(30))) struct TreeRelayTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct TreeRelayTests {
     @Test func `a holder is remembered until it fails, and then the next one is asked`()
         async throws
     {

@@ -1,10 +1,11 @@
+import TestSupport
 import Foundation
 import Glibc
 import SystemPackage
 import Testing
 
 /// The API over TCP with real daemons and clients: logins, roles, and every way to be refused.
-@Suite(.serialized, .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .timeLimit(.minutes(30)))
 struct APIAccessTests {
     /// A node with its API on TCP, and a user who may log in to it.
     private struct Stage {

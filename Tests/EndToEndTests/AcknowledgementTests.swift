@@ -1,16 +1,17 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// What an acknowledged submission is worth, and what is said when it is worth less.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct AcknowledgementTests {
     @Test func `a submission says on how many disks it is, and is there when its node is gone`()
         async throws
     {
-        try await TestCluster.run(of: 3) { cluster in
+        try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             let nodes = cluster.nodes
             for wanted in ["1", "2", "3", "majority"] {
                 #expect(try await submit(to: nodes[0], ack: wanted).notice.isEmpty, "\(wanted)")

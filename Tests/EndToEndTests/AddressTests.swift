@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Machines with several networks, of which one is the cluster's.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "network namespaces need root"),
     .timeLimit(.minutes(30)))
 struct AddressTests {

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// An array on real daemons that are killed and cut off while it runs.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
     .timeLimit(.minutes(30)))
 struct ArrayFaultTests {
@@ -18,7 +19,9 @@ struct ArrayFaultTests {
     {
         let network = try await TestNetwork.make(of: 3)
         do {
-            try await TestCluster.run(of: 3, network: network) { try await check($0, network) }
+            try await TestCluster.run(of: 3, options: TestCluster.shortLease, network: network) {
+                try await check($0, network)
+            }
         } catch {
             await network.remove()
             throw error

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Arrays as a user types them, through a node that runs nothing.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
     .timeLimit(.minutes(30)))
 struct ArrayTests {
     @Test func `arrays run, print, return files, stop and are retried`() async throws {

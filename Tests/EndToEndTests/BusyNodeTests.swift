@@ -1,3 +1,4 @@
+import TestSupport
 import AsyncHTTPClient
 import Foundation
 import Glibc
@@ -8,7 +9,9 @@ import Testing
 /// What keeps a node's lease while its tasks use the whole machine.
 ///
 /// These tests load nothing, so others can run beside them. `Scripts/trials/load` does load a machine.
-@Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(30)))
+@Suite(
+    .needsCore, .enabled(if: TestCluster.canRunContainers, "containers need root"),
+    .timeLimit(.minutes(30)))
 struct BusyNodeTests {
     @Test(.enabled(if: access("/dev/loop-control", W_OK) == 0, "this needs a loop device"))
     func `tasks keep running while all disks and logs hang for longer than a lease`() async throws {
@@ -17,7 +20,7 @@ struct BusyNodeTests {
             // The loop device goes with its last mount.
             defer { umount2(disk, Int32(MNT_DETACH)) }
             try await TestCluster.run(
-                of: 4, ownOptions: [0: ["--label", "first=yes"]],
+                of: 4, options: TestCluster.shortLease, ownOptions: [0: ["--label", "first=yes"]],
                 preparing: { try await move($0, to: disk) },
                 { try await freeze(disk, under: $0) })
         }

@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Glibc
@@ -7,7 +8,7 @@ import Testing
 /// Programs that clients start in tasks, and what clients type, by way of nodes that do and that do
 /// not run the task.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct CallTests {
@@ -131,7 +132,7 @@ struct CallTests {
     }
 
     @Test func `nothing of a program outlives its client or its daemons`() async throws {
-        try await TestCluster.run(of: 2, options: TestCluster.longLease) { cluster in
+        try await TestCluster.run(of: 2) { cluster in
             let id = try await sleeper(cluster)
             let seconds = Int.random(in: 100_000_000...999_999_999)
             let script = "setsid sleep \(seconds) & echo ready; sleep \(seconds)"

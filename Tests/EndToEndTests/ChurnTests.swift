@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Work goes on while daemons die and return.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ChurnTests {
@@ -12,7 +13,7 @@ struct ChurnTests {
     @Test func `two hundred tasks end exactly once while daemons are killed and restarted`()
         async throws
     {
-        try await TestCluster.run(of: 3) { cluster in
+        try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             let ids = try await submit(to: cluster.nodes[0], volume: cluster.shared.path)
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.addTask { try await churn(cluster) }

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import SystemPackage
@@ -5,7 +6,7 @@ import Testing
 
 /// The client as people and scripts use it, against nodes that did not run the task.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ClientCommandTests {
@@ -183,7 +184,7 @@ struct ClientCommandTests {
     }
 
     @Test func `who follows events hears the end, and stops when nobody reads`() async throws {
-        try await TestCluster.run(of: 1, options: TestCluster.longLease) { cluster in
+        try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
             let file = cluster.shared.appendingPathComponent("go").path
             let reply = try await node.client(
@@ -251,7 +252,7 @@ struct ClientCommandTests {
     @Test func `Ctrl-C is passed on, twice it cancels, and a lost daemon harms nothing`()
         async throws
     {
-        try await TestCluster.run(of: 2, options: TestCluster.longLease) { cluster in
+        try await TestCluster.run(of: 2) { cluster in
             let node = cluster.nodes[0]
             let errors = cluster.folder.appendingPathComponent("errors")
             let once = try await Program.watchClient(
@@ -314,7 +315,7 @@ struct ClientCommandTests {
     ]
 
     @Test func `who ends the client ends the task, whatever it is at`() async throws {
-        try await TestCluster.run(of: 2, options: TestCluster.longLease) { cluster in
+        try await TestCluster.run(of: 2) { cluster in
             let node = cluster.nodes[0]
             let errors = cluster.folder.appendingPathComponent("errors")
             for row in ClientCommandTests.farewells {
@@ -335,7 +336,7 @@ struct ClientCommandTests {
     }
 
     @Test func `a task whose node is lost runs again, unless it was told to end`() async throws {
-        try await TestCluster.run(of: 3) { cluster in
+        try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             for node in cluster.nodes.dropFirst() {
                 await node.stop()
                 try await node.start(["start", "--label", "away=1"])
@@ -401,8 +402,8 @@ struct ClientCommandTests {
     private func checkQueued(_ node: TestNode) async throws {
         let client = Program.path("client")
         let script =
-            "\(client) run --constraint nowhere=1 true & "
-            + "until [ -n \"$(\(client) list --state queued -o name)\" ]; do :; done; "
+            shellAwait + "\(client) run --constraint nowhere=1 true & "
+            + "await sh -c '\(client) list --state queued -o name | grep -q .'; "
             + "kill -TERM $!; wait $!"
         let result = try await Program.run(
             "/bin/sh", ["-c", script], environment: node.environment)

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Subprocess
@@ -6,7 +7,7 @@ import Testing
 
 /// What becomes of tasks whose client loses its node, or its terminal, at the wrong moment.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ClientLossTests {
@@ -33,8 +34,7 @@ struct ClientLossTests {
     }
 
     @Test func `who ends the client while its node restarts ends the task`() async throws {
-        // The task must outlive the restart, which can take longer than the lease of `local` on a busy machine.
-        try await TestCluster.run(of: 2, options: ["--profile", "lan"]) { cluster in
+        try await TestCluster.run(of: 2) { cluster in
             let node = cluster.nodes[0]
             let script = "trap 'exit 7' TERM; echo up; while :; do sleep 0.05; done"
             let end = try await Program.watchClient(

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// What the client writes, and what it does when it can't.
 @Suite(
-    .serialized, .enabled(if: TestCluster.canRunContainers, "containers need root"),
+    .sharesCore, .serialized, .enabled(if: TestCluster.canRunContainers, "containers need root"),
     .timeLimit(.minutes(30)))
 struct ClientOutputTests {
     /// Runs a script in which `client` is this package's, talking to `node`.

@@ -1,14 +1,15 @@
+import TestSupport
 import Foundation
 import Glibc
 import Testing
 
 /// A copied data directory runs on another port while the original lives: the younger daemon ends.
 @Suite(
-    .serialized, .timeLimit(.minutes(30)),
+    .sharesCore, .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "containers need root"))
 struct CloneTests {
     @Test func `a copy ends with an error, and the original does not notice`() async throws {
-        try await TestCluster.run(of: 3) { cluster in
+        try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             let beats = cluster.shared.appendingPathComponent("beats")
             let original = try await holder(of: try await startTask(in: cluster), cluster)
             try await eventually("the task runs") { tokens(beats).count > 10 }
@@ -44,7 +45,7 @@ struct CloneTests {
 
     @Test func `a copy that took over from a frozen original ends when that is back`() async throws
     {
-        try await TestCluster.run(of: 3) { cluster in
+        try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             try await eventually("all three vote") {
                 try await cluster.members(seenBy: cluster.nodes[0]).count { $0.voter } == 3
             }

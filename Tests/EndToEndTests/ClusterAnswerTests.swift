@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// `health`, `run`, `status` and `why` give the cluster's answer, through any node.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
     .timeLimit(.minutes(30)))
 struct ClusterAnswerTests {
     private func shell(at node: TestNode, in cluster: TestCluster) -> UserShell {
@@ -70,7 +71,7 @@ struct ClusterAnswerTests {
     }
 
     @Test func `the only backup is restored, and the advice brings it back to work`() async throws {
-        try await TestCluster.run(of: 3) { cluster in
+        try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             let node = cluster.nodes[1]
             let operatorShell = shell(at: node, in: cluster)
             try await operatorShell.run("await sh -c 'client health | grep \"3 of 3 voters\"'")

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Testing
 
@@ -5,7 +6,7 @@ import Testing
 ///
 /// The scripts in `Tests/Compatibility` do the work, since they must also run the released programs.
 @Suite(
-    .serialized,
+    .needsCore, .serialized,
     .enabled(
         if: FileManager.default.isExecutableFile(atPath: "/usr/bin/jq"),
         "the compatibility tests need jq"), .timeLimit(.minutes(30)))

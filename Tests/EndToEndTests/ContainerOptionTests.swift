@@ -1,10 +1,11 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Testing
 
 /// Options of tasks, signals and measurements, by way of nodes that do not run the task.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ContainerOptionTests {

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import SystemPackage
@@ -5,7 +6,7 @@ import Testing
 
 /// How daemons begin and end, and what they say when they can't.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct DaemonLifeTests {
@@ -66,7 +67,7 @@ struct DaemonLifeTests {
                     words: "another cluster than the token",
                     arguments: [
                         "join", node.address, "--token", token, "--data-dir",
-                        other.dataDirectory.path, "--bind", other.address, "--profile", "local",
+                        other.dataDirectory.path, "--bind", other.address,
                     ]))
             try await other.purge()
             #expect(try await node.client("nodes", "-o", "name").output == "node1\n")
@@ -81,7 +82,6 @@ struct DaemonLifeTests {
     private static func usual(_ folder: String, _ name: String) -> [String] {
         [
             "--data-dir", "\(folder)/\(name)", "--bind", LoopbackAddresses.draw(1)[0],
-            "--profile", "local",
         ]
     }
 
@@ -145,7 +145,7 @@ struct DaemonLifeTests {
     }
 
     @Test func `a daemon comes back as itself, and its tasks do not notice`() async throws {
-        try await TestCluster.run(of: 2, options: TestCluster.longLease) { cluster in
+        try await TestCluster.run(of: 2) { cluster in
             let first = cluster.nodes[0]
             let file = cluster.shared.appendingPathComponent("go").path
             let reply = try await first.client(

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Subprocess
@@ -66,7 +67,9 @@ final class DashboardPage: Sendable {
             })
         let result = try? await Subprocess.run(
             .path(FilePath(DashboardPage.node)),
-            arguments: [Checkout.path("Tests/Scenarios/Dashboard/watch.mjs"), Program.path("client").string],
+            arguments: [
+                Checkout.path("Tests/Scenarios/Dashboard/watch.mjs"), Program.path("client").string,
+            ],
             environment: .inherit.updating(overrides), input: .none, output: .sequence,
             error: .fileDescriptor(.standardError, closeAfterSpawningProcess: false)
         ) { execution in

@@ -1,8 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// The dashboard in headless Chromium, against real daemons.
 @Suite(
+    .sharesCore,
     .enabled(if: TestCluster.canRunContainers, "needs root: THE DASHBOARD WAS NOT TESTED"),
     .enabled(
         if: DashboardPage.isAvailable, "needs chromium and node: THE DASHBOARD WAS NOT TESTED"),
@@ -11,7 +13,9 @@ struct DashboardTests {
     @Test func `the page shows the cluster, acts on it, and says when it is stale`() async throws {
         let api = LoopbackAddresses.draw(1)[0]
         let options = [0: ["--api", api], 1: ["--label", "node=node2"]]
-        try await TestCluster.run(of: 2, options: ["--allow-host-network"], ownOptions: options) {
+        try await TestCluster.run(
+            of: 2, options: TestCluster.shortLease + ["--allow-host-network"], ownOptions: options
+        ) {
             cluster in
             let node = cluster.nodes[0]
             let settings = [

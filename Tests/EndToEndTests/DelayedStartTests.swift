@@ -1,8 +1,9 @@
+import TestSupport
 import Testing
 
 /// `run --at` as a user types it.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
     .timeLimit(.minutes(30)))
 struct DelayedStartTests {
     @Test func `tasks wait for their start time`() async throws {

@@ -1,8 +1,9 @@
+import TestSupport
 import Testing
 
 /// Dependencies as a user types them.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
     .timeLimit(.minutes(30)))
 struct DependencyTests {
     @Test func `tasks wait for their parents and get their files`() async throws {

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import GRDB
 import Glibc
@@ -6,7 +7,7 @@ import Testing
 
 /// Disks that are full, and files that are not what was written.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
     .timeLimit(.minutes(30)))
 struct DiskTests {
@@ -16,7 +17,7 @@ struct DiskTests {
         let mount = MountPoint()
         defer { mount.remove() }
         try await TestCluster.run(
-            of: 1,
+            of: 1, options: TestCluster.shortLease,
             preparing: { try mount.make(at: $0.nodes[0].dataDirectory, megabytes: 160) },
             afterwards: { mount.remove() }
         ) { try await checkFullDisk($0, mount) }

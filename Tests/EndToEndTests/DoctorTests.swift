@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import SystemPackage
 import Testing
 
 /// What an operator has to look at a machine, and to run a node under systemd.
-@Suite(.timeLimit(.minutes(30))) struct OperatorTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct OperatorTests {
     private static let analyzer = "/usr/bin/systemd-analyze"
 
     /// Where the sources are.

@@ -1,16 +1,17 @@
+import TestSupport
 import Foundation
 import SystemPackage
 import Testing
 
 /// A node is shut out for good: what it ran runs elsewhere, once, and its key opens nothing.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct EvictionTests {
     @Test func `tasks of an evicted node run elsewhere once, and it can't come back`() async throws
     {
-        try await TestCluster.run(of: 4) { cluster in
+        try await TestCluster.run(of: 4, options: TestCluster.shortLease) { cluster in
             try await eventually("three vote") {
                 try await cluster.members(seenBy: cluster.nodes[0]).count { $0.voter } == 3
             }
@@ -46,7 +47,7 @@ struct EvictionTests {
     }
 
     @Test func `what makes no sense is refused, and any voter can be evicted`() async throws {
-        try await TestCluster.run(of: 4) { cluster in
+        try await TestCluster.run(of: 4, options: TestCluster.shortLease) { cluster in
             let asker = cluster.nodes[0]
             try await eventually("three vote") {
                 try await cluster.members(seenBy: asker).count { $0.voter } == 3
@@ -161,7 +162,8 @@ struct EvictionTests {
 
         // Its disk from before, which knows nothing of it: it is told where it is.
         let ghost = TestNode(
-            name: "ghost", address: LoopbackAddresses.draw(1)[0], dataDirectory: copy, options: [],
+            name: "ghost", address: LoopbackAddresses.draw(1)[0], dataDirectory: copy,
+            options: TestCluster.shortLease,
             entrance: [])
         try await ghost.start(["start"])
         try await eventually("it is told that it is shut out") {

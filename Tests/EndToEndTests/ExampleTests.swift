@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// The examples that need nothing but a cluster; `Scripts/trials/snakemake` runs the other.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ExampleTests {
     @Test func `the sweep and the pipeline give their results`() async throws {

@@ -1,10 +1,11 @@
+import TestSupport
 import Foundation
 import Glibc
 import Testing
 
 /// A task that is run again elsewhere does not run any more where it was, whatever happened there.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
     .timeLimit(.minutes(30)))
 struct FencingTests {
@@ -22,7 +23,8 @@ struct FencingTests {
     func `two copies of a task never run at once`(blow: Blow) async throws {
         let network = try await TestNetwork.make(of: 3)
         do {
-            try await TestCluster.run(of: 3, network: network) { cluster in
+            try await TestCluster.run(of: 3, options: TestCluster.shortLease, network: network) {
+                cluster in
                 try await check(blow, cluster, network)
             }
         } catch {

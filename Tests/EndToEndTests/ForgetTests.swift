@@ -1,16 +1,17 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// A task that waits for its node is freed by a person alone, once the lock knows the node's end.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ForgetTests {
     @Test func `forgetting is refused while the node may live, and frees what waits for it`()
         async throws
     {
-        try await TestCluster.run(of: 3) { cluster in
+        try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             try await eventually("all three vote") {
                 try await cluster.members(seenBy: cluster.nodes[0]).count { $0.voter } == 3
             }

@@ -1,10 +1,11 @@
+import TestSupport
 import Foundation
 import Glibc
 import Testing
 
 /// `client forward` and `client run -p`, with real sockets at both ends.
 @Suite(
-    .serialized, .timeLimit(.minutes(30)),
+    .sharesCore, .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"))
 struct ForwardTests {
     private static let python = "/usr/bin/python3"

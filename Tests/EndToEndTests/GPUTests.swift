@@ -1,8 +1,11 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// GPUs through real daemons; `/dev/zero` and `/dev/full` stand in for them.
-@Suite(.timeLimit(.minutes(30)), .enabled(if: TestCluster.canRunContainers, "containers need root"))
+@Suite(
+    .sharesCore, .timeLimit(.minutes(30)),
+    .enabled(if: TestCluster.canRunContainers, "containers need root"))
 struct GPUTests {
     /// Writes a spec as Windows would; the GPUs get their indices in this order.
     private func writeSpec(_ gpus: [String], in folder: URL) throws {

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// `client list` and `client status` at a terminal and in a pipe, against a real daemon.
 @Suite(
-    .serialized, .enabled(if: TestCluster.canRunContainers, "containers need root"),
+    .sharesCore, .serialized, .enabled(if: TestCluster.canRunContainers, "containers need root"),
     .timeLimit(.minutes(30)))
 struct HistoryTests {
     /// The lines that a client command shows on a terminal of 70 columns.

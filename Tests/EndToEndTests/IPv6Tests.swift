@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Nodes that speak IPv6, and nodes that speak both.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct IPv6Tests {

@@ -1,10 +1,11 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Testing
 
 /// Images that are brought to one node, and run on all.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ImageTests {

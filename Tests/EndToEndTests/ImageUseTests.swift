@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Images as users meet them: pulled by `run`, faulty, or lost with a node.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ImageUseTests {
@@ -76,7 +77,7 @@ struct ImageUseTests {
     }
 
     @Test func `an import survives the loss of its node at once`() async throws {
-        try await TestCluster.run(of: 3) { cluster in
+        try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             let (other, origin) = (cluster.nodes[0], cluster.nodes[2])
             let layout = try await layout(cluster, saying: "kept")
             let imported = try await origin.client("image", "import", layout.path, "box")
@@ -90,7 +91,7 @@ struct ImageUseTests {
     @Test func `an import says when it has one copy, and why names the image once that is lost`()
         async throws
     {
-        try await TestCluster.run(of: 2) { cluster in
+        try await TestCluster.run(of: 2, options: TestCluster.shortLease) { cluster in
             let (other, origin) = (cluster.nodes[0], cluster.nodes[1])
             // The other node learns the name, but its store can take nothing in.
             let work = other.dataDirectory.appendingPathComponent("images/work")

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import SystemPackage
 import Testing
 
 /// Installing from a clone; the Debian package has its own test, `Scripts/package-test`.
-@Suite(.timeLimit(.minutes(30))) struct InstallTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct InstallTests {
     @Test(arguments: ["daemon", "client", "magpie-launch", "magpie-guard"])
     func `an installed program loads no library of Swift's or C++'s`(name: String) async throws {
         let result = try await Program.run("/usr/bin/ldd", [Program.path(name).string])

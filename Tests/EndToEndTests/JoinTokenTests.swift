@@ -1,10 +1,11 @@
+import TestSupport
 import Foundation
 import SystemPackage
 import Testing
 
 /// Tokens with real daemons: for so many machines, and taken back.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct JoinTokenTests {
@@ -24,7 +25,7 @@ struct JoinTokenTests {
             [
                 "30", Program.path("daemon").string, "join", seed.address, "--token", token,
                 "--data-dir", cluster.folder.appendingPathComponent("refused").path, "--bind",
-                LoopbackAddresses.draw(1)[0], "--profile", "local", "--no-tasks",
+                LoopbackAddresses.draw(1)[0], "--no-tasks",
             ])
     }
 

@@ -1,15 +1,15 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// A node's key is renewed while it works; the old one is worth nothing.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct KeyRotationTests {
     @Test func `a node renews its key while its tasks run, and restarts under it`() async throws {
-        // Leases of 20 s: the task goes on however slow the machine starts the node again.
-        try await TestCluster.run(of: 3, options: ["--profile", "lan"]) { cluster in
+        try await TestCluster.run(of: 3) { cluster in
             try await eventually("all three vote") {
                 try await cluster.members(seenBy: cluster.nodes[0]).count { $0.voter } == 3
             }

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// What programs find in the ranks of a task; the command lines are in `Tests/Scenarios/Ranks`.
 @Suite(
-    .serialized, .timeLimit(.minutes(30)),
+    .sharesCore, .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "network namespaces need root"))
 struct LauncherTests {
     private let folder = FileManager.default.temporaryDirectory
@@ -82,9 +83,8 @@ struct LauncherTests {
         try FileManager.default.createDirectory(at: shared, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: folder) }
         let user = isRootless ? try TestUser(.alone, in: folder) : nil
-        // The longer leases outlast a restart on a loaded machine.
         let options = [
-            "--allow-host-network", "--shared-dir", shared.path, "--cpus", "4", "--profile", "lan",
+            "--allow-host-network", "--shared-dir", shared.path, "--cpus", "4",
         ]
         let socket = ["--user-group", "0", "--user-socket", "\(folder.path)/users.sock"]
         let network = try await TestNetwork.make(of: count)
@@ -113,7 +113,8 @@ struct LauncherTests {
         environment["XDG_CACHE_HOME"] = "\(folder.path)/cache"
         let result = try await Program.run(
             "/usr/bin/env",
-            ["-C", "\(folder.path)/shared", Checkout.path("Tests/Scenarios/Ranks/\(script)")] + words,
+            ["-C", "\(folder.path)/shared", Checkout.path("Tests/Scenarios/Ranks/\(script)")]
+                + words,
             environment: environment)
         try #require(result.code == 0, "\(words): \(result.output)\(result.errors)")
         return result.output

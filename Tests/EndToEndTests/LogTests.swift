@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Output of tasks as users read it: parts of it, with times, and when its node is gone.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct LogTests {
@@ -84,7 +85,7 @@ struct LogTests {
     }
 
     @Test func `the last output outlives its node`() async throws {
-        try await TestCluster.run(of: 3) { cluster in
+        try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             // It never ends, so its log is not stored, and the copies are all that is left.
             let id = try await submit(
                 "echo first; echo bad >&2; echo last; exec sleep 600", ["--restart", "never"],

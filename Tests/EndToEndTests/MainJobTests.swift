@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Testing
 
@@ -5,7 +6,7 @@ import Testing
 ///
 /// Needs root; elsewhere it is skipped, and says so.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct MainJobTests {
@@ -29,7 +30,7 @@ struct MainJobTests {
     }
 
     @Test func `tasks of a node that dies are finished by the others`() async throws {
-        try await TestCluster.run(of: 3) { cluster in
+        try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             let first = cluster.nodes[0]
             var ids: [String] = []
             // Who takes a task is chance: there are more until the last node has one.
@@ -136,7 +137,7 @@ struct MainJobTests {
     }
 
     @Test func `a daemon that restarts takes its running tasks over`() async throws {
-        try await TestCluster.run(of: 1, options: TestCluster.longLease) { cluster in
+        try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
             let file = cluster.shared.appendingPathComponent("go").path
             let reply = try await node.client(

@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Glibc
@@ -6,12 +7,11 @@ import Testing
 
 /// What an operator sees of `nodes drain`, `nodes resume` and `health`.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct MaintenanceTests {
     @Test func `a drain outlasts its client and its daemon, and health follows it`() async throws {
-        // The task must outlive the restart, which a lease of a few seconds does not ensure.
-        try await TestCluster.run(of: 1, options: ["--profile", "lan"]) { cluster in
+        try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
             func expect(_ arguments: String..., code: Int32, _ text: String) async throws {
                 let result = try await node.client(arguments)
@@ -59,7 +59,7 @@ struct MaintenanceTests {
     @Test func `a drain names a task whose checkpoint cannot be stored, and leaves it running`()
         async throws
     {
-        try await TestCluster.run(of: 2, options: ["--profile", "lan"]) { cluster in
+        try await TestCluster.run(of: 2) { cluster in
             let shell = UserShell(
                 folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[0])
             let id = try await shell.run(

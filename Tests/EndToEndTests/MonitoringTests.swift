@@ -1,10 +1,11 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Model
 import Testing
 
 /// Metrics, the alert rules and the dashboard that read them, and the JSON log.
-@Suite(.timeLimit(.minutes(30))) struct MonitoringTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct MonitoringTests {
     private static let rules = Checkout.path("Packaging/Monitoring/alerts.yml")
     private static let dashboard = Checkout.path("Packaging/Monitoring/grafana-dashboard.json")
 

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// One task's mistake hurts only that task, on a node with a small disk and little memory.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .needsCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
     .timeLimit(.minutes(30)))
 struct NeighbourTests {
     private func onSmallNode(

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Gossip
 import GossipFixtures
@@ -7,7 +8,7 @@ import Testing
 
 /// Real daemons with a long past: views of many frames, and many rows.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .needsCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct OldClusterTests {
     private let visitorCount = 10_000

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Testing
 
@@ -5,7 +6,7 @@ import Testing
 ///
 /// The commands and their expected output come from the page. A command that the page gains is
 /// played too, or fails the test.
-@Suite(.timeLimit(.minutes(30))) struct OperatorDayTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct OperatorDayTests {
     /// Gives a daemon a session of its own, as systemd does, so that it does not share one
     /// scheduling group with the browser.
     ///
@@ -25,12 +26,14 @@ import Testing
         try #require(
             ConsoleStep.all(in: check + service + replace).count
                 == page.matches(of: /\n\s*\$\s/).count, "a command of the page would not run")
-        try await TestCluster.run(of: 5, entrance: Self.session) { cluster in
+        try await TestCluster.run(of: 5, options: TestCluster.shortLease, entrance: Self.session) {
+            cluster in
             let load = ArrayLoad(in: cluster.shared, through: cluster.nodes[0])
             let spare = TestNode(
                 name: "node6", address: LoopbackAddresses.draw(1)[0],
                 dataDirectory: cluster.folder.appendingPathComponent("node6"),
-                options: ["--allow-volume", cluster.shared.path], entrance: Self.session)
+                options: TestCluster.shortLease + ["--allow-volume", cluster.shared.path],
+                entrance: Self.session)
             let playing = await Result {
                 try await DashboardPage.open(on: cluster.nodes[0]) { dashboard in
                     var day = Day(cluster, spare: spare, load: load, dashboard: dashboard)
@@ -183,16 +186,15 @@ private struct Day {
             && sentences.allSatisfy { plain(reading.health).contains(plain($0)) }
     }
 
-    /// Like `eventually`, but polls gently, and a failure shows what was seen last.
+    /// Like `eventually`, but a failure shows what was seen last.
     private func settle<Seen>(
         _ what: String, _ look: () async throws -> (Seen, isRight: Bool)
     ) async throws {
-        let end = ContinuousClock.now + patience
-        while case let (seen, false) = try await look() {
-            guard .now < end else {
-                throw NeverHappened(description: "never: \(what); saw \(seen)")
-            }
-            try await Task.sleep(for: .milliseconds(150))
+        var seen: Seen?
+        try await eventually("\(what); saw \(String(describing: seen))") {
+            let result = try await look()
+            seen = result.0
+            return result.isRight
         }
     }
 }

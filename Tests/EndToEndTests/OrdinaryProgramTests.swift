@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// What works on the host works under `client run`, with no options.
 @Suite(
-    .serialized,
+    .needsCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct OrdinaryProgramTests {

@@ -1,10 +1,11 @@
+import TestSupport
 import Foundation
 import Glibc
 import Testing
 
 /// Nodes of somebody who is not root: what they do, what they refuse, and that their leases hold.
 @Suite(
-    .serialized, .timeLimit(.minutes(30)),
+    .sharesCore, .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
 struct OrdinaryUserTests {
     @Test(arguments: TestUser.Kind.allCases)
@@ -106,7 +107,7 @@ struct OrdinaryUserTests {
 
     @Test(arguments: TestUser.Kind.allCases)
     func `tasks outlive their daemon, which finds them again`(kind: TestUser.Kind) async throws {
-        try await run(kind, options: TestCluster.longLease) { cluster, _ in
+        try await run(kind) { cluster, _ in
             let node = cluster.nodes[0]
             let id = try await submit(["sleep", "1000"], to: node)
             try await waitUntilRunning(id, cluster)
@@ -130,7 +131,7 @@ struct OrdinaryUserTests {
     func `without its daemon no task of an ordinary user outlives the lease`(blow: Blow)
         async throws
     {
-        try await run(.withOthers) { cluster, user in
+        try await run(.withOthers, options: TestCluster.shortLease) { cluster, user in
             let node = cluster.nodes[0]
             let nap = "\(user.id)"
             // One that ignores signals, and one that runs as another user.

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import SystemPackage
@@ -7,7 +8,7 @@ import Testing
 ///
 /// Nothing leaves that namespace. The rule for link-local addresses is read from the routing table.
 @Suite(
-    .serialized, .timeLimit(.minutes(30)),
+    .sharesCore, .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "network namespaces need root"),
     .enabled(
         if: ["/usr/bin/slirp4netns", "/usr/sbin/dnsmasq", "/usr/bin/curl", "/dev/net/tun"]

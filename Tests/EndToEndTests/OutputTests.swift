@@ -1,8 +1,9 @@
+import TestSupport
 import Testing
 
 /// No output is lost in silence between arrays, their retries and their dependents.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
     .timeLimit(.minutes(30)))
 struct OutputTests {
     @Test func `outputs are kept through retries and clashes, or their loss is reported`()

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// When tasks are run again, what is kept of that, and what a cut-off node says.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
     .timeLimit(.minutes(30)))
 struct PolicyTests {
@@ -70,7 +71,8 @@ struct PolicyTests {
     {
         let network = try await TestNetwork.make(of: 3)
         do {
-            try await TestCluster.run(of: 3, network: network) { cluster in
+            try await TestCluster.run(of: 3, options: TestCluster.shortLease, network: network) {
+                cluster in
                 try await checkMinority(cluster, network)
             }
         } catch {

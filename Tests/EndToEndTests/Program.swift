@@ -91,24 +91,3 @@ extension TerminationStatus {
         }
     }
 }
-
-/// A condition did not come true in time.
-struct NeverHappened: Error, CustomStringConvertible {
-    let description: String
-}
-
-/// How long a test waits for a condition; it only ends a test that fails, however slow the machine is.
-let patience: Duration = .seconds(300)
-
-/// Waits until a condition holds.
-func eventually(
-    _ what: String, within limit: Duration = patience,
-    _ condition: () async throws -> Bool
-) async throws {
-    let clock = ContinuousClock()
-    let end = clock.now + limit
-    while try await !condition() {
-        guard clock.now < end else { throw NeverHappened(description: "never: \(what)") }
-        try await Task.sleep(for: .milliseconds(30))
-    }
-}

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Tasks on several nodes as the client shows them, with real daemons.
 @Suite(
-    .serialized, .timeLimit(.minutes(30)),
+    .sharesCore, .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"))
 struct RankClientTests {
     private static let prelude = #"""
@@ -13,7 +14,7 @@ struct RankClientTests {
 
     @Test func `ranks look like one task to every command`() async throws {
         let api = LoopbackAddresses.draw(1)[0]
-        let options = ["--allow-host-network", "--profile", "lan"]
+        let options = ["--allow-host-network"]
         try await TestCluster.run(of: 3, options: options, ownOptions: [0: ["--api", api]]) {
             cluster in
             let observer = shell("observer", in: cluster)
@@ -42,7 +43,8 @@ struct RankClientTests {
         async throws
     {
         try await TestCluster.run(
-            of: 4, options: ["--allow-host-network"], ownOptions: [0: ["--no-tasks"]]
+            of: 4, options: TestCluster.shortLease + ["--allow-host-network"],
+            ownOptions: [0: ["--no-tasks"]]
         ) { cluster in
             let shell = shell("user", in: cluster)
             try await eventually("the lock has three voters") {

@@ -1,13 +1,14 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// A cluster that has lost most of its voters goes on once a person has said so.
 @Suite(
-    .serialized, .timeLimit(.minutes(30)),
+    .sharesCore, .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "containers need root"))
 struct RecoverLockTests {
     @Test func `the lock is begun anew when its majority is lost, and not before`() async throws {
-        try await TestCluster.run(of: 3) { cluster in
+        try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             let last = cluster.nodes[0]
             try await eventually("all three vote") { try await voters(in: cluster) == 3 }
             let early = try await recover(last)

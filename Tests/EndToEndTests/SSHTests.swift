@@ -1,8 +1,11 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// The client reaches real daemons through real ssh, and outlives its node.
-@Suite(.timeLimit(.minutes(30)), .enabled(if: TestSSH.obstacle == nil, "\(TestSSH.obstacle ?? "")"))
+@Suite(
+    .sharesCore, .timeLimit(.minutes(30)),
+    .enabled(if: TestSSH.obstacle == nil, "\(TestSSH.obstacle ?? "")"))
 struct SSHTests {
     @Test func `one session of ssh carries the whole API, as the user there`() async throws {
         try await TestSSH.run { lab in

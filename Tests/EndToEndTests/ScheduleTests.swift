@@ -1,16 +1,17 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Schedules as a user types them.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
     .timeLimit(.minutes(30)))
 struct ScheduleTests {
     @Test func `a schedule is managed through any node, and outlives the one that took it`()
         async throws
     {
         try await TestCluster.run(
-            of: 3,
+            of: 3, options: TestCluster.shortLease,
             preparing: { cluster in
                 for node in cluster.nodes { await node.set("TZDIR", to: cluster.shared.path) }
             }

@@ -1,8 +1,9 @@
+import TestSupport
 import Foundation
 import Testing
 
-/// The functions in `Scripts/lib/common.sh` on which building and testing rest.
-@Suite(.timeLimit(.minutes(30))) struct ScriptTests {
+/// The functions in `Scripts/lib` on which building and testing rest.
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ScriptTests {
     @Test func `the precompiled headers are renewed when a system header changes, and only then`()
         async throws
     {
@@ -14,12 +15,12 @@ import Testing
             precompiled=$PWD/standard-headers.pch
             for edition in 1 22; do
                 printf '#include_next <algorithm>\\n#define EDITION %s\\n' "$edition" >include/algorithm
-                precompile_headers
+                precompile_headers "$precompiled" -O2
                 echo "static_assert(EDITION == $edition);" | "$(toolchain)/clang" -x c++ -std=c++17 \\
                     -O2 -fPIC -fblocks -include-pch "$precompiled" -fsyntax-only -
             done
             touch -d @1 "$precompiled"
-            precompile_headers
+            precompile_headers "$precompiled" -O2
             stat -c %Y "$precompiled"
             """)
         #expect(result.code == 0 && result.output == "1\n", "\(result)")
@@ -69,6 +70,23 @@ import Testing
         #expect(result.code == 1 && result.output.contains(list), "\(result)")
         #expect(result.output.contains("  FAILED 8\n  and 1 more\n== failed phases\n"))
         #expect(result.output.contains("issue at 2") && result.output.contains("exit code 4"))
+    }
+
+    @Test func `a build shows how far it is, and keeps the compiler's messages`() async throws {
+        // Each line takes 15 seconds of the shell's clock, and makes an object file.
+        let result = try await run(
+            """
+            printf '  "C.%s-linux.exe":\\n tool\\n inputs: [%s]\\n' other '"/z.c.o"' \\
+                daemon "$(printf '"%s.swift.o",' "$PWD"/{A,B,C})" >plan
+            read() {
+                builtin read "$@" || return
+                [ "$2" != -t ] || { SECONDS=$((SECONDS + 15)) && touch "${piece##* }.o"; }
+            }
+            printf '%s\\n' 'Building for production' '[1/900] Compiling Model A.swift' 'error: no' |
+                show_progress plan daemon | sed 's/.* s  *//'
+            """)
+        let expected = "0 %  compiling\n33 %  compiled Model\nerror: no\n33 %  compiled Model\n"
+        #expect(result.output == expected, "\(result)")
     }
 
     @Test func `a failed build ends the script`() async throws {

@@ -1,21 +1,27 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// The unit's command with `/etc/default/magpie`, in a mount namespace that has its own `/var/lib`.
-@Suite(.timeLimit(.minutes(30)), .enabled(if: TestCluster.canRunContainers, "mounts need root"))
+@Suite(
+    .sharesCore, .timeLimit(.minutes(30)),
+    .enabled(if: TestCluster.canRunContainers, "mounts need root"))
 struct ServiceTests {
     /// Defines `service`, which starts the unit's command as systemd would, and `stop`.
     private static let prelude = #"""
         mount -t tmpfs tmpfs /etc/default; mount -t tmpfs tmpfs /var/lib; cd /var/lib; mkdir magpie
         command=$(sed -n 's|^ExecStart=/usr/bin/||p' "$UNIT")
-        export MAGPIE_NO_TASKS=true MAGPIE_BIND=$ADDRESS MAGPIE_PROFILE=local
+        export MAGPIE_NO_TASKS=true MAGPIE_BIND=$ADDRESS
         trap '[ -z "$pid" ] || kill $pid 2>&-' EXIT
         service() {
             : >log
             (set -a; . /etc/default/magpie; STATE_DIRECTORY=/var/lib/magpie; exec $command) >log 2>&1 &
             pid=$!
-            until grep -q '^ready' log; do kill -0 $pid 2>&- || { pid=; return 1; }; sleep 0.05; done
+            await is_ready_or_gone
+            grep -q '^ready' log || { pid=; return 1; }
         }
+        is_ready_or_gone() { grep -q '^ready' log || ! kill -0 $pid 2>&-; }
+        \#(shellAwait)
         stop() { kill $pid; wait $pid; pid=; }
         reach() { client list >/dev/null; daemon token list >/dev/null; }
 

@@ -1,8 +1,9 @@
+import TestSupport
 import SystemPackage
 import Testing
 
 /// `isOn` reads one constant: `MutationFlag` defines it weakly as false, and `Mutations` as true.
-@Suite(.timeLimit(.minutes(30))) struct ShippedBuildTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ShippedBuildTests {
     @Test(arguments: [("daemon", "00"), ("simulate", "01")])
     func `only the simulator is linked with mutation switches`(program: String, byte: String)
         async throws

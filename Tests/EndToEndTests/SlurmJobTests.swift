@@ -1,10 +1,11 @@
+import TestSupport
 import Foundation
 import Glibc
 import Testing
 
 /// A Unix user runs job scripts through Slurm's commands, on real daemons that share a folder.
 @Suite(
-    .timeLimit(.minutes(30)),
+    .sharesCore, .timeLimit(.minutes(30)),
     .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
 struct SlurmJobTests {
     private let user = UInt32.random(in: 300_000_000..<400_000_000)

@@ -1,8 +1,11 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// An admin limits a submitter on one node, and the other keeps to it.
-@Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(30)))
+@Suite(
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers need root"),
+    .timeLimit(.minutes(30)))
 struct SubmitterLimitTests {
     @Test func `limits hold tasks back, refuse submissions, and outlast a restart`() async throws {
         try await TestCluster.run(of: 2, ownOptions: [0: ["--no-tasks"], 1: ["--cpus", "4"]]) {

@@ -1,9 +1,12 @@
+import TestSupport
 import Foundation
 import Glibc
 import Testing
 
 /// Tasks use the cluster, and jobs run steps; the command lines are in `Tests/Scenarios/Slurm/checks`.
-@Suite(.timeLimit(.minutes(30)), .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
+@Suite(
+    .sharesCore, .timeLimit(.minutes(30)),
+    .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
 struct TaskClientTests {
     private let alice = UInt32.random(in: 300_000_000..<400_000_000)
     private let top = "/tmp/magpie-client-\(UUID().uuidString.prefix(8))"
@@ -50,7 +53,7 @@ struct TaskClientTests {
             "--resource", "matlab=1",
         ]
         try await TestCluster.run(
-            of: 2, options: ["--shared-dir", "\(top)/home", "--cpus", "4"] + TestCluster.longLease,
+            of: 2, options: ["--shared-dir", "\(top)/home", "--cpus", "4"],
             ownOptions: [0: first, 1: ["--allow-host-network"]]
         ) { try await body($0.nodes[0]) }
     }
@@ -63,7 +66,8 @@ struct TaskClientTests {
         ]) { $1 }
         for name in names {
             let result = try await Program.run(
-                "/usr/bin/env", ["-C", "\(top)/home", Checkout.path("Tests/Scenarios/Slurm/checks"), name],
+                "/usr/bin/env",
+                ["-C", "\(top)/home", Checkout.path("Tests/Scenarios/Slurm/checks"), name],
                 environment: environment)
             try #require(result.code == 0, "\(name): \(result.output)\(result.errors)")
         }

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Commands that are given a task's name in place of its ID.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct TaskNameTests {
     @Test func `every command takes a name, and none changes a task by an ambiguous one`()

@@ -1,10 +1,11 @@
+import TestSupport
 import Foundation
 import Glibc
 import Testing
 
 /// Two Unix users share a cluster of real daemons through the user socket.
 @Suite(
-    .timeLimit(.minutes(30)),
+    .needsCore, .timeLimit(.minutes(30)),
     .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
 struct TeamTests {
     /// A user without a name, whom the nodes know by number.
@@ -46,7 +47,7 @@ struct TeamTests {
         let group = "\(UInt32.random(in: 200_000_000..<300_000_000))"
         let sockets = (0..<2).map { "/tmp/magpie-users-\(group)-\($0).sock" }
         let options = sockets.map {
-            ["--user-group", group, "--user-socket", $0, "--profile", "lan"]
+            ["--user-group", group, "--user-socket", $0]
         }
         let alice = Member(groups: ["--regid", group, "--clear-groups"], socket: sockets[0])
         let bob = Member(

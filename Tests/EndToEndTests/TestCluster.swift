@@ -1,16 +1,17 @@
+import TestSupport
 import Foundation
 import Glibc
 import Runner
 
-/// A cluster of real daemons on loopback, removed without a trace when the test ends.
+/// A cluster of real daemons on loopback, with the default profile, removed when the test ends.
 struct TestCluster: Sendable {
     let nodes: [TestNode]
     let folder: URL
 
     /// Whether this machine can run containers for tests: root is needed.
     static let canRunContainers = geteuid() == 0
-    /// The options of a cluster whose tasks must outlast a daemon's restart on a busy machine.
-    static let longLease = ["--profile", "lan"]
+    /// The options of a test that waits for a lost node, or for longer than a lease.
+    static let shortLease = ["--profile", "local"]
 
     /// Runs `body` on a fresh cluster of `count` nodes, then removes all of it.
     ///
@@ -24,6 +25,7 @@ struct TestCluster: Sendable {
         afterwards cleanUp: @escaping @Sendable () -> Void = {},
         _ body: (TestCluster) async throws -> Void
     ) async throws {
+        let logs = try KeptLogs.begin()
         let folder = FileManager.default.temporaryDirectory
             .appendingPathComponent("magpie-test-\(UUID().uuidString.prefix(8))")
         try FileManager.default.createDirectory(
@@ -47,11 +49,10 @@ struct TestCluster: Sendable {
             try await cluster.form()
             try await body(cluster)
         } catch {
-            await cluster.showLogs()
-            try? await cluster.remove(cleanUp)
+            try? await cluster.remove(keeping: logs, cleanUp)
             throw error
         }
-        try await cluster.remove(cleanUp)
+        try await cluster.remove(keeping: logs, cleanUp)
     }
 
     /// The folder that tasks may mount.
@@ -94,17 +95,9 @@ struct TestCluster: Sendable {
         return try JSONDecoder().decode([TaskLine].self, from: Data(reply.output.utf8))
     }
 
-    /// The end of each daemon's log, for a failing test.
-    private func showLogs() async {
-        for node in nodes {
-            let path = node.dataDirectory.path + ".log"
-            guard let text = try? String(contentsOfFile: path, encoding: .utf8) else { continue }
-            print("--- \(node.name)\n\(text.suffix(4_000))")
-        }
-    }
-
-    private func remove(_ cleanUp: () -> Void) async throws {
+    private func remove(keeping logs: KeptLogs, _ cleanUp: () -> Void) async throws {
         for node in nodes { await node.stop() }
+        logs.copy(from: folder)
         // In a task of its own, so that a test that ran out of time leaves no containers behind.
         for node in nodes { try await Task { try await node.purge() }.value }
         cleanUp()

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 
 /// Network namespaces, one per node, joined by a bridge in a namespace of its own.

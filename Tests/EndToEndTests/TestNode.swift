@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Subprocess
@@ -42,8 +43,8 @@ actor TestNode {
             + (variables.isEmpty ? [] : ["/usr/bin/env"] + variables)
         let arguments =
             wrappers + [Program.path("daemon").string] + command + [
-                "--name", name, "--data-dir", dataDirectory.path, "--bind", address,
-                "--profile", "local", "--cpus", "2", "--memory", "2G",
+                "--name", name, "--data-dir", dataDirectory.path, "--bind", address, "--cpus", "2",
+                "--memory", "2G",
                 // A closed port: no test may reach for a public registry.
                 "--default-registry", "127.0.0.1:1",
             ] + options

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 
 /// Debian's registry on loopback, with plain HTTP and the user `magpie:secret`.

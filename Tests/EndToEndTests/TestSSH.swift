@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Testing
@@ -24,7 +25,7 @@ struct TestSSH: Sendable {
         let sockets = (0..<2).map { "/tmp/magpie-users-\(id)-\($0).sock" }
         defer { for socket in sockets { unlink(socket) } }
         try await TestCluster.run(
-            of: 2, options: ["--user-group", "\(id)"] + TestCluster.longLease,
+            of: 2, options: ["--user-group", "\(id)"],
             ownOptions: [
                 0: ["--user-socket", sockets[0]], 1: ["--user-socket", sockets[1], "--no-tasks"],
             ]
@@ -53,7 +54,7 @@ struct TestSSH: Sendable {
             "LAB=\(folder)", "PATH=\(folder)/bin:\(Program.folder.path):/usr/bin:/bin",
             "MAGPIE_NODE=ssh://one", "/bin/bash", "-ec",
             """
-            await() { until "$@"; do ((SECONDS < \(patience.components.seconds))); sleep 0.05; done; }
+            \(shellAwait)
             trap 'kill $(jobs -p) 2>/dev/null || :' EXIT
             \(script)
             """,

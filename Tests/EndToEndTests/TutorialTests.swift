@@ -1,8 +1,9 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Runs the commands of `Docs/Tutorial.md` and compares their output with the page.
-@Suite struct TutorialTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct TutorialTests {
     @Test(.enabled(if: TestCluster.canRunContainers, "the tutorial needs root"))
     func `every command of the tutorial prints what the page shows`() async throws {
         let page = try String(contentsOfFile: Checkout.path("Docs/Tutorial.md"), encoding: .utf8)
@@ -27,6 +28,7 @@ import Testing
     /// reach. The time limit only bounds a failing test.
     private func play(_ steps: [ConsoleStep]) async throws -> ProgramResult {
         var result: ProgramResult?
+        let logs = try KeptLogs.begin()
         try await Checkout.withScratchDirectory { scratch in
             let shell = [
                 "-i", "PATH=\(Program.folder.path):/usr/sbin:/usr/bin:/sbin:/bin",
@@ -37,6 +39,9 @@ import Testing
             ]
             let arguments = steps.flatMap { [$0.command, $0.pattern, $0.onlyReads ? "300" : "0"] }
             result = try await Program.run("/usr/bin/env", shell + arguments)
+            for name in try FileManager.default.contentsOfDirectory(atPath: scratch.path) {
+                logs.copy(from: scratch.appendingPathComponent(name))
+            }
             #expect(Leftovers.find(mentioning: scratch.path, groups: []) == [])
         }
         return try #require(result)
@@ -55,14 +60,14 @@ import Testing
         trap 'echo "timed out in: $1" >&2; exit 1' TERM
         cd "$TMPDIR" && ip link set lo up || exit
         while [ $# -gt 0 ]; do
-            deadline=$((SECONDS + $3))
+            deadline=$((SECONDS + $3)) tenths=1
             until eval "$1" >"$TMPDIR/out" 2>"$TMPDIR/err" && [[ $(<"$TMPDIR/out") =~ $2 ]]; do
                 if [ "$SECONDS" -ge "$deadline" ]; then
                     printf 'this failed or does not match the page: %s\n' "$1"
                     tail -n 20 "$TMPDIR"/{out,err} "$TMPDIR"/*/*.log
                     exit 1
                 fi >&2
-                sleep 0.2
+                sleep "0.$((tenths < 5 ? tenths++ : 5))"
             done
             shift 3
         done

@@ -1,8 +1,11 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// `run`, `status` and `why` agree on why a task waits.
-@Suite(.enabled(if: TestCluster.canRunContainers, "containers need root"), .timeLimit(.minutes(30)))
+@Suite(
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers need root"),
+    .timeLimit(.minutes(30)))
 struct WaitReasonTests {
     /// Runs a task with the given options, and expects all of `words` from each of the three commands.
     ///
@@ -27,7 +30,10 @@ struct WaitReasonTests {
 
     @Test func `the three commands agree, also when the founder of two nodes is lost`() async throws
     {
-        try await TestCluster.run(of: 2, ownOptions: [0: ["--no-tasks"], 1: ["--cpus", "1"]]) {
+        try await TestCluster.run(
+            of: 2, options: TestCluster.shortLease,
+            ownOptions: [0: ["--no-tasks"], 1: ["--cpus", "1"]]
+        ) {
             cluster in
             let survivor = UserShell(
                 folder: cluster.folder.appendingPathComponent("operator"), node: cluster.nodes[1])

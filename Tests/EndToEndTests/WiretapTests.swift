@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Somebody listens on the wire between real daemons.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct WiretapTests {

@@ -1,3 +1,4 @@
+import TestSupport
 import Gossip
 import Lock
 import Model
@@ -333,7 +334,8 @@ import Testing
         return try #require(made)
     }
 
-    @Test func `a container that is never made does not keep its task, but its room`() throws {
+    @Test(.slow) func `a container that is never made does not keep its task, but its room`() throws
+    {
         var rig = try NodeRig()
         let id = try hang(in: &rig)
         rig.run(for: ContainerSupervisor.creationTimeMax - .seconds(1))

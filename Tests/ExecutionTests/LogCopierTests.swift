@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -121,7 +122,8 @@ import Testing
         #expect(again.isEmpty)
     }
 
-    @Test func `logs that were given up are remembered within a bound, and begun anew in parts`() {
+    @Test(.slow)
+    func `logs that were given up are remembered within a bound, and begun anew in parts`() {
         var copier = LogCopier(at: start)
         for number in 0...UInt64(LogCopier.givenUpMax) { giveUp(container(number), in: &copier) }
         var resumed: [ContainerID] = []

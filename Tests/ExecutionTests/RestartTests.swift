@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -239,7 +240,7 @@ import Testing
     }
 
     /// Without a task it would be the first to ask again, each time that both have rested.
-    @Test(arguments: [RestartPolicy.onNodeLoss, .never])
+    @Test(.slow, arguments: [RestartPolicy.onNodeLoss, .never])
     func `what an idle node can't make is left to a busy one`(restart: RestartPolicy) throws {
         var pair = try JoiningPair.working { index, configuration in
             if index == 1 { configuration.labels = ["at=there"] }

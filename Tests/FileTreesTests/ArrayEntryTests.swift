@@ -1,10 +1,11 @@
+import TestSupport
 import Model
 import Testing
 import TreeFixtures
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(30))) struct ArrayEntryTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct ArrayEntryTests {
     /// Some entries are empty, and those near 2,000 make their page span several blobs.
     private func entry(_ index: UInt32) -> [UInt8] {
         if index.isMultiple(of: 7) { return [] }

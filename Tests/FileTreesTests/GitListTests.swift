@@ -1,10 +1,11 @@
+import TestSupport
 import Glibc
 import Testing
 
 @testable import FileTrees
 
 /// What `--here` sends, against Git's own list.
-@Suite(.timeLimit(.minutes(30))) struct GitListTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct GitListTests {
     private let git: GitScratch
 
     init() throws {

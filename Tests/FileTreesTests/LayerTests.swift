@@ -1,9 +1,10 @@
+import TestSupport
 import Model
 import Testing
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(30))) struct LayerTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct LayerTests {
     /// Two trees, each made by a script, and what the folder holds when both are unpacked.
     struct Row: Sendable, CustomTestStringConvertible {
         var first: String

@@ -1,10 +1,11 @@
+import TestSupport
 import Model
 import Testing
 
 @testable import FileTrees
 
 /// Uploads of a folder in which other programs work, or from which links lead away.
-@Suite(.timeLimit(.minutes(30))) struct LiveFolderTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct LiveFolderTests {
     private let scratch: Scratch
     private let store = TestStore()
 

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Model
 import Testing
@@ -5,7 +6,7 @@ import Testing
 @testable import FileTrees
 
 /// Over random folders, ignore rules, tasks and edits, no content that existed only locally is lost.
-@Suite(.timeLimit(.minutes(30))) struct LocalContentPropertyTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct LocalContentPropertyTests {
     /// Writes random shell commands; every file that they write has a content of its own.
     private struct Author {
         var generator: SeededGenerator

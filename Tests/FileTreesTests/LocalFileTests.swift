@@ -1,3 +1,4 @@
+import TestSupport
 import Glibc
 import Model
 import Testing
@@ -5,7 +6,7 @@ import Testing
 @testable import FileTrees
 
 /// What a download does to the files that are on the user's machine.
-@Suite(.timeLimit(.minutes(30))) struct LocalFileTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct LocalFileTests {
     private let trip: RoundTrip
 
     init() throws {

@@ -1,10 +1,11 @@
+import TestSupport
 import Model
 import Testing
 import TreeFixtures
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(30))) struct MalformedTreeTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct MalformedTreeTests {
     private let blobs = MemoryBlobs()
 
     private func put(_ content: [UInt8]) -> BlobDigest {

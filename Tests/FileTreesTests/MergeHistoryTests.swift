@@ -1,9 +1,10 @@
+import TestSupport
 import Testing
 
 @testable import FileTrees
 
 /// The downloads from one running task agree with each other, and lose nothing of the user's.
-@Suite(.timeLimit(.minutes(30))) struct MergeHistoryTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct MergeHistoryTests {
     private let trip: RoundTrip
     private let history = MergeHistory()
 

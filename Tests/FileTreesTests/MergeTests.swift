@@ -1,10 +1,11 @@
+import TestSupport
 import Glibc
 import Model
 import Testing
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(30))) struct MergeTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct MergeTests {
     private let scratch: Scratch
     private let store = TestStore()
 

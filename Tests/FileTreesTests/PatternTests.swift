@@ -1,9 +1,10 @@
+import TestSupport
 import Model
 import Testing
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(30))) struct PatternTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct PatternTests {
     private let scratch: Scratch
     private let store = TestStore()
 

@@ -1,9 +1,10 @@
+import TestSupport
 import Testing
 
 @testable import FileTrees
 
 /// `--here --upload .git`, in every layout that Git has for its own folder.
-@Suite(.timeLimit(.minutes(30))) struct RepositoryUploadTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct RepositoryUploadTests {
     private static let layouts = """
         mkdir local; cd local
         for name in leaf lib main; do

@@ -1,3 +1,4 @@
+import TestSupport
 import Glibc
 import Model
 import Testing
@@ -5,7 +6,7 @@ import TreeFixtures
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(30))) struct RoundTripTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct RoundTripTests {
     private let scratch: Scratch
     private let store = TestStore()
 

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Synchronization
 import Testing
@@ -5,7 +6,7 @@ import TreeFixtures
 
 @testable import FileTrees
 
-@Suite struct TreeBrowserTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct TreeBrowserTests {
     /// Folders and files that span many pages: `a/` has 4,000 files, and `big` has 3,000 extents.
     private func sample() throws -> (root: BlobDigest, blobs: MemoryBlobs) {
         let blobs = MemoryBlobs()

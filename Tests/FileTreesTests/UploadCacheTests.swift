@@ -1,10 +1,11 @@
+import TestSupport
 import Model
 import Testing
 import TreeFixtures
 
 @testable import FileTrees
 
-@Suite(.timeLimit(.minutes(30))) struct UploadCacheTests {
+@Suite(.needsCore, .timeLimit(.minutes(30))) struct UploadCacheTests {
     private let scratch: Scratch
     private let store = TestStore()
     private let cache: UploadCache

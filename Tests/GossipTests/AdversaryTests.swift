@@ -1,3 +1,4 @@
+import TestSupport
 import ProtocolInspection
 import Model
 import Testing
@@ -82,7 +83,7 @@ import Testing
 
     // MARK: Damage under way
 
-    @Test(arguments: Samples.messages.indices)
+    @Test(.slow, arguments: Samples.messages.indices)
     func `every cut and every flipped bit of every kind of packet is counted and no more`(
         index: Int
     ) throws {
@@ -128,7 +129,7 @@ import Testing
 
     // MARK: What a member's own key can sign
 
-    @Test(arguments: Samples.messages.indices)
+    @Test(.slow, arguments: Samples.messages.indices)
     func `a member's packet that says nothing readable is counted and no more`(
         index: Int
     ) throws {
@@ -155,7 +156,7 @@ import Testing
         try expectHeard(network, boot: boot, counter: counter + 1)
     }
 
-    @Test(arguments: Samples.messages.indices)
+    @Test(.slow, arguments: Samples.messages.indices)
     func `a datagram that its member has signed and not veiled is counted and no more`(
         index: Int
     ) throws {
@@ -188,7 +189,7 @@ import Testing
 
     // MARK: Replay
 
-    @Test func `an answer to an older probe does not bring a dead member back`() throws {
+    @Test(.slow) func `an answer to an older probe does not bring a dead member back`() throws {
         let network = VirtualNetwork(seed: 43, count: 3)
         network.recorded = []
         try network.form()

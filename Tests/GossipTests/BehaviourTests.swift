@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -111,7 +112,8 @@ import Testing
         #expect(network.allSee(1...3))
     }
 
-    @Test func `a newcomer shows its nearest ancestors, and no more than have room`() throws {
+    @Test(.slow) func `a newcomer shows its nearest ancestors, and no more than have room`() throws
+    {
         let network = VirtualNetwork(seed: 32, count: 61)
         try network.found()
         for number in 1..<61 {
@@ -207,7 +209,7 @@ import Testing
 
     // MARK: Failing
 
-    @Test(arguments: [3, 5, 20])
+    @Test(.slow, arguments: [3, 5, 20])
     func `a kill is seen by all in seconds, and nobody else is blamed`(count: Int) throws {
         for seed in 1...3 as ClosedRange<UInt64> {
             let network = VirtualNetwork(seed: seed, count: count)
@@ -233,7 +235,9 @@ import Testing
         #expect(taken < .seconds(2))
     }
 
-    @Test func `half of the cluster dies at once, and the other half knows all of it`() throws {
+    @Test(.slow) func `half of the cluster dies at once, and the other half knows all of it`()
+        throws
+    {
         let network = VirtualNetwork(seed: 2, count: 12)
         try network.form()
         let begin = network.now
@@ -243,7 +247,7 @@ import Testing
         #expect(network.deaths(of: 0..<6, seenBy: 0..<6, since: begin) == 0)
     }
 
-    @Test(arguments: 1...3 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...3 as ClosedRange<UInt64>)
     func `loss, repetition and reordering make no false failure`(seed: UInt64) throws {
         let network = VirtualNetwork(seed: seed, count: 12)
         network.delayMax = .milliseconds(40)
@@ -265,7 +269,7 @@ import Testing
         #expect(network.deaths(of: 0..<6, seenBy: 0..<6, since: begin) == 0)
     }
 
-    @Test func `two nodes that can't reach each other do so through the others`() throws {
+    @Test(.slow) func `two nodes that can't reach each other do so through the others`() throws {
         let network = VirtualNetwork(seed: 5, count: 6)
         try network.form()
         network.isOpen = { from, to, _ in Set([from, to]) != [1, 2] }
@@ -369,7 +373,7 @@ import Testing
         }
     }
 
-    @Test(arguments: 1...3 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...3 as ClosedRange<UInt64>)
     func `all restart at once, and nobody takes anybody for dead`(seed: UInt64) throws {
         let network = VirtualNetwork(seed: seed, count: 20)
         try network.form()
@@ -398,7 +402,7 @@ import Testing
 
     // MARK: Views
 
-    @Test func `the same seed gives the same run`() throws {
+    @Test(.slow) func `the same seed gives the same run`() throws {
         func run() throws -> [Int] {
             let network = VirtualNetwork(seed: 15, count: 8)
             network.recorded = []
@@ -414,7 +418,7 @@ import Testing
         #expect(first == second)
     }
 
-    @Test func `views larger than a frame travel in pages, ancestors first`() throws {
+    @Test(.slow) func `views larger than a frame travel in pages, ancestors first`() throws {
         let network = VirtualNetwork(seed: 16, count: 3)
         try network.form()
         var membership = try #require(network.machines[0].membership)

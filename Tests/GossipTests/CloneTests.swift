@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -81,7 +82,7 @@ import Testing
         #expect(network.allSee(0..<5))
     }
 
-    @Test(arguments: Weather.all, 1...4 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: Weather.all, 1...4 as ClosedRange<UInt64>)
     func `a copy stops before any member has heard of it`(weather: Weather, seed: UInt64) throws {
         let network = try cluster(seed: seed, in: weather)
         try startCopy(in: network)
@@ -92,7 +93,7 @@ import Testing
         }
     }
 
-    @Test(arguments: Weather.all, 1...4 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: Weather.all, 1...4 as ClosedRange<UInt64>)
     func `members refuse a copy that can't reach the original, and it says nothing to them`(
         weather: Weather, seed: UInt64
     ) throws {
@@ -118,7 +119,7 @@ import Testing
         #expect(keepsOriginal(network))
     }
 
-    @Test(arguments: 1...8 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...8 as ClosedRange<UInt64>)
     func `a copy that took over while the original stood still stops when it is back`(
         seed: UInt64
     ) throws {
@@ -134,7 +135,7 @@ import Testing
         #expect(keepsOriginal(network))
     }
 
-    @Test(arguments: [[0], [0, 1], [0, 1, 3], []], 1...3 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: [[0], [0, 1], [0, 1, 3], []], 1...3 as ClosedRange<UInt64>)
     func `two that lived apart: the younger stops when they meet`(
         side: [Int], seed: UInt64
     ) throws {
@@ -167,7 +168,7 @@ import Testing
         expectYoungerStopped(network)
     }
 
-    @Test(arguments: 1...3 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...3 as ClosedRange<UInt64>)
     func `members that restarted beside the copy can't make both stop`(seed: UInt64) throws {
         let network = try cluster(seed: seed)
         let group: Set<Int> = [0, 2]
@@ -234,7 +235,7 @@ import Testing
 
     // MARK: Restarts
 
-    @Test(arguments: [true, false], 1...6 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: [true, false], 1...6 as ClosedRange<UInt64>)
     func `a restart is taken up within half a second, at another address too`(
         isMoved: Bool, seed: UInt64
     ) throws {
@@ -260,7 +261,7 @@ import Testing
         #expect(network.machines.allSatisfy { $0.notes.clonesRefused.isEmpty })
     }
 
-    @Test(arguments: Weather.all, 1...4 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: Weather.all, 1...4 as ClosedRange<UInt64>)
     func `restarts one upon the other, here and there, are never taken for clones`(
         weather: Weather, seed: UInt64
     ) throws {

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -75,6 +76,7 @@ enum Samples {
 
     // The payload for others is the rest of the message, whatever its length.
     @Test(
+        .slow,
         arguments: Samples.messages.indices.filter {
             if case .application = Samples.messages[$0] { false } else { true }
         })
@@ -89,7 +91,7 @@ enum Samples {
         #expect(throws: CodecError.self) { _ = try GossipMessage(decoding: bytes + [0]) }
     }
 
-    @Test(arguments: Samples.messages.indices)
+    @Test(.slow, arguments: Samples.messages.indices)
     func `a damaged message is refused or read as what it then says`(index: Int) {
         let bytes = Samples.messages[index].encoded
         for position in bytes.indices {
@@ -102,7 +104,7 @@ enum Samples {
         }
     }
 
-    @Test func `random bytes never trap, and what is read is canonical`() {
+    @Test(.slow) func `random bytes never trap, and what is read is canonical`() {
         var random = SeededGenerator(seed: 77)
         for _ in 0..<20_000 {
             let count = Int(random.next() % 96)

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -18,7 +19,7 @@ import Testing
     }
 
     /// With a factor of three, five of these seeds take it for dead.
-    @Test(arguments: [4, 5, 12, 35, 48, 1, 2, 3] as [UInt64])
+    @Test(.slow, arguments: [4, 5, 12, 35, 48, 1, 2, 3] as [UInt64])
     func `who stands still for five seconds is taken for dead by nobody, and blames nobody`(
         seed: UInt64
     ) throws {
@@ -32,7 +33,7 @@ import Testing
         #expect(network.allSee(0..<20))
     }
 
-    @Test(arguments: 1...5 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...5 as ClosedRange<UInt64>)
     func `a death that ends a stream is noticed without waiting for a turn`(seed: UInt64) throws {
         let network = try network(of: 20, seed: seed)
         network.kill(19)
@@ -53,7 +54,7 @@ import Testing
         #expect(network.machines.flatMap(\.notes.changes).allSatisfy { $0.at < begin })
     }
 
-    @Test(arguments: [Probes.activeMax, Probes.activeMax + 1])
+    @Test(.slow, arguments: [Probes.activeMax, Probes.activeMax + 1])
     func `streams that end together start so many probes and not one more`(count: Int) throws {
         let network = try network(of: 20, seed: 1)
         network.recorded = []
@@ -91,7 +92,7 @@ import Testing
         #expect(membership.table[other]?.suspicion?.standstill == .zero)
     }
 
-    @Test(arguments: [(20, 6.0, 6.3), (40, 7.0, 7.3)])
+    @Test(.slow, arguments: [(20, 6.0, 6.3), (40, 7.0, 7.3)])
     func `a death is noticed in time by the first and by all, in the median`(
         count: Int, first: Double, all: Double
     ) throws {

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -28,7 +29,7 @@ import Testing
         observers.allSatisfy { network.state(of: number, at: $0) == state }
     }
 
-    @Test(arguments: 1...10 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...10 as ClosedRange<UInt64>)
     func `who is shut out is shown so by all, hears of it, and is silent`(seed: UInt64) throws {
         let network = try network(seed: seed)
         network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])
@@ -180,7 +181,7 @@ import Testing
         #expect(network.machines[5].membership?.shutOut != nil)
     }
 
-    @Test(arguments: 1...30 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...30 as ClosedRange<UInt64>)
     func `a disk that has lost its node's admission shuts nobody out`(seed: UInt64) throws {
         let network = try network(seed: seed)
         network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -16,7 +17,7 @@ import Testing
         return network.machines[0].notes.delivered.contains { $0.payload == [42] }
     }
 
-    @Test func `datagrams that bear a member's address do not use up its streams`() throws {
+    @Test(.slow) func `datagrams that bear a member's address do not use up its streams`() throws {
         let network = VirtualNetwork(seed: 1, count: 3)
         try network.form()
         let begin = network.now
@@ -32,7 +33,9 @@ import Testing
         #expect(network.deaths(of: 0..<3, seenBy: 0..<3, since: begin) == 0)
     }
 
-    @Test func `datagrams from more addresses than are told apart do not stop streams`() throws {
+    @Test(.slow) func `datagrams from more addresses than are told apart do not stop streams`()
+        throws
+    {
         let network = VirtualNetwork(seed: 2, count: 3)
         try network.form()
         let begin = network.now
@@ -100,7 +103,7 @@ import Testing
         #expect(network.machines[0].membership?.own.incarnation == incarnation + 1)
     }
 
-    @Test func `a member is accused without end, and lives`() throws {
+    @Test(.slow) func `a member is accused without end, and lives`() throws {
         let (network, boot) = try clusterWithThief(seed: 4, count: 4)
         let begin = network.now
         for _ in 0..<3_000 {

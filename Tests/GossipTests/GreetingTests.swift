@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -5,7 +6,7 @@ import Testing
 @testable import GossipHarness
 
 /// The first probe between two members that have nothing to tell each other.
-@Suite struct GreetingTests {
+@Suite(.slow) struct GreetingTests {
     /// A quiet cluster, and two members of it that have not heard from each other.
     private struct Stage {
         let network = VirtualNetwork(seed: 21, count: 40)

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -5,7 +6,7 @@ import Testing
 @testable import GossipHarness
 
 /// How soon members believe in each other again once what kept them apart is over.
-@Suite struct HealingTests {
+@Suite(.slow) struct HealingTests {
     @Test(arguments: [3, 5, 40])
     func `a frozen node blames nobody when it wakes, and is back soon`(seconds: Int) throws {
         let network = VirtualNetwork(seed: 6, count: 10)

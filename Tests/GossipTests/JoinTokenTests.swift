@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -19,7 +20,7 @@ import Testing
         network.machines[number].membership?.isMember == true
     }
 
-    @Test(arguments: 1...20 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...20 as ClosedRange<UInt64>)
     func `a token for two lets two of four in, whichever seeds they ask at once`(
         seed: UInt64
     ) throws {

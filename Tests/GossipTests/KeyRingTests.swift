@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -93,7 +94,7 @@ import Testing
         #expect(ring.add(genuine) == .added)
     }
 
-    @Test func `members are admitted up to the bound, and not one more`() {
+    @Test(.slow) func `members are admitted up to the bound, and not one more`() {
         var ring = KeyRing(genesis: genesis, scheme: scheme)
         for number in 1..<KeyRing.membersMax {
             guard ring.add(admission(of: number, by: 0, invitedBy: 0)) == .added else {

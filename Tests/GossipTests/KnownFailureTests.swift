@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -9,7 +10,7 @@ import Testing
 /// Mass restart, leaving and undecodable packets are in `BehaviourTests` and `ThiefTests`.
 @Suite struct KnownFailureTests {
     /// memberlist#312: a view from before the death brings the dead member back, for hours.
-    @Test func `an old view does not revive the dead`() throws {
+    @Test(.slow) func `an old view does not revive the dead`() throws {
         let network = VirtualNetwork(seed: 1, count: 12)
         try network.form()
         // Node 11 knows nothing of what follows.
@@ -75,7 +76,7 @@ import Testing
     }
 
     /// serf#605: after a long partition nobody tries any more; here nobody ever stops.
-    @Test func `a partition of a week heals in seconds`() throws {
+    @Test(.slow) func `a partition of a week heals in seconds`() throws {
         let network = VirtualNetwork(seed: 3, count: 6)
         try network.form()
         network.isOpen = { from, to, _ in (from < 3) == (to < 3) }
@@ -91,7 +92,8 @@ import Testing
         #expect(taken < .seconds(10))
     }
 
-    @Test func `the halves of a large cluster merge as soon as those of a small one`() throws {
+    @Test(.slow) func `the halves of a large cluster merge as soon as those of a small one`() throws
+    {
         let network = VirtualNetwork(seed: 4, count: 60)
         try network.form()
         network.isOpen = { from, to, _ in (from < 30) == (to < 30) }
@@ -103,7 +105,7 @@ import Testing
     }
 
     /// memberlist#299: a storm of news must not hold up what the node itself has to say.
-    @Test func `news does not starve what other parts of the node say`() throws {
+    @Test(.slow) func `news does not starve what other parts of the node say`() throws {
         let network = VirtualNetwork(seed: 5, count: 30)
         try network.form()
         // Everybody has news at once, twice a second.

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -43,7 +44,7 @@ import Testing
         }
     }
 
-    @Test func `ten per cent of loss makes no false failure`() throws {
+    @Test(.slow) func `ten per cent of loss makes no false failure`() throws {
         let bench = GossipBench(seed: 4)
         try bench.form(8)
         bench.seen = [:]
@@ -54,7 +55,7 @@ import Testing
         }
     }
 
-    @Test func `a split cluster heals, however long the split lasts`() throws {
+    @Test(.slow) func `a split cluster heals, however long the split lasts`() throws {
         let bench = GossipBench(seed: 5)
         try bench.form(6)
         let left = Set([1, 2, 3].map(address))

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -5,7 +6,7 @@ import Testing
 @testable import GossipHarness
 
 /// Known bugs of other implementations, put back one by one: the suite must be able to notice each.
-@Suite struct MutationTests {
+@Suite(.slow) struct MutationTests {
     @Test(arguments: GossipMutation.allCases)
     func `a known bug is noticed in its schedule, and without it nothing goes wrong`(
         bug: GossipMutation

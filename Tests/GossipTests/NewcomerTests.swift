@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -32,7 +33,7 @@ import Testing
             for: .seconds(60), until: { network.allSee(network.machines.indices) })
     }
 
-    @Test(arguments: [1, 3, 10])
+    @Test(.slow, arguments: [1, 3, 10])
     func `many that join at once all know each other a moment later`(hosts: Int) throws {
         var times: [Duration] = []
         for seed in 1...10 {
@@ -47,7 +48,7 @@ import Testing
         #expect(times[9] <= .seconds(5))
     }
 
-    @Test func `more than hosts look after are told by everybody`() throws {
+    @Test(.slow) func `more than hosts look after are told by everybody`() throws {
         let network = VirtualNetwork(
             seed: 1, count: 3 + 2 * GossipConfiguration.newcomersMax)
         #expect(try joinAtOnce(network, hosts: 3) <= .seconds(10))
@@ -64,7 +65,7 @@ import Testing
         #expect(time <= .seconds(5))
     }
 
-    @Test func `newcomers find each other when their host ends at once`() throws {
+    @Test(.slow) func `newcomers find each other when their host ends at once`() throws {
         for seed in 1...10 {
             let network = VirtualNetwork(seed: UInt64(seed), count: 20)
             try network.found()

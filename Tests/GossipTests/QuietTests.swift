@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -5,7 +6,7 @@ import Testing
 @testable import GossipHarness
 
 /// What members that agree say to each other, and what they spare.
-@Suite struct QuietTests {
+@Suite(.slow) struct QuietTests {
     @Test func `an idle cluster is quiet`() throws {
         let network = VirtualNetwork(seed: 14, count: 20)
         try network.form()

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -19,7 +20,7 @@ import Testing
         return network
     }
 
-    @Test(arguments: 1...10 as ClosedRange<UInt64>, [0, 1, 3])
+    @Test(.slow, arguments: 1...10 as ClosedRange<UInt64>, [0, 1, 3])
     func `a renewed node stays a member, and nobody is taken for dead`(
         seed: UInt64, number: Int
     ) throws {

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -45,7 +46,7 @@ import Testing
     }
 
     /// Invariant: nobody is taken for a duplicate, and no known new address is ever replaced.
-    @Test(arguments: 1...8 as ClosedRange<UInt64>, [2, 3, 7])
+    @Test(.slow, arguments: 1...8 as ClosedRange<UInt64>, [2, 3, 7])
     func `a moved cluster heals under loss, duplication and delay`(seed: UInt64, count: Int) throws
     {
         let network = try movedCluster(seed: seed, count: count)

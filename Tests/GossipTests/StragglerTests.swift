@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -5,7 +6,7 @@ import Testing
 @testable import GossipHarness
 
 /// The last member notices a death soon after the others, whatever it has missed; profile `lan`.
-@Suite struct StragglerTests {
+@Suite(.slow) struct StragglerTests {
     /// Lets the last members die, and waits until the first one has noticed.
     private func network(of count: Int, dead: Int) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: 1, count: count)

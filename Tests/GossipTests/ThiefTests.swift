@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -17,7 +18,7 @@ import Testing
         return (network, boot)
     }
 
-    @Test func `accusations of one member kill nobody who answers`() throws {
+    @Test(.slow) func `accusations of one member kill nobody who answers`() throws {
         let (network, boot) = try clusterWithThief(seed: 1, count: 5)
         let begin = network.now
         for _ in 0..<200 {

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import GossipFixtures
 import Model
@@ -7,7 +8,7 @@ import Testing
 @testable import GossipHarness
 
 /// Nodes come and go in great number, and a few stay.
-@Suite struct TurnoverTests {
+@Suite(.slow) struct TurnoverTests {
     /// Each joiner is shown all that came before it: the time grows with the square.
     private static let joinCount =
         ProcessInfo.processInfo.environment["MAGPIE_TURNOVER_JOINS"].flatMap { Int($0) } ?? 200

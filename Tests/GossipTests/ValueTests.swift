@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -372,7 +373,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
 }
 
 @Suite struct NodeMapTests {
-    @Test(arguments: [1, 2, 3] as [UInt64])
+    @Test(.slow, arguments: [1, 2, 3] as [UInt64])
     func `a map agrees with a dictionary, and is in order`(seed: UInt64) {
         var random = SeededGenerator(seed: seed)
         var map = NodeMap<Int>()

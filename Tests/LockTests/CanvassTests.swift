@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Raft
 import Testing
@@ -95,7 +96,8 @@ import Testing
         return halves
     }
 
-    @Test func `of two locks that were begun anew apart one is left when they meet`() throws {
+    @Test(.slow) func `of two locks that were begun anew apart one is left when they meet`() throws
+    {
         let bench = LockBench(seed: 64)
         let halves = try halves(of: bench)
         let firsts = halves.map { $0[0] }

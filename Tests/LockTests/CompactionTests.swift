@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Raft
 import Testing
@@ -6,7 +7,7 @@ import Testing
 @testable import LockHarness
 
 /// The lock's disk use: bounded, however many tasks there ever were.
-@Suite struct CompactionTests {
+@Suite(.slow) struct CompactionTests {
     /// What one claimed, ended and collected task leaves in the log at most, in bytes.
     private static let entrySizeBytesMax = 256
     /// Entries that are applied while a snapshot is being written.

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -172,7 +173,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `a leader whose disk takes nothing in gives way`() throws {
+    @Test(.slow) func `a leader whose disk takes nothing in gives way`() throws {
         let bench = LockBench(seed: 5)
         bench.found(4)
         let old = leader(of: bench)

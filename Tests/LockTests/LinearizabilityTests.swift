@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -82,7 +83,7 @@ import Testing
         #expect(short.check() == .undecided)
     }
 
-    @Test(arguments: [LockMutation.appliesRepetitions, .grantsHeldTasks, .repeatsToken])
+    @Test(.slow, arguments: [LockMutation.appliesRepetitions, .grantsHeldTasks, .repeatsToken])
     func `what a broken lock tells its clients is not linearizable`(mutation: LockMutation) {
         var configuration = LockConfiguration(profile: .local)
         configuration.mutation = mutation

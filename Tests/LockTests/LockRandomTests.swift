@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -122,7 +123,7 @@ import Testing
         #expect(LockRandomTests.isCaught(mutation, withinSeeds: 60), "\(mutation) went unnoticed")
     }
 
-    @Test(arguments: 0..<60)
+    @Test(.slow, arguments: 0..<60)
     func `no schedule breaks a rule, and all heals afterwards`(seed: Int) {
         let bench = LockRandomTests.play(seed: UInt64(seed))
         #expect(bench.record.violations.isEmpty, "seed \(seed): \(bench.record.violations)")

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Raft
 import Testing
@@ -6,7 +7,7 @@ import Testing
 @testable import LockHarness
 
 /// A lock with nothing to do says little; whoever needs it finds it as soon as ever.
-@Suite struct QuietLockTests {
+@Suite(.slow) struct QuietLockTests {
     private static let configuration = LockConfiguration(profile: .lan)
 
     private func bench(_ count: Int, seed: UInt64 = 31) -> LockBench {

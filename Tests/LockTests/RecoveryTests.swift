@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Raft
 import Testing
@@ -81,7 +82,8 @@ import Testing
         #expect(claim.machine != .unknown)
     }
 
-    @Test func `ends stand, what runs is kept, and the rest is free after the longest lease`()
+    @Test(.slow)
+    func `ends stand, what runs is kept, and the rest is free after the longest lease`()
         throws
     {
         let (bench, recovery) = try disaster()

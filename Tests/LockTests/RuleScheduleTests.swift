@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -5,7 +6,7 @@ import Testing
 
 /// Every rule of the lock has a schedule that breaks without it; `Docs/Internals/Safety.md` lists them.
 @Suite struct RuleScheduleTests {
-    @Test(arguments: LockMutation.allCases)
+    @Test(.slow, arguments: LockMutation.allCases)
     func `a rule holds in its schedule, and the schedule notices when it is broken`(
         rule: LockMutation
     ) {

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -281,7 +282,7 @@ import Testing
         #expect(Duration.nanoseconds(bench.now - begin) <= atMost + .microseconds(1))
     }
 
-    @Test func `a queue that is full denies claims, and forgets the rest`() throws {
+    @Test(.slow) func `a queue that is full denies claims, and forgets the rest`() throws {
         let bench = bench(2)
         bench.isolate(2)
         bench.acquire(2, [1])
@@ -301,7 +302,7 @@ import Testing
     }
 
     /// Somebody cancels a whole backlog at a node that is cut off, and then a program ends there.
-    @Test(arguments: [false, true])
+    @Test(.slow, arguments: [false, true])
     func `a claim ends though the queue is full`(isClosed: Bool) {
         let bench = bench(4, claiming: [1], on: 4)
         bench.isolate(4)

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -106,7 +107,7 @@ import Testing
         return begun
     }
 
-    @Test(arguments: 0..<30)
+    @Test(.slow, arguments: 0..<30)
     func `the same entries make the same table, from a snapshot too, in what is derived as well`(
         seed: Int
     ) throws {

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -55,7 +56,7 @@ import Testing
         }
     }
 
-    @Test(arguments: messages)
+    @Test(.slow, arguments: messages)
     func `no truncation and no flipped bit traps the decoder or the engine`(
         message: RaftMessage
     ) {
@@ -74,7 +75,7 @@ import Testing
         }
     }
 
-    @Test func `random bytes never trap the decoder`() {
+    @Test(.slow) func `random bytes never trap the decoder`() {
         var random = SeededGenerator(seed: 11)
         for _ in 0..<20_000 {
             let count = Int(random.next() % 64)

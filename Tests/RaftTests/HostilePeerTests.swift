@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -37,7 +38,7 @@ import Testing
         }
     }
 
-    @Test(arguments: extremes)
+    @Test(.slow, arguments: extremes)
     func `extreme numbers never trap, and leave a disk that can be read`(a: UInt64) {
         for b in HostilePeerTests.extremes {
             for term in [1, 2, .max / 2, .max] as [UInt64] {

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Model
 import Testing
@@ -14,7 +15,7 @@ import Testing
     /// Seeds that found something: there, that the one who was removed is needed as a candidate.
     static let found = [530, 575, 882, 1_332]
 
-    @Test(arguments: Array(0..<seeds) + found.filter { $0 >= seeds })
+    @Test(.slow, arguments: Array(0..<seeds) + found.filter { $0 >= seeds })
     func `no schedule breaks safety, and all heals afterwards`(seed: Int) {
         var schedule = RandomSchedule(seed: UInt64(seed))
         schedule.play(steps: 2_500)

@@ -1,3 +1,4 @@
+import TestSupport
 import Gossip
 import Model
 import Testing
@@ -13,7 +14,7 @@ import Testing
 @testable import Table
 
 /// Nodes for which somebody has mistaken an option.
-@Suite struct MisfitTests {
+@Suite(.slow) struct MisfitTests {
     @Test func `two nodes of one name both say so, once`() throws {
         var pair = try JoiningPair.working { $1.name = "same" }
         pair.run(for: .seconds(60))

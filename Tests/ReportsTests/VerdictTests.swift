@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -38,15 +39,18 @@ import Testing
     }
 
     /// No other node can take the task.
-    @Test(arguments: [
-        Loss(
-            onPartition: .wait, state: .running,
-            waitsFor: "its node node1 is dead; the task waits for it, or for "
-                + "'client nodes forget node1'"),
-        Loss(
-            state: .running, waitsFor: "its node node1 is dead; the task waits for another node"),
-        Loss(restart: .never, state: .lost),
-    ])
+    @Test(
+        .slow,
+        arguments: [
+            Loss(
+                onPartition: .wait, state: .running,
+                waitsFor: "its node node1 is dead; the task waits for it, or for "
+                    + "'client nodes forget node1'"),
+            Loss(
+                state: .running, waitsFor: "its node node1 is dead; the task waits for another node"
+            ),
+            Loss(restart: .never, state: .lost),
+        ])
     func `a task whose node is dead says what it waits for`(row: Loss) throws {
         var pair = try JoiningPair.working { index, configuration in
             configuration.profile = .local
@@ -94,7 +98,7 @@ import Testing
                 ])
     }
 
-    @Test(arguments: [[], ["at=there"]] as [[String]])
+    @Test(.slow, arguments: [[], ["at=there"]] as [[String]])
     func `without a majority of voters that is said first`(constraints: [String]) throws {
         var pair = try JoiningPair.working { $1.profile = .local }
         pair.lose(0)

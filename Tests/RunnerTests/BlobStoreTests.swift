@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import TreeFixtures
 @testable import Runner
 
 /// What a blob store accepts, keeps across a restart, and does about damage.
-@Suite(.timeLimit(.minutes(30))) struct BlobStoreTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct BlobStoreTests {
     private let folder: TemporaryFolder
 
     init() throws { folder = try TemporaryFolder() }

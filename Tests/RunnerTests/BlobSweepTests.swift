@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import TreeFixtures
 @testable import Runner
 
 /// Which blobs a store removes, and when.
-@Suite(.timeLimit(.minutes(30))) struct BlobSweepTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct BlobSweepTests {
     private let folder: TemporaryFolder
     private let fixture: BlobStoreFixture
     private var store: BlobStore { fixture.store }

@@ -1,10 +1,11 @@
+import TestSupport
 import Dispatch
 import Synchronization
 import Testing
 
 @testable import Runner
 
-@Suite(.timeLimit(.minutes(30))) struct BlockingQueueTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct BlockingQueueTests {
     private final class Claim: Sendable {}
 
     @Test func `what a body held is free again when its result is there`() async throws {

@@ -1,3 +1,4 @@
+import TestSupport
 import CShims
 import Foundation
 import Glibc
@@ -34,7 +35,7 @@ extension RunnerBench {
     func open(_ id: ContainerID, _ target: ExecSessionTarget) async throws -> ExecSessionKey {
         let key = newKey()
         let answer = await runner.call(id, key, .open(target))
-        guard case .opened = answer else { throw Timeout(description: "\(answer)") }
+        guard case .opened = answer else { throw NeverHappened(description: "\(answer)") }
         return key
     }
 
@@ -56,7 +57,7 @@ extension RunnerBench {
             let command = ExecSessionCommand.read(from: whole.next, waitAtMost: .seconds(10))
             let answer = await runner.call(id, key, command)
             guard case .output(let runs, let next, let end) = answer else {
-                throw Timeout(description: "\(answer)")
+                throw NeverHappened(description: "\(answer)")
             }
             for run in runs {
                 whole.bytes += run.bytes
@@ -82,12 +83,12 @@ extension RunnerBench {
             let command = ExecSessionCommand.read(from: next, waitAtMost: .seconds(10))
             let answer = await runner.call(id, key, command)
             guard case .output(let runs, let after, nil) = answer else {
-                throw Timeout(description: "\(answer) after \(text)")
+                throw NeverHappened(description: "\(answer) after \(text)")
             }
             text += runs.map { String(decoding: $0.bytes, as: UTF8.self) }.joined()
             next = after
         }
-        guard isEnough(text) else { throw Timeout(description: "heard \(text)") }
+        guard isEnough(text) else { throw NeverHappened(description: "heard \(text)") }
         return (text, next)
     }
 
@@ -99,7 +100,9 @@ extension RunnerBench {
             let isEnd = place + part.count == bytes.count
             let answer = await runner.call(
                 id, key, .write(part, at: UInt64(place), isEnd: isEnd))
-            guard case .taken(let taken) = answer else { throw Timeout(description: "\(answer)") }
+            guard case .taken(let taken) = answer else {
+                throw NeverHappened(description: "\(answer)")
+            }
             place = Int(taken)
         } while place < bytes.count
         // Its end may not have been taken with its last bytes.

@@ -1,3 +1,4 @@
+import TestSupport
 import CShims
 import Foundation
 import Glibc
@@ -8,7 +9,7 @@ import Testing
 
 /// Programs that clients start in running tasks, and what they type.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct CallTests {
     /// A task that runs until it is ended.
@@ -132,7 +133,7 @@ struct CallTests {
                     Issue.record("\(row.testDescription): \(result.end)")
                 }
             }
-            try await bench.eventually("nothing is left of them") {
+            try await eventually("nothing is left of them") {
                 Files.names(in: bench.callsDirectory).isEmpty
                     && bench.processes(id).count == 1
             }
@@ -197,7 +198,7 @@ struct CallTests {
                 return
             }
             #expect(await bench.runner.call(id, key, .close) == .done)
-            try await bench.eventually("it is gone") {
+            try await eventually("it is gone") {
                 bench.processes(id).count == 1
             }
         }
@@ -250,18 +251,18 @@ struct CallTests {
             let result = try await bench.exec(
                 id, ExecProgram(command: ["sh", "-c", started + "; exit 3"]))
             #expect(result.end == .exited(3) && result.output == "ready\n")
-            try await bench.eventually("they are gone") {
+            try await eventually("they are gone") {
                 bench.processes(id).count == 1
             }
             // Its client goes.
             let key = try await bench.open(
                 id, .program(ExecProgram(command: ["sh", "-c", started + "; sleep 100"])))
             _ = try await bench.listen(id, key) { $0.contains("ready") }
-            try await bench.eventually("all run") {
+            try await eventually("all run") {
                 bench.processes(id).count == 6
             }
             #expect(await bench.runner.call(id, key, .close) == .done)
-            try await bench.eventually("they are gone") {
+            try await eventually("they are gone") {
                 bench.processes(id).count == 1
                     && Files.names(in: bench.callsDirectory).isEmpty
                     && bench.part(ExecSessions.self).count == 0
@@ -292,13 +293,13 @@ struct CallTests {
             // A daemon that is killed can end nothing; one that begins does.
             let second = try await bench.open(other, program)
             _ = try await bench.listen(other, second) { $0.contains("ready") }
-            try await bench.eventually("all run, and the runtime has written what it does of it") {
+            try await eventually("all run, and the runtime has written what it does of it") {
                 bench.processes(other).count == 4
                     && Files.names(in: bench.callsDirectory).count { $0.hasSuffix(".pid") } == 2
             }
             try bench.restart()
             _ = bench.runner.recover()
-            try await bench.eventually("they are dead") {
+            try await eventually("they are dead") {
                 bench.processes(other).count == 1
             }
             #expect(Files.names(in: bench.callsDirectory).isEmpty)
@@ -332,7 +333,7 @@ struct CallTests {
                 return
             }
             for key in keys { #expect(await bench.runner.call(id, key, .close) == .done) }
-            try await bench.eventually("there is room again") {
+            try await eventually("there is room again") {
                 bench.part(ExecSessions.self).count == 0
             }
             #expect(Files.names(in: bench.callsDirectory).isEmpty)
@@ -350,7 +351,7 @@ struct CallTests {
             try await bench.start(id, spec)
             let key = try await bench.open(id, .input)
             _ = try await bench.open(id, .program(ExecProgram(command: ["sleep", "100"])))
-            try await bench.eventually("its program has ended, and the task's input is left") {
+            try await eventually("its program has ended, and the task's input is left") {
                 bench.part(ExecSessions.self).count == 1
                     && bench.processes(id).count == 2
             }
@@ -427,7 +428,7 @@ struct CallTests {
             let size = TerminalSize(rows: 44, columns: 88)
             #expect(await bench.runner.call(id, key, .resize(size)) == .done)
             let program = try #require(bench.paths(id).program)
-            try await bench.eventually("the size has changed") {
+            try await eventually("the size has changed") {
                 bench.terminalSize(of: program) == size
             }
             _ = await bench.runner.call(id, key, .write(Array("one\n".utf8), at: 0, isEnd: false))

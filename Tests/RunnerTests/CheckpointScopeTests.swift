@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Glibc
 import Model
@@ -7,7 +8,8 @@ import Testing
 
 /// Checkpoints of several folders, and of all of `/work`, in real containers.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(30)))
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers need root"),
+    .timeLimit(.minutes(30)))
 struct CheckpointScopeTests {
     /// A container that has run a script to its end.
     private struct Attempt {

@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Foundation
 import Glibc
@@ -8,7 +9,8 @@ import Testing
 
 /// Checkpoint folders of real containers are stored whole or not at all, and are put back.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(30)))
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers need root"),
+    .timeLimit(.minutes(30)))
 struct CheckpointTests {
     /// A container with checkpoints, whose script stops at each `pause N` until the test lets it go.
     struct Job {
@@ -47,7 +49,7 @@ struct CheckpointTests {
         private var gate: String { "\(bench.folder)/allowed/\(id)" }
 
         func reach(_ pause: Int) async throws {
-            try await bench.eventually("pause \(pause)") { Files.exists("\(gate)/at\(pause)") }
+            try await eventually("pause \(pause)") { Files.exists("\(gate)/at\(pause)") }
         }
 
         func leave(_ pause: Int) throws { try Files.write([], to: "\(gate)/go\(pause)") }
@@ -70,11 +72,13 @@ struct CheckpointTests {
         )
             async throws -> FileTree
         {
-            while true {
-                let result = try await store(occasion, after: previous)
-                if case .stored(let tree) = result { return tree }
-                try #require(result.cause == .busy, "\(result)")
+            var result = CheckpointResult.unchanged
+            try await eventually("the folder is quiet") {
+                result = try await store(occasion, after: previous)
+                return result.cause != .busy
             }
+            guard case .stored(let tree) = result else { throw RunnerError("\(result)") }
+            return tree
         }
 
         /// Stops it as a drain does, and returns its exit code.
@@ -96,7 +100,7 @@ struct CheckpointTests {
         /// Waits until the runner has seen the folder in a state.
         func await(_ condition: (OpenFileRecord) -> Bool) async throws {
             let folder = try #require(CheckpointFolder(in: bench.paths(id).work))
-            try await bench.eventually("open files") { condition(folder.openFiles) }
+            try await eventually("open files") { condition(folder.openFiles) }
         }
     }
 
@@ -255,7 +259,7 @@ struct CheckpointTests {
                         release.wait()
                     }
                 }
-                try await bench.eventually("a slot") { taken.isSignaled }
+                try await eventually("a slot") { taken.isSignaled }
             }
             let paths = bench.paths(job.id)
             let watch = CheckpointWatch(
@@ -266,7 +270,7 @@ struct CheckpointTests {
             async let result: CheckpointResult? = awaitCallback { done in
                 watch.store(previous: nil) { done($0) }
             }
-            try await bench.eventually("the file is being read") {
+            try await eventually("the file is being read") {
                 Files.names(in: "/proc/self/fd").contains {
                     Files.linkTarget("/proc/self/fd/\($0)") == paths.work.root + "/ckpt/a"
                 }
@@ -334,7 +338,12 @@ struct CheckpointTests {
             try await job.reach(1)
             // On a loaded machine the program may be kept waiting for long enough to seem quiet.
             var result = try await job.store(.periodic)
-            while cause == .busy, result.cause != .busy { result = try await job.store(.periodic) }
+            if cause == .busy, result.cause != .busy {
+                try await eventually("the folder is busy") {
+                    result = try await job.store(.periodic)
+                    return result.cause == .busy
+                }
+            }
             #expect(result.cause == cause, "\(result)")
         }
     }

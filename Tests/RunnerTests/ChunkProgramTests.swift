@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import Testing
 @testable import Runner
 
 /// `magpie-chunk` without a container, and `ChunkLog` on what it writes.
-@Suite(.timeLimit(.minutes(30))) struct ChunkProgramTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ChunkProgramTests {
     private let folder: TemporaryFolder
 
     init() throws { folder = try TemporaryFolder() }

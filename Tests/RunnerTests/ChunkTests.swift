@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Foundation
 import Glibc
@@ -8,7 +9,7 @@ import Testing
 
 /// Chunks of arrays in real containers.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ChunkTests {
     private func exit(_ code: Int32) -> ContainerEvent { .exited(ExitStatus(code: code)) }
@@ -110,7 +111,7 @@ struct ChunkTests {
             spec.options.stopSignal = SIGUSR2
             let id = bench.newID()
             try await bench.start(id, spec)
-            try await bench.eventually("the running member's output") {
+            try await eventually("the running member's output") {
                 let log = await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero)
                 return ChunkTranscript(log?.entries ?? [], memberCount: 3).output[1].count == 5
             }

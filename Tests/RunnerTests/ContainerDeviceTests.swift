@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Model
 import Testing
@@ -8,7 +9,8 @@ import Testing
 ///
 /// Opening one fails with "No such device" where the cgroup allows it, and "not permitted" elsewhere.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0 && RunnerBench.hasGroups, "mknod needs root"),
+    .sharesCore, .serialized,
+    .enabled(if: geteuid() == 0 && RunnerBench.hasGroups, "mknod needs root"),
     .timeLimit(.minutes(30)))
 struct ContainerDeviceTests {
     private static func gpu(_ name: String) -> Device {
@@ -221,7 +223,7 @@ struct ContainerDeviceTests {
             bench.runner.perform(holder, .remove)
             #expect(try await isDeclined("1"))
             kill(survivor, SIGKILL)
-            try await bench.eventually("the holder is removed") { !Files.exists(paths.bundle) }
+            try await eventually("the holder is removed") { !Files.exists(paths.bundle) }
             #expect(try await !isDeclined("1"))
         }
     }

@@ -1,3 +1,4 @@
+import TestSupport
 import CShims
 import Foundation
 import Glibc
@@ -8,7 +9,7 @@ import Testing
 
 /// Real containers; needs root, and says so where it is skipped.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ContainerTests {
     @Test func `a program's output and exit code come back`() async throws {
@@ -93,7 +94,7 @@ struct ContainerTests {
             for id in [good, bad] {
                 #expect(try await images.prune(keeping: [], limitBytes: 0).images.isEmpty)
                 bench.runner.perform(id, .remove)
-                try await bench.eventually("\(id) is forgotten") {
+                try await eventually("\(id) is forgotten") {
                     bench.table.life(of: id).isForgotten
                 }
             }
@@ -223,7 +224,7 @@ struct ContainerTests {
             bench.runner.shutdown()
             let monitor = try #require(bench.paths(orphan).monitor)
             Glibc.kill(monitor, SIGKILL)
-            try await bench.eventually("the monitor is gone") { bench.paths(orphan).monitor == nil }
+            try await eventually("the monitor is gone") { bench.paths(orphan).monitor == nil }
             try bench.restart()
             let found = Dictionary(
                 uniqueKeysWithValues: bench.runner.recover().map { ($0.id, $0.state) })
@@ -245,7 +246,7 @@ struct ContainerTests {
             let id = bench.newID()
             let begun = now()
             try await bench.start(id, TaskSpec(command: ["sleep", "100"]))
-            try await bench.eventually("the parent has started the program") {
+            try await eventually("the parent has started the program") {
                 bench.paths(id).program != bench.paths(id).parent
             }
             let started = now()
@@ -303,7 +304,7 @@ struct ContainerTests {
             Files.remove(paths.bundle)
             try bench.restart()
             #expect(bench.runner.recover().map(\.id) == [kept])
-            try await bench.eventually("nothing of it runs") {
+            try await eventually("nothing of it runs") {
                 !RunnerBench.isRunning(program) && !RunnerBench.isRunning(monitor)
             }
             try bench.restart()
@@ -351,7 +352,7 @@ struct ContainerTests {
                 id, TaskSpec(command: ["sh", "-c", "echo before; sleep 1; echo after; exit 7"]))
             bench.runner.shutdown()
             let paths = bench.paths(id)
-            try await bench.eventually("it has ended") { Files.exists(paths.exitFile) }
+            try await eventually("it has ended") { Files.exists(paths.exitFile) }
             try bench.restart()
             let found = bench.runner.recover().first { $0.id == id }
             #expect(found?.state == .exited(ExitStatus(code: 7)))
@@ -399,7 +400,7 @@ struct ContainerTests {
             }
             func expectLogs(of kept: [ContainerID]) async throws {
                 let names = Set(kept.map { "\($0)" })
-                try await bench.eventually("there are \(names.count) logs") {
+                try await eventually("there are \(names.count) logs") {
                     Set(Files.names(in: bench.folder + "/logs")) == names
                 }
             }
@@ -437,7 +438,7 @@ struct ContainerTests {
                 try await bench.end(of: flood, within: .seconds(900))
                     == .exited(ExitStatus(code: 0)))
             let log = bench.paths(flood).log
-            try await bench.eventually("the log is within its bound") {
+            try await eventually("the log is within its bound") {
                 RunnerBench.diskUse(of: log) <= RunnerConfiguration.logSizeBytesUsual + (1 << 20)
             }
             let last = await bench.runner.readLog(

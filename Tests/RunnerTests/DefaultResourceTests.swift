@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import Testing
 
 /// Tasks that name no limits, on real cgroups of either version.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct DefaultResourceTests {
     private static let capacity = Resources(cpuMillis: 1_000, memoryBytes: 400 << 20)
@@ -40,7 +41,7 @@ struct DefaultResourceTests {
     private func expectShared(_ mebibytes: UInt64, _ bench: RunnerBench) async throws {
         let wanted = (mebibytes << 20) + bench.resources.tasks.headroomBytes
         let (below, above): (UInt64, UInt64) = (24 << 20, 16 << 20)
-        try await bench.eventually("the shared limit is \(mebibytes) MiB") {
+        try await eventually("the shared limit is \(mebibytes) MiB") {
             let limit = bench.cgroups.memoryLimit(of: bench.runner.configuration.sharedGroup)
             return (wanted - below...wanted + above).contains(limit ?? 0)
         }
@@ -121,7 +122,7 @@ struct DefaultResourceTests {
             let large = try await start(holding(250), on: bench)
             let late = bench.newID()
             guard case .declined = try await bench.finish(late, holding(1, named: 200)) else {
-                throw RunnerBench.Timeout(description: "the task must be declined")
+                throw NeverHappened(description: "the task must be declined")
             }
             try await bench.leavesNothing(late)
             try await expectShared(400, bench)
@@ -258,7 +259,7 @@ struct DefaultResourceTests {
                 .uncapped(
                     "sh", "-c", "head -c 100M /dev/zero >/tmp/f; echo full; while :; do :; done"),
                 on: bench)
-            try await bench.eventually("the loop is measured above its reservation") {
+            try await eventually("the loop is measured above its reservation") {
                 await measure(bench).contains {
                     $0.container == writer && $0.resources.cpuMillis > 0
                 }

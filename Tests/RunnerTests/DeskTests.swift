@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Glibc
 import Model
@@ -7,7 +8,8 @@ import Testing
 
 /// Desks of real containers are stored file by file, and nothing half-written is among the files.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(30)))
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers need root"),
+    .timeLimit(.minutes(30)))
 struct DeskTests {
     /// A desk whose script stops at each `pause N` until the test lets it go.
     private struct Job {
@@ -43,7 +45,7 @@ struct DeskTests {
         func reach(_ pause: Int) async throws {
             let gate = "\(bench.folder)/allowed/\(id)"
             try Files.write([], to: "\(gate)/go\(pause - 1)")
-            try await bench.eventually("pause \(pause)") { Files.exists("\(gate)/at\(pause)") }
+            try await eventually("pause \(pause)") { Files.exists("\(gate)/at\(pause)") }
         }
 
         func store(_ occasion: CheckpointRequest.Occasion = .periodic, after previous: FileTree?)
@@ -69,7 +71,7 @@ struct DeskTests {
         /// Stops it as a drain does, once the runner knows that these files are open.
         func stop(open: Set<String>) async throws {
             let folder = try #require(CheckpointFolder(in: bench.paths(id).work))
-            try await bench.eventually("open files") {
+            try await eventually("open files") {
                 Set(DeskWriters.recorded(in: folder).map(\.description)) == open
             }
             bench.runner.perform(id, .noteEnd(.drained))
@@ -238,9 +240,9 @@ struct DeskTests {
             let tree = try await job.tree(after: start)
             #expect(try job.files(tree) == ["ckpt/a=1", "ckpt/b=1", "nb=2"])
             var result = CheckpointResult.unchanged
-            while result == .unchanged {
-                try await Task.sleep(for: .milliseconds(100))
+            try await eventually("the folder has changed") {
                 result = try await job.store(after: tree)
+                return result != .unchanged
             }
             guard case .notStored(let failure) = result else { throw RunnerError("\(result)") }
             #expect(failure.cause == .busy)

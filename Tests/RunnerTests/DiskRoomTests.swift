@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -6,7 +7,7 @@ import Testing
 @testable import Runner
 
 /// When a disk is as good as full.
-@Suite(.timeLimit(.minutes(30))) struct DiskRoomTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct DiskRoomTests {
     struct Row: Sendable, CustomTestStringConvertible {
         let name: String
         var sizeBytes = DiskSpace.sizeBytesMin
@@ -79,11 +80,11 @@ import Testing
                 func last() async -> LogChunk? {
                     await bench.runner.readLog(id, from: .lastLines(1, of: nil), waitAtMost: .zero)
                 }
-                try await bench.eventually("all is written") {
+                try await eventually("all is written") {
                     await last()?.entries.map(\.text) == ["150000\n"]
                 }
                 #expect(await last()?.isEnd == false)
-                try await bench.eventually("the log is within its bound") {
+                try await eventually("the log is within its bound") {
                     RunnerBench.diskUse(of: bench.paths(id).log)
                         <= RunnerConfiguration.logSizeBytesMin + (64 << 10)
                 }
@@ -93,7 +94,7 @@ import Testing
                 #expect(await last()?.isEnd == true)
                 // Nor is anything but the log left to tell of it later.
                 bench.runner.perform(id, .remove)
-                try await bench.eventually("it is forgotten") {
+                try await eventually("it is forgotten") {
                     bench.table.life(of: id).isForgotten
                 }
                 #expect(await last()?.isEnd == true)

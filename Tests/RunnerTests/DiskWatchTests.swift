@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import Testing
 
 /// Tasks against a small disk without quotas.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers and mounts need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers and mounts need root"),
     .timeLimit(.minutes(30)))
 struct DiskWatchTests {
     private static let awaiting = "await() { until [ -e /dev/shm/$1 ]; do sleep 0.02; done; }; "
@@ -69,7 +70,7 @@ struct DiskWatchTests {
             let hog = bench.newID()
             let end = try await bench.finish(hog, bench.task(script))
             #expect(bench.killCause(of: hog) == .filledDisk, "\(end)")
-            try await bench.eventually("there is room") { DiskSpace(of: disk)?.isShort == false }
+            try await eventually("there is room") { DiskSpace(of: disk)?.isShort == false }
             try release(neighbour, "end", on: bench)
             #expect(try await bench.end(of: neighbour) == .exited(ExitStatus(code: 0)))
             #expect(await bench.log(neighbour).map(\.text) == ["ready\n", "done\n"])
@@ -106,7 +107,7 @@ struct DiskWatchTests {
                 #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 0)))
             }
             let reader = LogReader(directory: bench.paths(loud[0]).log)
-            try await bench.eventually("the gap shows while the task runs") {
+            try await eventually("the gap shows while the task runs") {
                 !reader.segments.rotated.isEmpty
             }
             unlink("\(disk)/filler")
@@ -144,7 +145,7 @@ struct DiskWatchTests {
 }
 
 /// Who is blamed for a disk of 32 GiB.
-@Suite struct DiskLedgerTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct DiskLedgerTests {
     private let ids = (1...2).map {
         ContainerID(task: TaskID(Wide128(high: 1, low: $0)), token: .zero)
     }

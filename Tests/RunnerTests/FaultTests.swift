@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import Testing
 
 /// What goes wrong is said for what it is, harms nobody else, and leaves nothing behind.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct FaultTests {
     struct BadProgram: CustomTestStringConvertible, Sendable {
@@ -271,7 +272,7 @@ struct FaultTests {
                 "\(bench.runner.configuration.runDirectory)/\($0)"
             }
             let places = directories + ["\(bench.folder)/layers", "\(bench.folder)/logs"]
-            try await bench.eventually("all is removed") {
+            try await eventually("all is removed") {
                 places.allSatisfy { Files.names(in: $0).isEmpty }
                     && bench.cgroups.names(below: bench.group).isEmpty
             }
@@ -304,7 +305,7 @@ struct FaultTests {
                 #expect(try await bench.end(of: neighbour) == .exited(ExitStatus(code: 5)))
                 let paths = bench.paths(hog)
                 bench.runner.perform(hog, .removeLayer)
-                try await bench.eventually("there is room") {
+                try await eventually("there is room") {
                     !Files.exists("\(paths.layer)/upper")
                 }
                 #expect(Files.text(paths.exitFile) == "7")

@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Glibc
 import Model
@@ -7,7 +8,8 @@ import Testing
 
 /// A file that has only grown for a whole interval is a log, however often it is reopened.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(30)))
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers need root"),
+    .timeLimit(.minutes(30)))
 struct GrowingFileTests {
     private typealias Job = CheckpointTests.Job
 
@@ -27,7 +29,7 @@ struct GrowingFileTests {
                 while :; do printf . >>ckpt/train; printf . >>ckpt/eval; sleep 0.05; done
                 """, every: .seconds(1))
             let folder = try #require(job.folder)
-            try await bench.eventually("both are logs") {
+            try await eventually("both are logs") {
                 Self.logs.allSatisfy(GrowingFiles(of: folder).isLog)
             }
             #expect(try bench.listing(await job.tree()).contains("ckpt/step=1"))

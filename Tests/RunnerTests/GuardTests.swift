@@ -1,3 +1,4 @@
+import TestSupport
 import CShims
 import Foundation
 import Glibc
@@ -8,7 +9,7 @@ import Testing
 
 /// What ends containers when nobody else does; needs root, and says so where it is skipped.
 @Suite(
-    .serialized, .enabled(if: getuid() == 0, "needs root: containers are really run"),
+    .sharesCore, .serialized, .enabled(if: getuid() == 0, "needs root: containers are really run"),
     .timeLimit(.minutes(30)))
 struct GuardTests {
     @Test func `a lease that is not renewed ends its containers`()
@@ -90,7 +91,7 @@ struct GuardTests {
             try await bench.start(own, TaskSpec(command: ["sh", "-c", "kill -9 $$"]))
             let guardian = try #require(bench.guardProcess)
             bench.runner.shutdown()
-            try await bench.eventually("the guard ends") { !RunnerBench.isRunning(guardian) }
+            try await eventually("the guard ends") { !RunnerBench.isRunning(guardian) }
             try bench.restart()
             let first = bench.runner.recover().map(\.state)
             #expect(first == [.exited(ExitStatus(code: 137))])
@@ -101,7 +102,7 @@ struct GuardTests {
             bench.runner.shutdown()
             kill(next, SIGKILL)
             let exitFile = bench.paths(bound).exitFile
-            try await bench.eventually("the monitor notes the end") { Files.exists(exitFile) }
+            try await eventually("the monitor notes the end") { Files.exists(exitFile) }
             try bench.restart()
             let second = bench.runner.recover().first { $0.id == bound }
             #expect(second?.state.isVanished == true)
@@ -134,8 +135,8 @@ struct GuardTests {
             let guardian = try #require(bench.guardProcess)
             bench.arm(for: .milliseconds(500))
             bench.runner.shutdown()
-            try await bench.eventually("the program ends") { kill(program, 0) != 0 }
-            try await bench.eventually("the guard ends") { !RunnerBench.isRunning(guardian) }
+            try await eventually("the program ends") { kill(program, 0) != 0 }
+            try await eventually("the guard ends") { !RunnerBench.isRunning(guardian) }
             try bench.restart()
             let found = bench.runner.recover()
             #expect(found.map(\.id) == [id])
@@ -160,13 +161,13 @@ struct GuardTests {
             _ = try await bench.finish(id, TaskSpec(command: ["true"]))
             bench.runner.perform(id, .remove)
             let directory = bench.runner.configuration.runDirectory
-            try await bench.eventually("the container is gone") {
+            try await eventually("the container is gone") {
                 Files.names(in: directory + "/bundles").isEmpty
                     && Files.names(in: directory + "/exits").isEmpty
                     && Files.names(in: directory + "/runtime").isEmpty
             }
             bench.runner.shutdown()
-            try await bench.eventually("its directory is gone") { !Files.exists(directory) }
+            try await eventually("its directory is gone") { !Files.exists(directory) }
             try bench.restart()
         }
     }
@@ -213,7 +214,7 @@ struct GuardTests {
             _ = try await bench.finish(id, TaskSpec(command: ["true"]))
             let guardian = try #require(bench.guardProcess)
             bench.runner.shutdown()
-            try await bench.eventually("the guard ends") { !RunnerBench.isRunning(guardian) }
+            try await eventually("the guard ends") { !RunnerBench.isRunning(guardian) }
         }
     }
 
@@ -232,7 +233,7 @@ struct GuardTests {
             }
             bench.part(Guard.self).arm()
             kill(program, SIGKILL)
-            try await bench.eventually("the guard ends") { !RunnerBench.isRunning(guardian) }
+            try await eventually("the guard ends") { !RunnerBench.isRunning(guardian) }
             try bench.restart()
             #expect(bench.runner.recover().map(\.state) == [.exited(ExitStatus(code: 137))])
         }
@@ -280,7 +281,7 @@ struct GuardTests {
             try Files.write([], to: "/proc/\(program)/root/tmp/go")
             var end = ContainerEvent.started
             if isAway {
-                try await bench.eventually("the program ends") { kill(program, 0) != 0 }
+                try await eventually("the program ends") { kill(program, 0) != 0 }
                 try bench.restart()
                 end = try #require(bench.runner.recover().first).state
             }
@@ -307,15 +308,15 @@ struct GuardTests {
             let guardian = try #require(bench.guardProcess)
             bench.runner.shutdown()
             kill(guardian, SIGKILL)
-            try await bench.eventually("the guard is gone") { !RunnerBench.isRunning(guardian) }
+            try await eventually("the guard is gone") { !RunnerBench.isRunning(guardian) }
             try Files.write([], to: "/proc/\(program)/root/tmp/go")
-            try await bench.eventually("the monitor notes the end") {
+            try await eventually("the monitor notes the end") {
                 Files.exists(paths.exitFile)
             }
             #expect(RunnerBench.isRunning(sandbox.process))
             try bench.restart()
             #expect(bench.runner.recover().map(\.state) == [.exited(ExitStatus(code: 3))])
-            try await bench.eventually("its first process is gone") {
+            try await eventually("its first process is gone") {
                 !RunnerBench.isRunning(sandbox.process)
             }
         }
@@ -370,7 +371,7 @@ struct GuardTests {
             bench.runner.shutdown()
             let paths = bench.paths(id)
             try #require(paths.sandbox).kill()
-            try await bench.eventually("its monitor has noted the end") {
+            try await eventually("its monitor has noted the end") {
                 Files.exists(paths.exitFile)
             }
             try bench.restart()

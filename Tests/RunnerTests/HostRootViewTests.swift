@@ -1,10 +1,11 @@
+import TestSupport
 import Glibc
 import Testing
 
 @testable import Runner
 
 /// A node answers for system files as a task would see them.
-@Suite struct HostRootViewTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct HostRootViewTests {
     @Test func `links are followed inside the task's root, and the rest of the host is hidden`()
         async throws
     {

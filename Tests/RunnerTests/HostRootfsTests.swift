@@ -1,3 +1,4 @@
+import TestSupport
 import Glibc
 import Model
 import Testing
@@ -5,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// Which of a host's `/etc` tasks see, shown on hosts that the tests lay out.
-@Suite(.timeLimit(.minutes(30))) struct HostRootfsTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct HostRootfsTests {
     private let folder: TemporaryFolder
     private let host: String
     private let skeletons: HostRootfs

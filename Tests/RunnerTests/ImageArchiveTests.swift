@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -6,7 +7,7 @@ import Testing
 @testable import Runner
 
 /// What becomes of tar archives that strangers made.
-@Suite(.timeLimit(.minutes(30))) struct ImageArchiveTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageArchiveTests {
     /// Unpacks layers into a fresh directory; its path stays valid as long as the folder.
     private func unpack(
         _ layers: [[UInt8]], limits: ImageLimits = ImageLimits()

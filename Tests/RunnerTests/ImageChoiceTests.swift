@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Model
 import Testing
@@ -5,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// Which of several images in an index or an archive is taken.
-@Suite(.timeLimit(.minutes(30))) struct ImageChoiceTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageChoiceTests {
     static func platform(_ variant: String, _ architecture: String = Platform.architecture)
         -> String
     {

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -6,7 +7,7 @@ import Testing
 @testable import Runner
 
 /// A faulty image fails its task; only a fault of the node hands the task back.
-@Suite(.serialized, .timeLimit(.minutes(30))) struct ImageFaultTests {
+@Suite(.sharesCore, .serialized, .timeLimit(.minutes(30))) struct ImageFaultTests {
     struct Fault: Sendable, CustomTestStringConvertible {
         let testDescription: String
         let layer: [UInt8]
@@ -110,10 +111,11 @@ import Testing
         #expect(error.code == .noSpace)
         // A child that another test spawns holds this process's open files until its exec, so the
         // space of the removed file can come back a moment later.
-        while Files.names(in: "\(store.directory)/work").isEmpty,
-            let space = DiskSpace(of: store.directory), space.sizeBytes < space.totalSizeBytes / 2
-        {
-            try await Task.sleep(for: .milliseconds(10))
+        try await eventually("the space is back") {
+            guard Files.names(in: "\(store.directory)/work").isEmpty,
+                let space = DiskSpace(of: store.directory)
+            else { return true }
+            return space.sizeBytes >= space.totalSizeBytes / 2
         }
         #expect(store.isAtFault(for: error, unpacking: image) == (mebibytes == 3))
     }
@@ -140,8 +142,8 @@ import Testing
                 let layout = try bench.layout("slow\(count)", layers: [layer], compression: .gzip)
                 let image = try await bench.store.import(layout, as: imageName("slow"))
                 group.addTask { try await bench.store.unpack(image) }
-                while Files.names(in: tools.path).count <= count {
-                    try await Task.sleep(for: .milliseconds(10))
+                try await eventually("it is being unpacked") {
+                    Files.names(in: tools.path).count > count
                 }
             }
             // Every thread for unpacking is taken now.

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -6,7 +7,7 @@ import Testing
 @testable import Runner
 
 /// An image goes from one node's store to another's.
-@Suite(.timeLimit(.minutes(30))) struct ImagePeerTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImagePeerTests {
     static let layer = TarBuilder.archive {
         $0.file("tool", String(repeating: "x", count: 100_000))
     }

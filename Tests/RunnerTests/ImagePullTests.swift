@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Testing
 
@@ -5,7 +6,7 @@ import Testing
 
 /// Images out of a real registry.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(
         if: RegistryBench.isPossible,
         "pulling needs the packages docker-registry, skopeo and openssl"), .timeLimit(.minutes(30)))

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Model
 import Synchronization
@@ -7,7 +8,7 @@ import Testing
 
 /// Pulls from a registry that is slow, fails now and then, or has more than one plain image.
 @Suite(
-    .serialized, .timeLimit(.minutes(30)),
+    .sharesCore, .serialized, .timeLimit(.minutes(30)),
     .enabled(if: ScriptedRegistry.isPossible, "pulling needs the package skopeo"))
 struct ImageRegistryTests {
     private static let layer = "/blobs/\(ImageDigest(of: ImageStoreTests.small))"
@@ -91,8 +92,8 @@ struct ImageRegistryTests {
                     await imageFailure { _ = try await bench.store.pull(slow, monitor: monitor) }
                 }
             }
-            while registry.paths.count(where: { $0.contains("/slow/") }) < 4 {
-                try await Task.sleep(for: .milliseconds(10))
+            try await eventually("four pulls hang") {
+                registry.paths.count(where: { $0.contains("/slow/") }) >= 4
             }
             try await awaitUncancelable {
                 _ = try await bench.store.pull(registry.reference("tool"))

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Model
 import Synchronization
@@ -6,7 +7,7 @@ import Testing
 @testable import Runner
 
 /// What goes, and what stays.
-@Suite(.timeLimit(.minutes(30))) struct ImageRemovalTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageRemovalTests {
     /// A clock that tests move.
     final class Clock: Sendable {
         private let seconds = Mutex(1_000)

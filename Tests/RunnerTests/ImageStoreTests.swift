@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -6,7 +7,7 @@ import Testing
 @testable import Runner
 
 /// Images come in, are unpacked, and go.
-@Suite(.timeLimit(.minutes(30))) struct ImageStoreTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageStoreTests {
     static let small = TarBuilder.archive {
         $0.directory("./")
         $0.file("bin/tool", "tool", mode: 0o755)
@@ -367,7 +368,7 @@ import Testing
             output: -1, inherited: -1, environment: [])
         func child() -> pid_t? { Files.text(mark).flatMap { pid_t($0) } }
         func state(_ id: pid_t) -> String { Files.text("/proc/\(id)/stat") ?? "" }
-        while child() == nil { try await Task.sleep(for: .milliseconds(5)) }
+        try await eventually("the child runs") { child() != nil }
         let sleeper = try #require(child())
         // Until it is replaced, it is its parent's copy.
         let first = state(sleeper)
@@ -375,8 +376,8 @@ import Testing
         ImageTools.kill(tool)
         #expect(Spawner.wait(for: tool) == 137)
         // Whoever inherits it reaps it in its own time.
-        while !state(sleeper).isEmpty, !state(sleeper).contains(") Z") {
-            try await Task.sleep(for: .milliseconds(5))
+        try await eventually("the child has ended") {
+            state(sleeper).isEmpty || state(sleeper).contains(") Z")
         }
     }
 

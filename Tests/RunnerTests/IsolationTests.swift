@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import Testing
 
 /// What a task sees of the machine, looked at from inside real containers.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct IsolationTests {
     /// Prints `name: value` lines about everything that a container should not have.

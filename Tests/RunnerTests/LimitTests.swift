@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import Testing
 
 /// Limits hold, are read back, and what was used is known at the end.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct LimitTests {
     @Test func `the kernel has the limits that were asked for`() async throws {
@@ -132,7 +133,7 @@ struct LimitTests {
             try bench.restart()
             #expect(bench.runner.recover().isEmpty)
             #expect(!Files.exists(paths.layer))
-            try await bench.eventually("the project's number is free") {
+            try await eventually("the project's number is free") {
                 bench.resources.quota.limit(of: project) == 0
             }
         }
@@ -196,7 +197,7 @@ struct LimitTests {
             try await bench.start(id, TaskSpec(command: ["sh", "-c", "sleep 0.5; exit 4"]))
             bench.runner.shutdown()
             let exit = bench.paths(id).exitFile
-            try await bench.eventually("it has ended") { Files.exists(exit) }
+            try await eventually("it has ended") { Files.exists(exit) }
             try bench.restart()
             let found = try #require(bench.runner.recover().first { $0.id == id })
             #expect(found.state == .exited(ExitStatus(code: 4)))

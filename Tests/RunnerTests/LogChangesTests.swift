@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -6,7 +7,7 @@ import Testing
 /// A reader's wait for a log that never changes.
 ///
 /// These tests fail by reaching their time limit.
-@Suite(.timeLimit(.minutes(30))) struct LogChangesTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct LogChangesTests {
     private let id = ContainerID(task: TaskID(Wide128(high: 1, low: 1)), token: .zero)
 
     @Test func `a wait ends also when its time is up before it has begun`() async throws {

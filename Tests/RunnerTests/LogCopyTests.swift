@@ -1,10 +1,11 @@
+import TestSupport
 import Foundation
 import Model
 import Testing
 
 @testable import Runner
 
-@Suite(.timeLimit(.minutes(30))) struct LogCopyTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct LogCopyTests {
     private func container(_ number: UInt64, attempt: Int = 1) -> ContainerID {
         ContainerID(
             task: TaskID(Wide128(high: 1, low: number)),

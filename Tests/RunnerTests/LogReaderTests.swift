@@ -1,3 +1,4 @@
+import TestSupport
 import CShims
 import Foundation
 import Model
@@ -5,7 +6,7 @@ import Testing
 
 @testable import Runner
 
-@Suite(.timeLimit(.minutes(30))) struct LogReaderTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct LogReaderTests {
     private func withFolder(_ body: (String) throws -> Void) throws {
         let folder =
             FileManager.default.temporaryDirectory.path + "/magpie-log-\(UUID().uuidString)"

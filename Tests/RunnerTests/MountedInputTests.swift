@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Foundation
 import Glibc
@@ -8,7 +9,7 @@ import Testing
 
 /// Inputs are unpacked once, and each task has a view of its own.
 @Suite(
-    .serialized,
+    .sharesCore, .serialized,
     .enabled(if: geteuid() == 0 && RootlessUser.current == nil, "overlays at /work need root"),
     .timeLimit(.minutes(30)))
 struct MountedInputTests {

@@ -1,3 +1,4 @@
+import TestSupport
 import Glibc
 import Model
 import Testing
@@ -5,7 +6,7 @@ import Testing
 @testable import Runner
 
 /// How an ordinary user gets users of his own, as far as that can be told without being one.
-@Suite(.timeLimit(.minutes(30))) struct OrdinaryUserTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct OrdinaryUserTests {
     private func map(_ list: String) -> UserMap {
         UserMap(root: 1_000, list: list, owners: ["maria", "1000"])
     }

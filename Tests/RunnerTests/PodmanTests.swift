@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -14,7 +15,7 @@ enum Podman {
 
 /// What our tasks see, beside what podman's see on the same machine.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .enabled(
         if: Podman.path != nil,
         "podman is not installed: isolation is checked, but compared with nobody's"),

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import Testing
 
 /// How a task's process is set up, looked at from inside real containers.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ProcessTests {
     struct Identity: CustomTestStringConvertible, Sendable {
@@ -164,7 +165,7 @@ extension RunnerBench {
     func failure(_ spec: TaskSpec) async throws -> ContainerFailure {
         let end = try await finish(newID(), spec)
         guard case .failed(let failure) = end else {
-            throw Timeout(description: "the task must fail, but: \(end)")
+            throw NeverHappened(description: "the task must fail, but: \(end)")
         }
         return failure
     }

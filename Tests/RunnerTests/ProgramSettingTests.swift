@@ -1,3 +1,4 @@
+import TestSupport
 import Glibc
 import Model
 import Testing
@@ -5,7 +6,9 @@ import Testing
 @testable import Runner
 
 /// What numerical programs expect of their container: shared memory, thread counts and limits.
-@Suite(.serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(30)))
+@Suite(
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers need root"),
+    .timeLimit(.minutes(30)))
 struct ProgramSettingTests {
     @Test func `only the task's memory limits its shared memory`() async throws {
         try await RunnerBench.run { (bench) async throws in

@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -6,7 +7,7 @@ import Testing
 @testable import Runner
 
 /// A runtime that leaves read-only mounts writable runs nothing.
-@Suite(.timeLimit(.minutes(30))) struct ReadOnlyMountTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ReadOnlyMountTests {
     /// A runtime that reports a version and, like crun before 1.4, ignores `rro`.
     private func careless(_ version: String, in folder: TemporaryFolder) throws -> String {
         let script = """
@@ -55,7 +56,7 @@ import Testing
             spec.volumes = [VolumeMount(source: volume, target: "/v", isReadOnly: true)]
             let id = bench.newID()
             guard case .vanished(let reason) = try await bench.finish(id, spec) else {
-                throw RunnerBench.Timeout(description: "the node must give the task back")
+                throw NeverHappened(description: "the node must give the task back")
             }
             #expect(reason.contains("crun 9.9") && reason.contains("/usr read-only"), "\(reason)")
             #expect(Files.names(in: volume).isEmpty)

@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Foundation
 import Glibc
@@ -20,7 +21,7 @@ extension RunnerBench {
     func upload(_ script: String, in source: String) throws -> FileTree {
         try Files.makeDirectory(source)
         let result = try Spawner.run("/bin/sh", ["-ec", "cd '\(source)'; umask 022\n\(script)"])
-        guard result.code == 0 else { throw Timeout(description: result.output) }
+        guard result.code == 0 else { throw NeverHappened(description: result.output) }
         let writer = blobs.writer(for: .outputs)
         let tree = try TreePacker.pack([PackSource(path: source)], into: writer).tree
         try writer.commit(tree)
@@ -77,7 +78,7 @@ extension RunnerBench {
         let end = try await finish(id, spec)
         let text = await log(id).map(\.text).joined()
         guard end == .exited(ExitStatus(code: 0)) else {
-            throw Timeout(description: "\(spec.command): \(end) \(text)")
+            throw NeverHappened(description: "\(spec.command): \(end) \(text)")
         }
         return (id, text, try await storeOutputs(id, spec.files))
     }

@@ -1,3 +1,4 @@
+import TestSupport
 import CShims
 import Foundation
 import Model
@@ -5,15 +6,8 @@ import Testing
 
 @testable import Runner
 
-/// How long a test waits for a condition; it only ends a test that fails, however slow the machine is.
-let patience: Duration = .seconds(300)
-
 /// A runner on a folder of its own, removed without a trace when the test ends.
 final class RunnerBench: @unchecked Sendable {
-    struct Timeout: Error, CustomStringConvertible {
-        let description: String
-    }
-
     let folder: String
     private(set) var runner: ContainerRunner
     private let lock = NSLock()
@@ -67,7 +61,7 @@ final class RunnerBench: @unchecked Sendable {
             + (Files.exists(group) ? [group] : [])
             + (mounts.contains(bench.folder) ? ["mounts"] : [])
         guard left.isEmpty else {
-            throw Timeout(description: "this was left behind of \(bench.folder): \(left)")
+            throw NeverHappened(description: "this was left behind of \(bench.folder): \(left)")
         }
     }
 
@@ -147,7 +141,7 @@ final class RunnerBench: @unchecked Sendable {
         runner.perform(id, .create(spec))
         try await self.await(id) { $0 == .created || $0.isEnd }
         let end = lock.withLock { seen[id]?.last { $0.isEnd } }
-        if case .failed(let failure) = end { throw Timeout(description: failure.message) }
+        if case .failed(let failure) = end { throw NeverHappened(description: failure.message) }
     }
 
     func start(_ id: ContainerID, _ spec: TaskSpec) async throws {
@@ -205,17 +199,6 @@ final class RunnerBench: @unchecked Sendable {
             var status = stat()
             guard stat("\(directory)/\(name)", &status) == 0 else { return sum }
             return sum + UInt64(status.st_blocks) * 512
-        }
-    }
-
-    func eventually(
-        _ what: String, within limit: Duration = patience, _ condition: () async -> Bool
-    ) async throws {
-        let clock = ContinuousClock()
-        let end = clock.now + limit
-        while await !condition() {
-            guard clock.now < end else { throw Timeout(description: "never: \(what)") }
-            try await Task.sleep(for: .milliseconds(5))
         }
     }
 

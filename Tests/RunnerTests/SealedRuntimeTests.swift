@@ -1,10 +1,13 @@
+import TestSupport
 import Foundation
 import Glibc
 import Testing
 
 @testable import Runner
 
-@Suite(.enabled(if: Files.exists("/usr/bin/crun"), "needs crun"), .timeLimit(.minutes(30)))
+@Suite(
+    .sharesCore, .enabled(if: Files.exists("/usr/bin/crun"), "needs crun"), .timeLimit(.minutes(30))
+)
 struct SealedRuntimeTests {
     @Test func `crun runs from a copy that cannot be written and that follows its file`() throws {
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-sealed-\(UUID())"

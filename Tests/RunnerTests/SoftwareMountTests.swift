@@ -1,3 +1,4 @@
+import TestSupport
 import Glibc
 import Model
 import Testing
@@ -6,7 +7,7 @@ import Testing
 
 /// Installed folders are where the user has them, and cannot be changed.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct SoftwareMountTests {
     private static let tool = """

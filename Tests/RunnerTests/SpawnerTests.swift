@@ -1,9 +1,10 @@
+import TestSupport
 import Glibc
 import Testing
 
 @testable import Runner
 
-@Suite(.timeLimit(.minutes(30))) struct SpawnerTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct SpawnerTests {
     @Test func `a program's output and code come back`() throws {
         let result = try Spawner.run("/bin/sh", ["-c", "echo out; echo err >&2; exit 3"])
         #expect(result.code == 3)

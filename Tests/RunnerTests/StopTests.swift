@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import Testing
 
 /// Whatever state a task is in, it can be ended, and nothing of it stays.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct StopTests {
     @Test func `a program is asked to end by its own signal, its image's, or SIGTERM`() async throws
@@ -76,13 +77,13 @@ struct StopTests {
             let processes = bench.processes(id)
             #expect(processes.count == 3)
             for process in processes { Glibc.kill(process, SIGSTOP) }
-            try await bench.eventually("all are stopped") {
+            try await eventually("all are stopped") {
                 processes.allSatisfy { Files.text("/proc/\($0)/stat")?.contains(") T ") == true }
             }
             bench.runner.perform(id, .stop(nil))
             bench.runner.perform(id, .kill)
             #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 137)))
-            try await bench.eventually("nothing runs") {
+            try await eventually("nothing runs") {
                 !processes.contains(where: RunnerBench.isRunning)
             }
         }
@@ -98,7 +99,7 @@ struct StopTests {
             bench.runner.perform(id, .stop(nil))
             bench.runner.perform(id, byRunner ? .kill : .signal(SIGKILL))
             #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 137)))
-            try await bench.eventually("nothing runs") {
+            try await eventually("nothing runs") {
                 !processes.contains(where: RunnerBench.isRunning)
             }
             // The signal was waiting while it was frozen; the kill came first all the same.
@@ -122,18 +123,18 @@ struct StopTests {
             defer { thaw() }
             Files.send("\(first)".utf8, to: freezer + "/cgroup.procs")
             Files.send("FROZEN".utf8, to: freezer + "/freezer.state")
-            try await bench.eventually("the first process is frozen") {
+            try await eventually("the first process is frozen") {
                 Files.text(freezer + "/freezer.state") == "FROZEN"
             }
             bench.runner.perform(id, .stop(nil))
             bench.runner.perform(id, .kill)
-            try await bench.eventually("nothing of it runs") {
+            try await eventually("nothing of it runs") {
                 !processes.contains(where: RunnerBench.isRunning)
             }
             thaw()
             #expect(try await bench.end(of: id) == .exited(ExitStatus(code: 137)))
             #expect(!Files.exists(woke))
-            try await bench.eventually("its group is empty") { rmdir(freezer) == 0 }
+            try await eventually("its group is empty") { rmdir(freezer) == 0 }
         }
     }
 
@@ -153,7 +154,7 @@ struct StopTests {
                         """,
                     ]))
             try await bench.wrote(id)
-            try await bench.eventually("all run") {
+            try await eventually("all run") {
                 bench.processes(id).count == 5
             }
             let processes = bench.processes(id)

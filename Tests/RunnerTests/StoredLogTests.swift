@@ -1,3 +1,4 @@
+import TestSupport
 import CShims
 import Foundation
 import Glibc
@@ -7,7 +8,7 @@ import Testing
 @testable import Runner
 
 /// Logs as trees, and the end of raw logs.
-@Suite(.serialized, .timeLimit(.minutes(30))) struct StoredLogTests {
+@Suite(.sharesCore, .serialized, .timeLimit(.minutes(30))) struct StoredLogTests {
     private func inHours(_ hours: Int64) -> WallTime {
         WallTime(milliseconds: (Int64(time(nil)) + hours * 3_600) * 1_000)
     }

@@ -1,3 +1,4 @@
+import TestSupport
 import Dispatch
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import Testing
 @testable import Runner
 
 /// While a daemon starts nobody keeps its lease: it does not wait for a disk that removes large trees.
-@Suite(.timeLimit(.minutes(30))) struct TrashTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct TrashTests {
     @Test(.enabled(if: geteuid() == 0, "a runner needs root"))
     func `layers without a bundle are out of the way at once, and removed later`()
         async throws

@@ -1,10 +1,11 @@
+import TestSupport
 import Glibc
 import Testing
 
 @testable import Runner
 
 /// What tasks and images have left on the disk can be removed, whatever it is called.
-@Suite(.timeLimit(.minutes(30))) struct TreeTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct TreeTests {
     private func makeDirectory(_ name: [UInt8], in place: Int32) throws -> Int32 {
         let made = Tree.withPath(name) { mkdirat(place, $0, 0o700) }
         try #require(made == 0)

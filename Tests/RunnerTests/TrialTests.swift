@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import Testing
 
 /// Whether a task or its node is to blame for a container that was not made.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct TrialTests {
     @Test func `what no runtime can make fails where others can be made`() async throws {

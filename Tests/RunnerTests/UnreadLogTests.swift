@@ -1,3 +1,4 @@
+import TestSupport
 import Glibc
 import Model
 import Testing
@@ -6,7 +7,7 @@ import Testing
 
 /// A log keeps what its reader has yet to read; needs root, and says so where it is skipped.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct UnreadLogTests {
     /// How much of a log is kept for whoever has yet to read it, where that is tested.
@@ -45,12 +46,12 @@ struct UnreadLogTests {
             let log = bench.paths(id).log
             // Files take whole blocks.
             let bound = Self.unreadSizeBytesMax + (256 << 10)
-            try await bench.eventually("the log is within its bound") {
+            try await eventually("the log is within its bound") {
                 RunnerBench.diskUse(of: log) <= bound
             }
             #expect(RunnerBench.diskUse(of: log) > RunnerConfiguration.logSizeBytesMin * 2)
             // The oldest segment is the last that a trim removes.
-            try await bench.eventually("a reader is told of the gap") {
+            try await eventually("a reader is told of the gap") {
                 await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero)?
                     .hasGap(after: .at(.beginning)) == true
             }

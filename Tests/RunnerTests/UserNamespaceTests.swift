@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Glibc
 import Model
@@ -7,7 +8,7 @@ import Testing
 
 /// Users of a task's own: what root in a container is outside of it, and what it can do inside.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct UserNamespaceTests {
     private static func spec(_ command: String...) -> TaskSpec {

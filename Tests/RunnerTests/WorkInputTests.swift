@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Foundation
 import Glibc
@@ -8,7 +9,7 @@ import Testing
 
 /// What a task finds in `/work`, and how its creation fails.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct WorkInputTests {
     private static let job = #"printf '#!/bin/sh\necho sent $PWD\n' >job; chmod 755 job"#

@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Foundation
 import Glibc
@@ -8,7 +9,7 @@ import Testing
 
 /// What is stored of `/work`.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct WorkOutputTests {
     @Test func `outputs are what changed or matches, and links stay links`() async throws {

@@ -1,3 +1,4 @@
+import TestSupport
 import FileTrees
 import Foundation
 import Glibc
@@ -8,7 +9,8 @@ import Testing
 
 /// A launcher's workers get the stop signal and their grace period, and their deaths are noticed.
 @Suite(
-    .serialized, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(30)))
+    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers need root"),
+    .timeLimit(.minutes(30)))
 struct WorkerTests {
     private typealias Job = CheckpointTests.Job
 
@@ -117,7 +119,7 @@ struct WorkerTests {
             try await job.reach(2)
             let process = "/proc/\(try #require(bench.paths(job.id).program))"
             // A traced process also stops for each signal. These are exit_group on x86-64 and ARM.
-            try await bench.eventually("the script is held at its exit") {
+            try await eventually("the script is held at its exit") {
                 let call = Files.text("\(process)/syscall") ?? ""
                 return ["231 ", "94 "].contains(where: call.hasPrefix)
                     && Files.text("\(process)/stat")?.contains(") t ") == true
@@ -257,7 +259,7 @@ extension CheckpointTests.Job {
     }
 
     fileprivate func awaitWorkers(_ condition: (WorkerRecord) -> Bool) async throws {
-        try await bench.eventually("workers") {
+        try await eventually("workers") {
             folder.flatMap { WorkerRecord(of: $0) }.map(condition) ?? false
         }
     }

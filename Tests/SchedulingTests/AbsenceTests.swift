@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -13,7 +14,7 @@ import Testing
 @testable import Table
 
 /// Tasks that wait for a node that is away: the others ask for them all the same, but seldom.
-@Suite struct AbsenceTests {
+@Suite(.slow) struct AbsenceTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | 31))
 
     /// A rack of ten machines with forty such tasks each must not keep the lock busy.

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -12,7 +13,7 @@ import Testing
 @testable import Table
 
 /// Who may stop whom, and when.
-@Suite struct PreemptionTests {
+@Suite(.slow) struct PreemptionTests {
     private func cheap(cores: UInt32 = 1, by: String = "ana", priority: Int32 = 0) -> TaskSpec {
         BusyCluster.task(cores: cores, by: by, priority: priority, isPreemptible: true)
     }

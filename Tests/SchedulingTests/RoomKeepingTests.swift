@@ -1,3 +1,4 @@
+import TestSupport
 import Gossip
 import Model
 import Testing
@@ -13,7 +14,7 @@ import Testing
 @testable import Table
 
 /// Which nodes keep room for a large task, who may use it meanwhile, and what `why` says.
-@Suite struct RoomKeepingTests {
+@Suite(.slow) struct RoomKeepingTests {
     @Test func `a whole-node task of priority 1000 waits only for the tasks that run`() throws {
         let busy = try BusyCluster(3)
         busy.submit(100) { BusyCluster.task(seconds: 60 + $0 * 7 % 31, priority: -10) }

@@ -1,3 +1,4 @@
+import TestSupport
 import CRDT
 import Foundation
 import Lock
@@ -15,7 +16,7 @@ import Testing
 @testable import Table
 
 /// What a per-minute schedule leaves behind; `MAGPIE_SCHEDULE_RUNS=525600` runs it for a year.
-@Suite struct ScheduleHistoryTests {
+@Suite(.slow) struct ScheduleHistoryTests {
     private static let runCount =
         ProcessInfo.processInfo.environment["MAGPIE_SCHEDULE_RUNS"].flatMap { Int64($0) } ?? 40
 

@@ -1,3 +1,4 @@
+import TestSupport
 import Cron
 import Model
 import Testing
@@ -13,7 +14,7 @@ import Testing
 @testable import Table
 
 /// Which runs of a schedule start, and which are skipped, on whole nodes.
-@Suite struct ScheduleTests {
+@Suite(.slow) struct ScheduleTests {
     private static let id = FileCluster.schedule
     private static let year: Int64 = 525_600
 

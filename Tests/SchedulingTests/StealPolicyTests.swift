@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -76,7 +77,7 @@ import Testing
         }
     }
 
-    @Test(arguments: names)
+    @Test(.slow, arguments: names)
     func `no wait is below the shortest one of its lag, and that rises with the lag`(
         name: String
     ) throws {
@@ -209,7 +210,7 @@ import Testing
         return nodes.map { node in CandidateRing(of: node, among: nodes.filter { $0 != node }) }
     }
 
-    @Test(arguments: [1, 2, 3, 10, 101])
+    @Test(.slow, arguments: [1, 2, 3, 10, 101])
     func `members agree on their places for a task, and are first equally often`(count: Int) {
         let rings = rings(count)
         var firsts = Array(repeating: 0, count: count)

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import Testing
 
@@ -156,7 +157,7 @@ extension StealQueue {
         }
     }
 
-    @Test(arguments: 0..<20 as Range<UInt64>)
+    @Test(.slow, arguments: 0..<20 as Range<UInt64>)
     func `the window holds the oldest that fit, whatever happened before`(seed: UInt64) {
         var random = SeededGenerator(seed: seed)
         func amount(below bound: UInt32) -> Resources {
@@ -215,7 +216,9 @@ extension StealQueue {
 
 @Suite struct StealerTests {
     /// All nodes of a cluster start again, and each is offered the whole backlog before it knows anybody.
-    @Test func `nodes that learn of each other after their tasks prefer different ones`() throws {
+    @Test(.slow) func `nodes that learn of each other after their tasks prefer different ones`()
+        throws
+    {
         let nodes = (1...100).map { NodeID(Wide128(high: 0, low: $0)) }
         let tasks = (0..<UInt64(Stealer.windowCount)).map { TaskID(Wide128(high: 1, low: $0)) }
         let policy = StealPolicy.proportional()

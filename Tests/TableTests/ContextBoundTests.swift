@@ -1,3 +1,4 @@
+import TestSupport
 import CRDT
 import LatticeLaws
 import Model
@@ -46,7 +47,7 @@ import Testing
         while !bench.packets.isEmpty { bench.deliver(0) }
     }
 
-    @Test(arguments: [0, DotPage.intervalsMax - 200, DotPage.intervalsMax + 1, 9_000])
+    @Test(.slow, arguments: [0, DotPage.intervalsMax - 200, DotPage.intervalsMax + 1, 9_000])
     func `collection goes on under load, however many intervals the contexts have`(count: Int) {
         var bench = TableBench(seed: 1, count: 2, retention: .seconds(5))
         for index in 0...1 { addVoids(0..<UInt64(count), to: index, of: &bench) }
@@ -57,7 +58,7 @@ import Testing
         #expect(bench.replicas.allSatisfy { $0.table.record(task(1)) == nil })
     }
 
-    @Test func `contexts on both sides of a page's bound converge`() {
+    @Test(.slow) func `contexts on both sides of a page's bound converge`() {
         for count in [DotPage.intervalsMax, DotPage.intervalsMax + 1] as [Int] {
             var bench = TableBench(seed: 2, count: 2)
             addVoids(0..<UInt64(count), to: 0, of: &bench)

@@ -1,3 +1,4 @@
+import TestSupport
 import Model
 import NodeInspection
 import Testing
@@ -62,7 +63,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [10, 21, 1_000])
+    @Test(.slow, arguments: [10, 21, 1_000])
     func `who may have a new task first is told by its origin`(count: Int) {
         let nodes = nodes(count, seed: 3)
         var random = SeededGenerator(seed: 4)

@@ -1,3 +1,4 @@
+import TestSupport
 import CRDT
 import Model
 import NodeInspection
@@ -31,7 +32,7 @@ import Testing
         #expect(bench.replicas[1].table.record(task(1))?.latestAttempt?.token.index == 400)
     }
 
-    @Test func `answers that never come take a bounded room`() {
+    @Test(.slow) func `answers that never come take a bounded room`() {
         var bench = TableBench(seed: 2, count: 2)
         bench.submit(0, at: 0, copies: 9)
         for number in 1...UInt64(TableConfiguration.acksMax + 100) {
@@ -122,7 +123,7 @@ import Testing
         #expect(bench.replicas[0].table.canonicalBytes() == known)
     }
 
-    @Test func `a disk that refuses for hours holds one batch back`() {
+    @Test(.slow) func `a disk that refuses for hours holds one batch back`() {
         var bench = TableBench(seed: 5, count: 2)
         bench.submit(1, at: 0)
         guard let record = bench.replicas[0].table.record(task(1)) else {
@@ -149,7 +150,7 @@ import Testing
         #expect(bench.replicas[0].table.record(task(1)) != nil)
     }
 
-    @Test func `a disk that refuses is asked for a part, and gets all in the end`() {
+    @Test(.slow) func `a disk that refuses is asked for a part, and gets all in the end`() {
         var bench = TableBench(seed: 7, count: 2)
         for number in 1...2_000 as ClosedRange<UInt64> { bench.submit(number, at: 0, copies: 1) }
         while !bench.pending[0].isEmpty { bench.refuseOne(0) }
@@ -193,7 +194,7 @@ import Testing
         #expect(bench.submitFailures == [task(99)])
     }
 
-    @Test func `a table too large for one page converges page by page`() {
+    @Test(.slow) func `a table too large for one page converges page by page`() {
         var bench = TableBench(seed: 7, count: 2)
         for index in 0...1 {
             for part in 0..<8 as Range<UInt64> {

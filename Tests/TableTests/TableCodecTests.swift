@@ -1,3 +1,4 @@
+import TestSupport
 import CRDT
 import LatticeLaws
 import Model
@@ -110,7 +111,7 @@ import Testing
         #expect(throws: CodecError.outOfBounds) { try read([1] + origin + [1] + most + [1]) }
     }
 
-    @Test func `no bytes trap a replica, nor harm what it knows`() {
+    @Test(.slow) func `no bytes trap a replica, nor harm what it knows`() {
         for seed in 0..<12 as Range<UInt64> {
             var bench = TableBench(seed: seed, count: 2)
             bench.submit(1, at: 0)

@@ -1,3 +1,4 @@
+import TestSupport
 import CRDT
 import Model
 import NodeInspection
@@ -243,7 +244,7 @@ import Testing
         #expect(!kept.isEmpty && kept.bytes.count <= OutcomeReason.sizeBytesMax)
     }
 
-    @Test func `a set of many intervals survives a restart`() {
+    @Test(.slow) func `a set of many intervals survives a restart`() {
         var bench = TableBench(seed: 9, count: 1)
         for part in 0..<20 as Range<UInt64> {
             var births = DotSet()

@@ -1,3 +1,4 @@
+import TestSupport
 import LatticeLaws
 import Model
 import NodeInspection
@@ -90,7 +91,7 @@ import Testing
         return all
     }
 
-    @Test(arguments: 0..<60 as Range<UInt64>)
+    @Test(.slow, arguments: 0..<60 as Range<UInt64>)
     func `a message gives the same table as its deltas one by one`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         let all = TableFirstLookTests.disordered(

@@ -1,3 +1,4 @@
+import TestSupport
 import CRDT
 import LatticeLaws
 import Model
@@ -93,7 +94,7 @@ struct TableLattice: Lattice, Equatable {
 }
 
 @Suite struct TableLatticeTests {
-    @Test func `a table with collected tasks obeys the laws`() {
+    @Test(.slow) func `a table with collected tasks obeys the laws`() {
         let laws = LatticeLaws(
             hasDeltas: true, draw: TableLattice.draw, build: { TableLattice($0) })
         guard let found = laws.counterexample(seeds: 0..<60, stepsMax: 6) else { return }
@@ -126,7 +127,7 @@ struct TableLattice: Lattice, Equatable {
         Issue.record("a row is not \(found.law), seed \(found.seed): \(found.steps)")
     }
 
-    @Test(arguments: 0..<30 as Range<UInt64>)
+    @Test(.slow, arguments: 0..<30 as Range<UInt64>)
     func `every change of one's own is a step up`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         var table = TableLattice([])

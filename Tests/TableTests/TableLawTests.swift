@@ -1,3 +1,4 @@
+import TestSupport
 import CRDT
 import LatticeLaws
 import Model
@@ -15,7 +16,7 @@ import Testing
 @testable import Table
 
 /// The laws of records and of whole tables over seeded random cases.
-@Suite struct TableLawTests {
+@Suite(.slow) struct TableLawTests {
     private func expectLaws<Step, Value: Lattice & Equatable>(
         _ name: String, _ laws: LatticeLaws<Step, Value>
     ) {

@@ -1,3 +1,4 @@
+import TestSupport
 import CRDT
 import LatticeLaws
 import Model
@@ -15,7 +16,7 @@ import Testing
 @testable import Table
 
 /// A thousand submissions a second on five nodes, for half a minute of virtual time.
-@Suite struct TableLoadTests {
+@Suite(.slow) struct TableLoadTests {
     private static let perSecond = 1_000
     private static let seconds = 30
 

@@ -1,3 +1,4 @@
+import TestSupport
 import CRDT
 import Model
 import NodeInspection
@@ -36,7 +37,7 @@ import Testing
         #expect(try #require(bench.replicas[0].nextDeadline) > bench.now)
     }
 
-    @Test(arguments: 0..<40)
+    @Test(.slow, arguments: 0..<40)
     func `replicas converge, and nothing acknowledged is lost`(seed: Int) {
         var bench = TableBench(seed: UInt64(seed), count: 4)
         var submitted: UInt64 = 0

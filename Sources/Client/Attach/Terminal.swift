@@ -57,7 +57,9 @@ final class Terminal: @unchecked Sendable {
         if keepsInterrupt {
             raw.c_lflag |= tcflag_t(ISIG)
             // These would stop or end the client, and leave the terminal raw.
-            withUnsafeMutableBytes(of: &raw.c_cc) { for key in [VSUSP, VQUIT] { $0[Int(key)] = 0 } }
+            withUnsafeMutableBytes(of: &raw.c_cc) {
+                for key in [VSUSP, VQUIT] { $0[Int(key)] = 0 }
+            }
         }
         tcsetattr(0, TCSADRAIN, &raw)
     }

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// What `--checkpoint` covers, from the user's folder to the next attempt and back.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct CheckpointScopeTripTests {
     private func run(_ script: String) async throws {

@@ -1,10 +1,11 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Testing
 
 /// Long jobs keep their progress; `Scripts/trials/checkpoint` tries a real training loop.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct CheckpointTripTests {
     /// Each attempt adds a word when it begins, and another when it is asked to stop.
@@ -29,7 +30,7 @@ struct CheckpointTripTests {
     @Test func `a job is drained, loses its node, is canceled and retried, and loses no word`()
         async throws
     {
-        try await TestCluster.run(of: 3) { cluster in
+        try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             var shell = UserShell(
                 folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[0])
             let id = try await shell.run(

@@ -1,3 +1,4 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import SystemPackage
@@ -5,7 +6,7 @@ import Testing
 
 /// What somebody saves in an attached task comes home while it runs, and survives its node.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct DeskTests {
     /// `start OPTION…` stays with a server that keeps `server.log` open; `work SCRIPT` runs in it.
@@ -39,7 +40,9 @@ struct DeskTests {
     @Test func `a notebook survives a drain and a lost node, and an edit at home survives it`()
         async throws
     {
-        try await TestCluster.run(of: 4, ownOptions: [0: ["--no-tasks"]]) { cluster in
+        try await TestCluster.run(
+            of: 4, options: TestCluster.shortLease, ownOptions: [0: ["--no-tasks"]]
+        ) { cluster in
             let shell = userShell(in: cluster)
             func run(_ script: String) async throws { try await shell.run(Self.helpers + script) }
             func holder() async throws -> TestNode {
@@ -117,7 +120,9 @@ struct DeskTests {
     @Test func `a terminal gets whole lines, and its files outlive a node that is lost for good`()
         async throws
     {
-        try await TestCluster.run(of: 3, ownOptions: [0: ["--no-tasks"]]) { cluster in
+        try await TestCluster.run(
+            of: 3, options: TestCluster.shortLease, ownOptions: [0: ["--no-tasks"]]
+        ) { cluster in
             let shell = userShell(in: cluster)
             try await shell.run("echo 0 | tee notes unwanted")
             let script = """

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Installed folders that travel with a task; `Scripts/trials/environment` tries real packages.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct EnvironmentTests {
     private static let project = #"""

@@ -1,9 +1,11 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Testing
 
 /// Files and logs in clusters whose nodes share no folder with the user, and fail one by one.
 @Suite(
+    .sharesCore,
     .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
     .timeLimit(.minutes(30)))
 struct FileLossTests {
@@ -14,7 +16,8 @@ struct FileLossTests {
             let network = try await TestNetwork.make(of: 4, hiding: home)
             do {
                 try await TestCluster.run(
-                    of: 4, ownOptions: [0: ["--no-tasks"], 3: ["--label", "role=worker"]],
+                    of: 4, options: TestCluster.shortLease,
+                    ownOptions: [0: ["--no-tasks"], 3: ["--label", "role=worker"]],
                     network: network
                 ) { cluster in
                     var shell = UserShell(folder: home, node: cluster.nodes[0])
@@ -117,7 +120,7 @@ struct FileLossTests {
     }
 
     @Test func `lost inputs fail their task, and lost outputs are reported`() async throws {
-        try await TestCluster.run(of: 1) { cluster in
+        try await TestCluster.run(of: 1, options: TestCluster.shortLease) { cluster in
             let node = cluster.nodes[0]
             let shell = UserShell(folder: cluster.folder.appendingPathComponent("user"), node: node)
             let ended = try await shell.run(

@@ -1,10 +1,11 @@
+import TestSupport
 import ControlAPI
 import Foundation
 import Testing
 
 /// Files that go to tasks and come back, with real daemons and the real client.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
     .timeLimit(.minutes(30)))
 struct FileTests {
     /// How many scenarios run at a time.
@@ -102,7 +103,7 @@ struct FileTests {
         let mount = MountPoint()
         defer { mount.remove() }
         try await TestCluster.run(
-            of: 1, options: TestCluster.longLease,
+            of: 1,
             preparing: { try mount.make(at: $0.nodes[0].dataDirectory, megabytes: 400) },
             afterwards: { mount.remove() }
         ) { cluster in

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// What `--here` sends of a real project, and what the client says about the rest.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct HereTests {
     private static let worktree = #"""

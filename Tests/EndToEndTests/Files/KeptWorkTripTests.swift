@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// What `status` prints about kept work is true, and its commands work as they stand.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct KeptWorkTripTests {
     /// `printed TASK LINE LABEL` is the first command with that label below a line of `status`.

@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// The real client loses none of the user's files, and says what it does to them.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
     .timeLimit(.minutes(30)))
 struct LocalSafetyTests {
     private static let scripts = [

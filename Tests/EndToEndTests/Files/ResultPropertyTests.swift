@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 import Model
 import Testing
@@ -9,7 +10,7 @@ import Testing
 /// Nothing can tell that a task would have removed a file that it was not sent, so the programs clear an
 /// ignored folder only to fill it again.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ResultPropertyTests {
     /// The lowest three bits of a seed choose the options.
@@ -73,7 +74,7 @@ struct ResultPropertyTests {
         """#
 
     @Test func `the folders end up equal, or the client names what differs`() async throws {
-        try await TestCluster.run(of: 1, options: ["--profile", "lan"]) { cluster in
+        try await TestCluster.run(of: 1) { cluster in
             var differenceCount = 0
             for seed in 0..<16 as Range<UInt64> {
                 differenceCount += try await tell(seed, on: cluster)

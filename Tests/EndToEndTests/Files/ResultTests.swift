@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// Results come home as if the program had run there, or the client says what differs.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct ResultTests {
     /// `silent COMMAND…` wants exit code 0 and no message; `lines N` counts those of the last command.
@@ -22,7 +23,7 @@ struct ResultTests {
         """#
 
     private func run(_ scenarios: [FileScenario], options: [String] = []) async throws {
-        try await TestCluster.run(of: 2, options: ["--profile", "lan"] + options) { cluster in
+        try await TestCluster.run(of: 2, options: options) { cluster in
             for (index, scenario) in scenarios.enumerated() {
                 let shell = UserShell(
                     folder: cluster.folder.appendingPathComponent("user\(index)"),

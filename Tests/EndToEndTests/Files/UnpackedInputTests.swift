@@ -1,9 +1,10 @@
+import TestSupport
 import Foundation
 import Testing
 
 /// A node's cache of unpacked trees, with a real daemon.
 @Suite(
-    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
+    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
     .timeLimit(.minutes(30)))
 struct UnpackedInputTests {
     @Test func `a daemon that is killed while it unpacks gives the next tasks whole inputs`()

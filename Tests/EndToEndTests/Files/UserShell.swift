@@ -1,3 +1,4 @@
+import TestSupport
 import Foundation
 
 /// A user's shell in a folder of its own, with the client in its path.
@@ -24,11 +25,7 @@ struct UserShell: Sendable {
         }
         said() { grep -qiE -e "$1" "$OWN/errors"; }
         holds() { [ "$(cat "$1")" = "$2" ]; }
-        await() {
-            set +x; tries=0
-            until "$@"; do tries=$((tries + 1)); [ $tries -lt 3000 ]; sleep 0.1; done
-            set -x
-        }
+        \#(shellAwait)
         logged() { client logs "$1" 2>/dev/null | grep -qx "$2"; }
         set -x
 

@@ -89,7 +89,8 @@ struct ExportList {
         }
         return words.map { word in
             let isQuoted = word.count > 1 && quotes.contains(word[0]) && word[0] == word.last
-            return String(decoding: isQuoted ? word.dropFirst().dropLast() : word[...], as: UTF8.self)
+            return String(
+                decoding: isQuoted ? word.dropFirst().dropLast() : word[...], as: UTF8.self)
         }
     }
 }

@@ -1,0 +1,59 @@
+import Foundation
+package import Testing
+
+/// Admits the tests that use real processes, sockets or disks, by the number of cores.
+///
+/// Swift Testing would start all at once. A test's cases run in turn, and its time limit counts from
+/// its admission.
+package struct CoreShare: TestTrait, SuiteTrait, TestScoping {
+    fileprivate static let slotsPerCore = 3
+    /// More clusters than these cores admit would use up a stock kernel's inotify instances.
+    private static let coresMax = 4
+
+    private static let slots: TestSlots = {
+        let slots = TestSlots(capacity: 0)
+        Task.detached {
+            try await awaitFreeThreads()
+            await slots.give(
+                min(ProcessInfo.processInfo.activeProcessorCount, coresMax) * slotsPerCore)
+        }
+        return slots
+    }()
+
+    fileprivate let share: Int
+
+    package var isRecursive: Bool { true }
+
+    package func scopeProvider(for test: Test, testCase: Test.Case?) -> Self? {
+        test.isSuite || testCase != nil ? nil : self
+    }
+
+    package func provideScope(
+        for test: Test, testCase: Test.Case?, performing function: @Sendable () async throws -> Void
+    ) async throws {
+        await Self.slots.take(share, for: "\(test.id)")
+        defer { Task.detached { await Self.slots.give(share) } }
+        try await ParallelizationTrait.serialized.provideScope(for: test, testCase: nil) {
+            try await KeptLogs.ifFailing(test, function)
+        }
+    }
+
+    /// Tests that only compute are not admitted, and go first. While they hold all of Swift's few
+    /// threads, another test's connections would time out.
+    private static func awaitFreeThreads() async throws {
+        var promptCount = 0
+        while promptCount < 20 {
+            let time = try await ContinuousClock().measure {
+                try await Task.sleep(for: .milliseconds(10))
+            }
+            promptCount = time < .milliseconds(500) ? promptCount + 1 : 0
+        }
+    }
+}
+
+extension Trait where Self == CoreShare {
+    /// For a suite whose tests mostly wait.
+    package static var sharesCore: Self { CoreShare(share: 1) }
+    /// For a suite whose tests keep a core busy, block a thread, or race a deadline of the product.
+    package static var needsCore: Self { CoreShare(share: CoreShare.slotsPerCore) }
+}

@@ -1,0 +1,68 @@
+package import Foundation
+import Synchronization
+package import Testing
+
+/// The daemons' logs of one test; they stay if it fails, and each of its issues says where.
+package final class KeptLogs: Sendable {
+    @TaskLocal private static var current: KeptLogs?
+
+    private static let top =
+        ProcessInfo.processInfo.environment["MAGPIE_TEST_LOGS"].map { URL(fileURLWithPath: $0) }
+        ?? URL(fileURLWithPath: #filePath + "/../../../../.build/test-logs").standardized
+
+    /// Where the logs go.
+    package let folder: URL
+    private let hasDaemons = Atomic(false)
+    private let hasFailed = Atomic(false)
+
+    private init(of test: Test) {
+        let file = test.sourceLocation.fileName.prefix { $0 != "." }
+        folder = Self.top.appendingPathComponent(
+            "\(file)-\(test.sourceLocation.line)-\(UUID().uuidString.prefix(8))")
+    }
+
+    /// Those of the running test, which is about to start daemons.
+    package static func begin() throws -> KeptLogs {
+        let logs = try #require(current, "give the suite the trait .sharesCore or .needsCore")
+        logs.hasDaemons.store(true, ordering: .relaxed)
+        return logs
+    }
+
+    /// Runs a test, and removes the logs that it has copied unless it records an issue.
+    package static func ifFailing(_ test: Test, _ body: @Sendable () async throws -> Void)
+        async throws
+    {
+        let logs = KeptLogs(of: test)
+        try await $current.withValue(logs) {
+            try await IssueHandlingTrait.compactMapIssues { logs.name(in: $0) }
+                .provideScope(for: test, testCase: nil, performing: body)
+        }
+        guard !logs.hasFailed.load(ordering: .relaxed) else { return }
+        try? FileManager.default.removeItem(at: logs.folder)
+    }
+
+    /// Copies the `.log` files of a folder that is about to be removed.
+    package func copy(from source: URL) {
+        let manager = FileManager.default
+        let target = folder.appendingPathComponent(source.lastPathComponent)
+        for name in (try? manager.contentsOfDirectory(atPath: source.path)) ?? []
+        where name.hasSuffix(".log") {
+            do {
+                try manager.createDirectory(at: target, withIntermediateDirectories: true)
+                try manager.copyItem(
+                    at: source.appendingPathComponent(name).resolvingSymlinksInPath(),
+                    to: target.appendingPathComponent(name))
+            } catch {
+                print("could not keep \(name) in \(target.path): \(error)")
+            }
+        }
+    }
+
+    private func name(in issue: Issue) -> Issue {
+        guard hasDaemons.load(ordering: .relaxed) else { return issue }
+        hasFailed.store(true, ordering: .relaxed)
+        var issue = issue
+        issue.comments.insert("the daemons' logs are in \(folder.path)", at: 0)
+        return issue
+    }
+}

@@ -1,0 +1,42 @@
+/// A condition did not come true in time.
+package struct NeverHappened: Error, CustomStringConvertible {
+    package let description: String
+
+    package init(description: String) { self.description = description }
+}
+
+/// How long a test waits for a condition; it only ends a test that fails, however slow the machine is.
+package let patience: Duration = .seconds(300)
+
+/// The longest pause between two looks at a condition.
+private let pauseMax: Duration = .milliseconds(500)
+
+/// Waits until a condition holds.
+///
+/// The pauses grow with the time that has passed, so that looking leaves the CPU to what is awaited.
+package func eventually(
+    _ what: @autoclosure () -> String, within limit: Duration = patience,
+    _ condition: () async throws -> Bool
+) async throws {
+    let start = ContinuousClock.now
+    while try await !condition() {
+        let waited = ContinuousClock.now - start
+        guard waited < limit else { throw NeverHappened(description: "never: \(what())") }
+        try await Task.sleep(for: min(.milliseconds(2) + waited / 4, pauseMax))
+    }
+}
+
+/// The same for `sh`: defines `await COMMAND…`, which ends the script if the command never succeeds.
+package let shellAwait = #"""
+    await() {
+        { await_flags=$-; set +x; } 2>/dev/null
+        await_end=$(($(date +%s) + \#(patience.components.seconds))) await_pause=102
+        until "$@"; do
+            [ "$(date +%s)" -lt $await_end ] || { echo "never: $*" >&2; exit 1; }
+            sleep "0.${await_pause#1}"
+            [ $await_pause -ge 150 ] || await_pause=$((await_pause + 3))
+        done
+        case $await_flags in *x*) set -x ;; esac
+    }
+
+    """#
