@@ -165,6 +165,26 @@ import Testing
         #expect(status.reason.contains(failure ?? FetchQueue.noHolder))
     }
 
+    @Test func `attempts that did not know of each other do not shorten the wait`() throws {
+        let cluster = try FileCluster(3, isReadable: true) { $1.takesTasks = $0 > 0 }
+        cluster.put(inputs, on: 0)
+        cluster[0].trees = []
+        let wait = FileCluster.timing.inputsWait
+        let end = cluster.now + wait
+        _ = cluster.reply(0, .submit(FileCluster.spec(inputs: inputs), id: task, ack: .copies(1)))
+        cluster.run(for: .milliseconds(500))
+        // Each node now doubles only its own backoffs.
+        cluster.loses = { _, _, packet in packet.hasPrefix("table") }
+        cluster.run(for: .seconds(14))
+        cluster.loses = nil
+        cluster.run(for: end - cluster.now - .seconds(1))
+        let status = try cluster.status(task, at: 1)
+        #expect(status.attempts.count > 5, "five backoffs in a row would add up to the wait")
+        #expect(!status.state.isTerminal)
+        cluster.run(for: wait * 3)
+        #expect(try cluster.status(task, at: 1).state == .failed)
+    }
+
     @Test func `large inputs get more time to be unpacked, and a cancel interrupts that`() throws {
         var rig = try NodeRig()
         let large = FileTree(digest: inputs.digest, sizeBytes: 400 << 20, entryCount: 10_000)

@@ -60,7 +60,9 @@ extension Node {
     /// Keeps named trees, logs, verdicts and the versions that may join in step with a task's record.
     private mutating func index(_ task: TaskID) {
         perform(content.trees.taskChanged(task, replica.table, at: now))
-        if let record = table.record(task) { executor.logs.taskChanged(record) }
+        let record = table.record(task)
+        if let record { executor.logs.taskChanged(record) }
+        executor.supervisor.taskChanged(task, record, at: now)
         membership.requiredFeatures = requiredFeatures
         perform(dispatcher.index(task, replica.table, at: now))
     }

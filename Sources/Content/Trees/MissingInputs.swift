@@ -1,10 +1,9 @@
 package import Model
 package import Table
 
-/// Says that a task waits because its inputs cannot be fetched, and when it has waited long enough.
+/// Says that a task waits because its inputs cannot be fetched.
 ///
-/// Each node that tries writes the cause into its attempt's row. So every node can show it, and the
-/// wait is counted across nodes and restarts without comparing clocks.
+/// Each node that tries writes the cause into its attempt's row. So every node can show it.
 package enum MissingInputs {
     /// The reason of an attempt whose inputs could not be fetched.
     package static func text(_ cause: String) -> String {
@@ -36,10 +35,10 @@ package enum MissingInputs {
         record.attempts.last(where: \.phase.isTerminal).flatMap(lack)
     }
 
-    /// The least time for which the attempts before this one have lacked the inputs.
+    /// The sum of the backoffs that were due to the attempts before this one that lacked the inputs.
     ///
-    /// It is the sum of their backoffs. The attempts that a record shows add up to ten minutes.
-    package static func timeWaited(before token: FencingToken, of record: TaskRecord?) -> Duration {
+    /// The attempts that a record shows add up to ten minutes.
+    package static func backoffs(before token: FencingToken, of record: TaskRecord?) -> Duration {
         let earlier = record?.attempts.filter { $0.token < token } ?? []
         let count = earlier.reversed().prefix { $0.started == nil }.count { lack(of: $0) != nil }
         return (0..<count).reduce(.zero) { $0 + RestartBackoff.delay(doublings: $1) }

@@ -23,6 +23,7 @@ struct ContainerPreparer: Sendable {
     private var devices: DevicePool
     private var waits = CreationWaits()
     private(set) var room = RoomWaits()
+    var inputs = InputWaits()
 
     init(inheriting containers: [AdoptedContainer], _ configuration: some ExecutionSettings) {
         mutation = configuration.mutation
@@ -79,7 +80,7 @@ struct ContainerPreparer: Sendable {
     ) -> Result {
         let id = allocation.id
         let cause = MissingInputs.cause(cause, of: tree, in: allocation.spec)
-        let waited = MissingInputs.timeWaited(before: id.token, of: table.record(id.task))
+        let waited = inputs.timeWaited(before: id, table, at: context.now)
         // Once it has a roster, rank 0 must not go on with another checkpoint than the other ranks.
         guard waited >= inputsWait, allocation.hasRoster != true else {
             return .ends(allocation.giveUp(MissingInputs.text(cause), context, table, membership))

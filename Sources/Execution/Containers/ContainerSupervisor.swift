@@ -104,6 +104,11 @@ package struct ContainerSupervisor: Sendable {
         }
     }
 
+    /// A task's record has changed, or is gone.
+    package mutating func taskChanged(_ task: TaskID, _ record: TaskRecord?, at now: Instant) {
+        preparer.inputs.update(task, record, at: now)
+    }
+
     /// Creates the containers that waited only for this image or tree.
     mutating func arrived(_ root: BlobRoot, _ stored: TreeRetention, at now: Instant) -> [Action] {
         let (ready, requests) = preparer.arrived(root, stored)
