@@ -68,7 +68,7 @@ build() {
     local scratch=${1%/*} level=-O2 kind=optimised products=("${@:2}")
     local flags=(
         --package-path "$root" --scratch-path "$scratch" --jobs $(($(nproc) + 1)) -c release -debug-info-format none
-        -Xcxx -include-pch -Xcxx "$scratch/standard-headers.pch"
+        --disable-xctest -Xcxx -include-pch -Xcxx "$scratch/standard-headers.pch"
     )
     if [ "$1" = "$quick" ]; then
         level=-O0 kind=unoptimised flags+=(-Xswiftc -Onone -Xcc -O0)
@@ -89,6 +89,8 @@ swift_build() {
     for variable in MAGPIE_SCRIPT MAGPIE_PHASE_TIMES SHLVL OLDPWD PWD _; do settings+=(-u "$variable"); done
     settings+=("MAGPIE_BUILD=$1" "MAGPIE_TOOLCHAIN=$(toolchain)" "SWIFT_EXEC=$(wrapped_compiler)")
     settings+=("SWIFT_EXEC_MANIFEST=$(toolchain)/swiftc")
+    # Otherwise each plan has a library's traits in a random order, and another order compiles it again.
+    settings+=(SWIFT_DETERMINISTIC_HASHING=1)
     # With jemalloc and huge pages the compiler is about a tenth faster.
     if PATH=$PATH:/sbin ldconfig -p 2>/dev/null | grep -F libjemalloc.so.2 >/dev/null; then
         settings+=(LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always)

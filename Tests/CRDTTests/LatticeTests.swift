@@ -1,5 +1,5 @@
-import TestSupport
 import LatticeLaws
+import TestSupport
 import Testing
 
 @testable import CRDT

@@ -1,5 +1,5 @@
-import TestSupport
 import ControlAPI
+import TestSupport
 import Testing
 
 @testable import Client

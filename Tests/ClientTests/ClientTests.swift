@@ -1,10 +1,10 @@
-import TestSupport
 import ArgumentParser
 import ControlAPI
 import Foundation
 import Glibc
 import NIOHTTP1
 import Secrets
+import TestSupport
 import Testing
 
 @testable import Client

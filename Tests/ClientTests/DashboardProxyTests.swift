@@ -1,10 +1,10 @@
-import TestSupport
 import Foundation
 import Glibc
 import NIOCore
 import NIOHTTP1
 import NIOPosix
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Client

@@ -1,10 +1,10 @@
-import TestSupport
 import AsyncHTTPClient
 import ControlAPI
 import Foundation
 import NIOCore
 import NIOHTTP1
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Client

@@ -1,9 +1,9 @@
-import TestSupport
 import ArgumentParser
 import ControlAPI
 import FileTrees
 import Foundation
 import Model
+import TestSupport
 import Testing
 import TreeFixtures
 

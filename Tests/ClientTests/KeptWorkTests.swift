@@ -1,7 +1,7 @@
-import TestSupport
 import ControlAPI
 import FileTrees
 import Model
+import TestSupport
 import Testing
 import TreeFixtures
 

@@ -1,8 +1,8 @@
-import TestSupport
 import AsyncHTTPClient
 import ControlAPI
 import NIOCore
 import NIOPosix
+import TestSupport
 import Testing
 
 @testable import Client

@@ -1,8 +1,8 @@
-import TestSupport
 import ControlAPI
 import Foundation
 import NIOHTTP1
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Client

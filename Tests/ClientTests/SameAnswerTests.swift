@@ -1,8 +1,8 @@
-import TestSupport
 import ControlAPI
 import FileTrees
 import Foundation
 import Model
+import TestSupport
 import Testing
 
 @testable import Client

@@ -1,8 +1,8 @@
-import TestSupport
 import ArgumentParser
 import ControlAPI
 import Foundation
 import Model
+import TestSupport
 import Testing
 
 @testable import Client

@@ -1,10 +1,10 @@
-import TestSupport
 import ArgumentParser
 import ControlAPI
 import FileTrees
 import Foundation
 import Model
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Client

@@ -1,7 +1,7 @@
-import TestSupport
 import ArgumentParser
 import ControlAPI
 import Model
+import TestSupport
 import Testing
 
 @testable import Client

@@ -1,4 +1,3 @@
-import TestSupport
 import AsyncHTTPClient
 import ControlAPI
 import Foundation
@@ -7,6 +6,7 @@ import Model
 import NIOCore
 import NIOHTTP1
 import NIOPosix
+import TestSupport
 import Testing
 
 @testable import Daemon

@@ -1,8 +1,8 @@
-import TestSupport
 import ControlAPI
 import Foundation
 import HTTPTypes
 import Model
+import TestSupport
 import Testing
 
 @testable import Daemon

@@ -1,13 +1,13 @@
-import TestSupport
 import AsyncHTTPClient
 import Cluster
 import ControlAPI
 import Foundation
 import HTTPTypes
+import Model
 import NIOCore
 import NIOHTTP1
-import Model
 import NIOPosix
+import TestSupport
 import Testing
 
 @testable import Daemon

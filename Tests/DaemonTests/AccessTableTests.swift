@@ -1,4 +1,3 @@
-import TestSupport
 import AsyncHTTPClient
 import Cluster
 import ControlAPI
@@ -9,6 +8,7 @@ import Model
 import NIOCore
 import NIOHTTP1
 import Runner
+import TestSupport
 import Testing
 import TreeFixtures
 
@@ -92,7 +92,7 @@ import TreeFixtures
         init(_ api: TestAPI) throws {
             self.api = api
             for (name, role) in callers {
-                tokens[name] = try api.tokens.make(role, name: name, lifetime: .seconds(600)).text
+                tokens[name] = try api.tokens.make(role, name: name, lifetime: .seconds(7_200)).text
             }
         }
 
@@ -306,8 +306,10 @@ import TreeFixtures
             #expect(try await team.submit("bob", #""cap_add":["SYS_ADMIN"]"#).status == 403)
             let volume = #""volumes":["/data:/data"]"#
             for (name, status) in [("no-such-account", 403), ("root", 403), ("nobody", 201)] {
-                team.tokens[name] = try api.tokens.make(.user, name: name, lifetime: .seconds(600))
-                    .text
+                team.tokens[name] = try api.tokens.make(
+                    .user, name: name, lifetime: .seconds(7_200)
+                )
+                .text
                 #expect(try await team.submit(name, volume).status == status, "\(name)")
             }
         }

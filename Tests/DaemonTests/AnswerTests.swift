@@ -1,7 +1,7 @@
-import TestSupport
 import Gossip
 import Model
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import NodeIO

@@ -1,8 +1,8 @@
-import TestSupport
 import ControlAPI
 import Foundation
 import Model
 import NIOHTTP1
+import TestSupport
 import Testing
 
 @testable import Daemon

@@ -1,4 +1,3 @@
-import TestSupport
 import AsyncHTTPClient
 import ControlAPI
 import FileTrees
@@ -7,6 +6,7 @@ import Model
 import NIOCore
 import NIOHTTP1
 import Runner
+import TestSupport
 import Testing
 import TreeFixtures
 

@@ -1,4 +1,3 @@
-import TestSupport
 import ControlAPI
 import Foundation
 import HTTPTypes
@@ -6,6 +5,7 @@ import Logging
 import Model
 import NIOHTTP1
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Daemon

@@ -1,7 +1,7 @@
-import TestSupport
 import Dispatch
 import Logging
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Daemon

@@ -1,4 +1,3 @@
-import TestSupport
 import Cluster
 import FileTrees
 import Foundation
@@ -9,6 +8,7 @@ import NIOCore
 import NIOPosix
 import Runner
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Daemon

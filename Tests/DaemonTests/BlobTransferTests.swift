@@ -1,9 +1,9 @@
-import TestSupport
 import Cluster
 import Foundation
 import Model
 import NIOCore
 import Runner
+import TestSupport
 import Testing
 
 @testable import Daemon

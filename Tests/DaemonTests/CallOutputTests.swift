@@ -1,9 +1,9 @@
-import TestSupport
 import ControlAPI
 import Foundation
 import Model
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Daemon

@@ -1,4 +1,3 @@
-import TestSupport
 import AsyncHTTPClient
 import Cluster
 import ControlAPI
@@ -10,6 +9,7 @@ import NIOCore
 import NIOHTTP1
 import Runner
 import Synchronization
+import TestSupport
 import Testing
 import TreeFixtures
 

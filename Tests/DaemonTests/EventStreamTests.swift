@@ -1,4 +1,3 @@
-import TestSupport
 import AsyncHTTPClient
 import Cluster
 import ControlAPI
@@ -7,6 +6,7 @@ import Model
 import NIOCore
 import NIOEmbedded
 import NIOHTTP1
+import TestSupport
 import Testing
 
 @testable import Daemon

@@ -1,4 +1,3 @@
-import TestSupport
 import AsyncHTTPClient
 import Cluster
 import ControlAPI
@@ -9,6 +8,7 @@ import NIOCore
 import NIOHTTP1
 import NIOPosix
 import NodeIO
+import TestSupport
 import Testing
 import TreeFixtures
 

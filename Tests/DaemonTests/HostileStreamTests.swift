@@ -1,4 +1,3 @@
-import TestSupport
 import Crypto
 import Foundation
 import Gossip
@@ -6,6 +5,7 @@ import Model
 import NIOCore
 import NIOPosix
 import NIOSSL
+import TestSupport
 import Testing
 
 @testable import NodeIO

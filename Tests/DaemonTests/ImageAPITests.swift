@@ -1,4 +1,3 @@
-import TestSupport
 import ArgumentParser
 import ControlAPI
 import Foundation
@@ -6,6 +5,7 @@ import NIOHTTP1
 import NodeIO
 import Runner
 import Secrets
+import TestSupport
 import Testing
 
 @testable import Daemon

@@ -1,8 +1,8 @@
-import TestSupport
 import Cluster
 import Foundation
 import Model
 import Runner
+import TestSupport
 import Testing
 
 @testable import Daemon

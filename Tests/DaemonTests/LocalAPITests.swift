@@ -1,4 +1,3 @@
-import TestSupport
 import ControlAPI
 import Foundation
 import Glibc
@@ -8,6 +7,7 @@ import NIOCore
 import NIOPosix
 import NodeIO
 import Runner
+import TestSupport
 import Testing
 
 @testable import Daemon

@@ -1,8 +1,8 @@
-import TestSupport
 import ControlAPI
 import HummingbirdCore
 import Model
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import Daemon

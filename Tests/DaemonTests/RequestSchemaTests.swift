@@ -1,7 +1,7 @@
-import TestSupport
 import ControlAPI
 import Foundation
 import NIOHTTP1
+import TestSupport
 import Testing
 
 /// The schemas of requests accept what the server accepts, and nothing else.

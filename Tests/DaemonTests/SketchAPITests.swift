@@ -1,4 +1,3 @@
-import TestSupport
 import AsyncHTTPClient
 import Cluster
 import ControlAPI
@@ -7,6 +6,7 @@ import Foundation
 import Model
 import NIOHTTP1
 import Runner
+import TestSupport
 import Testing
 import TreeFixtures
 

@@ -1,7 +1,7 @@
-import TestSupport
 import Model
 import NIOCore
 import NIOPosix
+import TestSupport
 import Testing
 
 @testable import NodeIO

@@ -1,6 +1,6 @@
-import TestSupport
 import ControlAPI
 import NIOHTTP1
+import TestSupport
 import Testing
 
 /// The window of the task list.

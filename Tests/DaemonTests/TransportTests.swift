@@ -1,4 +1,3 @@
-import TestSupport
 import CNIOLinux
 import Foundation
 import Glibc
@@ -6,6 +5,7 @@ import Gossip
 import Model
 import NIOCore
 import NIOPosix
+import TestSupport
 import Testing
 
 @testable import NodeIO

@@ -1,9 +1,9 @@
-import TestSupport
 import Cluster
 import FileTrees
 import Model
 import Runner
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Daemon

@@ -1,7 +1,7 @@
-import TestSupport
 import Foundation
 import Glibc
 import SystemPackage
+import TestSupport
 import Testing
 
 /// The API over TCP with real daemons and clients: logins, roles, and every way to be refused.

@@ -1,10 +1,10 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// What an acknowledged submission is worth, and what is said when it is worth less.
 @Suite(
-    .sharesCore, .serialized,
+    .needsCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
     .timeLimit(.minutes(30)))
 struct AcknowledgementTests {

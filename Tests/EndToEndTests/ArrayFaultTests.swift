@@ -1,10 +1,10 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// An array on real daemons that are killed and cut off while it runs.
 @Suite(
-    .sharesCore, .serialized,
+    .needsCore, .serialized,
     .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
     .timeLimit(.minutes(30)))
 struct ArrayFaultTests {

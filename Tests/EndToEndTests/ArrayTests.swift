@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// Arrays as a user types them, through a node that runs nothing.
@@ -19,8 +19,7 @@ struct ArrayTests {
             #"""
             id=$(client run -d --name measured --array 3-8 --chunk 2 --max-parallel 2 sleep 600)
             shown() { [ "$(client stats --name measured -o name | xargs)" = "$1" ]; }
-            for _ in $(seq 3000); do shown "${id}_3 ${id}_5" && break; sleep 0.1; done
-            shown "${id}_3 ${id}_5"
+            await shown "${id}_3 ${id}_5"
             client cancel $id
             """#),
         FileScenario(

@@ -1,9 +1,9 @@
-import TestSupport
 import AsyncHTTPClient
 import Foundation
 import Glibc
 import NIOCore
 import NIOHTTP1
+import TestSupport
 import Testing
 
 /// What keeps a node's lease while its tasks use the whole machine.

@@ -1,8 +1,8 @@
-import TestSupport
 import ControlAPI
 import Foundation
 import Glibc
 import SystemPackage
+import TestSupport
 import Testing
 
 /// Programs that clients start in tasks, and what clients type, by way of nodes that do and that do

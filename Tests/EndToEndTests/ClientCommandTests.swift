@@ -1,7 +1,7 @@
-import TestSupport
 import Foundation
 import Glibc
 import SystemPackage
+import TestSupport
 import Testing
 
 /// The client as people and scripts use it, against nodes that did not run the task.

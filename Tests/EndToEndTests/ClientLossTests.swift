@@ -1,8 +1,8 @@
-import TestSupport
 import Foundation
 import Glibc
 import Subprocess
 import SystemPackage
+import TestSupport
 import Testing
 
 /// What becomes of tasks whose client loses its node, or its terminal, at the wrong moment.

@@ -1,6 +1,6 @@
-import TestSupport
 import Foundation
 import Glibc
+import TestSupport
 import Testing
 
 /// A copied data directory runs on another port while the original lives: the younger daemon ends.

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// `health`, `run`, `status` and `why` give the cluster's answer, through any node.

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// Today's programs against what each release stored and offered (`Docs/Reference/Upgrading.md`).

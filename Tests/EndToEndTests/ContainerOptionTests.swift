@@ -1,6 +1,6 @@
-import TestSupport
 import ControlAPI
 import Foundation
+import TestSupport
 import Testing
 
 /// Options of tasks, signals and measurements, by way of nodes that do not run the task.

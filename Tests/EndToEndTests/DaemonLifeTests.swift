@@ -1,7 +1,7 @@
-import TestSupport
 import Foundation
 import Glibc
 import SystemPackage
+import TestSupport
 import Testing
 
 /// How daemons begin and end, and what they say when they can't.

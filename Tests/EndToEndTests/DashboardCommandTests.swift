@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// `client dashboard` and `client top` at a terminal, with a real daemon; curl stands in for the browser.

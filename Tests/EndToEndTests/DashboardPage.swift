@@ -1,9 +1,9 @@
-import TestSupport
 import Foundation
 import Glibc
 import Subprocess
 import Synchronization
 import SystemPackage
+import TestSupport
 
 /// A node's dashboard in headless Chromium, opened through `client dashboard`.
 ///

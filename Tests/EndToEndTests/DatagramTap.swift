@@ -1,7 +1,7 @@
-import TestSupport
 import Foundation
 import Glibc
 import Synchronization
+import TestSupport
 
 /// Hears all datagrams that any program of this machine sends, as somebody on the wire would.
 final class DatagramTap: Sendable {

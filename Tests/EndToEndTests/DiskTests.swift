@@ -1,8 +1,8 @@
-import TestSupport
 import Foundation
 import GRDB
 import Glibc
 import Model
+import TestSupport
 import Testing
 
 /// Disks that are full, and files that are not what was written.

@@ -1,6 +1,6 @@
-import TestSupport
 import Foundation
 import SystemPackage
+import TestSupport
 import Testing
 
 /// What an operator has to look at a machine, and to run a node under systemd.

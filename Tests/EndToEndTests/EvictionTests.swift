@@ -1,6 +1,6 @@
-import TestSupport
 import Foundation
 import SystemPackage
+import TestSupport
 import Testing
 
 /// A node is shut out for good: what it ran runs elsewhere, once, and its key opens nothing.

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// The examples that need nothing but a cluster; `Scripts/trials/snakemake` runs the other.

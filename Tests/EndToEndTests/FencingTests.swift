@@ -1,6 +1,6 @@
-import TestSupport
 import Foundation
 import Glibc
+import TestSupport
 import Testing
 
 /// A task that is run again elsewhere does not run any more where it was, whatever happened there.

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// A task that waits for its node is freed by a person alone, once the lock knows the node's end.

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// GPUs through real daemons; `/dev/zero` and `/dev/full` stand in for them.

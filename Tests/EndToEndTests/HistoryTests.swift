@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// `client list` and `client status` at a terminal and in a pipe, against a real daemon.

@@ -1,6 +1,6 @@
-import TestSupport
 import ControlAPI
 import Foundation
+import TestSupport
 import Testing
 
 /// Images that are brought to one node, and run on all.

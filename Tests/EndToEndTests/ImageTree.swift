@@ -1,7 +1,7 @@
-import TestSupport
 import Foundation
 import Model
 import Runner
+import TestSupport
 
 /// A small root file system, made of this machine's shell and what it needs to run.
 struct ImageTree {

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// Images as users meet them: pulled by `run`, faulty, or lost with a node.

@@ -1,6 +1,6 @@
-import TestSupport
 import Foundation
 import SystemPackage
+import TestSupport
 import Testing
 
 /// Installing from a clone; the Debian package has its own test, `Scripts/package-test`.

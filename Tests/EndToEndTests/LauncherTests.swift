@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// What programs find in the ranks of a task; the command lines are in `Tests/Scenarios/Ranks`.

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// Output of tasks as users read it: parts of it, with times, and when its node is gone.

@@ -1,8 +1,8 @@
-import TestSupport
 import ControlAPI
 import Foundation
 import Glibc
 import SystemPackage
+import TestSupport
 import Testing
 
 /// What an operator sees of `nodes drain`, `nodes resume` and `health`.

@@ -1,7 +1,7 @@
-import TestSupport
 import ControlAPI
 import Foundation
 import Model
+import TestSupport
 import Testing
 
 /// Metrics, the alert rules and the dashboard that read them, and the JSON log.

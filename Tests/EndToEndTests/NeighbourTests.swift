@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// One task's mistake hurts only that task, on a node with a small disk and little memory.

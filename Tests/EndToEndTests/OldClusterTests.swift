@@ -1,9 +1,9 @@
-import TestSupport
 import Foundation
 import Gossip
 import GossipFixtures
 import Model
 import NodeIO
+import TestSupport
 import Testing
 
 /// Real daemons with a long past: views of many frames, and many rows.

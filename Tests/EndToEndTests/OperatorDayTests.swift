@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// Plays the steps of `Docs/Guides/Maintenance.md` on five nodes that run arrays all the time.
@@ -7,12 +7,6 @@ import Testing
 /// The commands and their expected output come from the page. A command that the page gains is
 /// played too, or fails the test.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct OperatorDayTests {
-    /// Gives a daemon a session of its own, as systemd does, so that it does not share one
-    /// scheduling group with the browser.
-    ///
-    /// It still ends with the tests.
-    private static let session = ["/usr/bin/setpriv", "--pdeathsig", "TERM", "/usr/bin/setsid"]
-
     @Test(
         .enabled(if: TestCluster.canRunContainers, "containers need root"),
         .enabled(if: DashboardPage.isAvailable, "the dashboard needs chromium and nodejs"))
@@ -26,14 +20,14 @@ import Testing
         try #require(
             ConsoleStep.all(in: check + service + replace).count
                 == page.matches(of: /\n\s*\$\s/).count, "a command of the page would not run")
-        try await TestCluster.run(of: 5, options: TestCluster.shortLease, entrance: Self.session) {
+        try await TestCluster.run(of: 5, options: TestCluster.shortLease) {
             cluster in
             let load = ArrayLoad(in: cluster.shared, through: cluster.nodes[0])
             let spare = TestNode(
                 name: "node6", address: LoopbackAddresses.draw(1)[0],
                 dataDirectory: cluster.folder.appendingPathComponent("node6"),
                 options: TestCluster.shortLease + ["--allow-volume", cluster.shared.path],
-                entrance: Self.session)
+                entrance: [])
             let playing = await Result {
                 try await DashboardPage.open(on: cluster.nodes[0]) { dashboard in
                     var day = Day(cluster, spare: spare, load: load, dashboard: dashboard)
@@ -191,10 +185,14 @@ private struct Day {
         _ what: String, _ look: () async throws -> (Seen, isRight: Bool)
     ) async throws {
         var seen: Seen?
-        try await eventually("\(what); saw \(String(describing: seen))") {
-            let result = try await look()
-            seen = result.0
-            return result.isRight
+        do {
+            try await eventually(what) {
+                let result = try await look()
+                seen = result.0
+                return result.isRight
+            }
+        } catch let error as NeverHappened {
+            throw NeverHappened(description: "\(error); saw \(String(describing: seen))")
         }
     }
 }

@@ -1,6 +1,6 @@
-import TestSupport
 import Foundation
 import Glibc
+import TestSupport
 import Testing
 
 /// Nodes of somebody who is not root: what they do, what they refuse, and that their leases hold.

@@ -1,7 +1,7 @@
-import TestSupport
 import Foundation
 import Glibc
 import SystemPackage
+import TestSupport
 import Testing
 
 /// `--network outbound`, on a node in a network namespace that has its own DNS and web server.

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// When tasks are run again, what is kept of that, and what a cut-off node says.

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// A task gives way to a higher priority, and goes on from its checkpoint; a large one has room kept.

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// A cluster that has lost most of its voters goes on once a person has said so.

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// The unit's command with `/etc/default/magpie`, in a mount namespace that has its own `/var/lib`.

@@ -1,5 +1,5 @@
-import TestSupport
 import SystemPackage
+import TestSupport
 import Testing
 
 /// `isOn` reads one constant: `MutationFlag` defines it weakly as false, and `Mutations` as true.

@@ -1,6 +1,6 @@
-import TestSupport
 import Foundation
 import Glibc
+import TestSupport
 import Testing
 
 /// A Unix user runs job scripts through Slurm's commands, on real daemons that share a folder.

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// An admin limits a submitter on one node, and the other keeps to it.

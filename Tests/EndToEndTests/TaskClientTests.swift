@@ -1,6 +1,6 @@
-import TestSupport
 import Foundation
 import Glibc
+import TestSupport
 import Testing
 
 /// Tasks use the cluster, and jobs run steps; the command lines are in `Tests/Scenarios/Slurm/checks`.

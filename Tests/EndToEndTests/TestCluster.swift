@@ -1,7 +1,7 @@
-import TestSupport
 import Foundation
 import Glibc
 import Runner
+import TestSupport
 
 /// A cluster of real daemons on loopback, with the default profile, removed when the test ends.
 struct TestCluster: Sendable {

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 
 /// Network namespaces, one per node, joined by a bridge in a namespace of its own.
 ///

@@ -1,8 +1,8 @@
-import TestSupport
 import Foundation
 import Glibc
 import Subprocess
 import SystemPackage
+import TestSupport
 
 /// A real daemon, started and ended by a test.
 actor TestNode {
@@ -17,6 +17,12 @@ actor TestNode {
     /// `KEY=VALUE` for the daemon's environment.
     private var variables: [String] = []
     private var process: (id: pid_t, run: Task<Int32, any Error>)?
+
+    /// Gives a daemon a session of its own, as systemd does; it still ends with the tests.
+    ///
+    /// The kernel shares the CPU among sessions and cgroups. In the tests' session, all daemons together
+    /// would get no more than one container's monitor.
+    private static let session = ["/usr/bin/setpriv", "--pdeathsig", "TERM", "/usr/bin/setsid"]
 
     init(
         name: String, address: String, dataDirectory: URL, options: [String], entrance: [String],
@@ -39,7 +45,7 @@ actor TestNode {
     /// - Throws: `NeverHappened` when the daemon ends before it is ready.
     func start(_ command: [String]) async throws {
         let wrappers =
-            entrance + (user?.entrance ?? [])
+            Self.session + entrance + (user?.entrance ?? [])
             + (variables.isEmpty ? [] : ["/usr/bin/env"] + variables)
         let arguments =
             wrappers + [Program.path("daemon").string] + command + [

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 
 /// Debian's registry on loopback, with plain HTTP and the user `magpie:secret`.
 struct TestRegistry {

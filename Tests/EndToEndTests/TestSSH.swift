@@ -1,6 +1,6 @@
-import TestSupport
 import Foundation
 import Glibc
+import TestSupport
 import Testing
 
 /// Two nodes, each behind a real `sshd` on loopback, and a laptop whose ssh knows them as `one` and `two`.

@@ -1,9 +1,9 @@
-import TestSupport
 import Foundation
 import Glibc
 import Subprocess
 import Synchronization
 import SystemPackage
+import TestSupport
 
 /// A terminal at which a test sits, with a program in its foreground.
 final class TestTerminal: Sendable {

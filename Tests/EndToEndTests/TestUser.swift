@@ -1,7 +1,7 @@
-import TestSupport
 import Foundation
 import Glibc
 import SystemPackage
+import TestSupport
 
 /// Somebody who is not root, made for one test: the machine never hears of him.
 ///

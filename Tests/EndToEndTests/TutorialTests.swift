@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// Runs the commands of `Docs/Tutorial.md` and compares their output with the page.

@@ -1,7 +1,7 @@
-import TestSupport
 import Gossip
 import Lock
 import Model
+import TestSupport
 import Testing
 
 @testable import Administration

@@ -1,6 +1,6 @@
-import TestSupport
 import Glibc
 import Model
+import TestSupport
 import Testing
 
 @testable import FileTrees

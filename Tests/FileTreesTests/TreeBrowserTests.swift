@@ -1,6 +1,6 @@
-import TestSupport
 import Model
 import Synchronization
+import TestSupport
 import Testing
 import TreeFixtures
 

@@ -1,6 +1,6 @@
-import TestSupport
-import ProtocolInspection
 import Model
+import ProtocolInspection
+import TestSupport
 import Testing
 
 @testable import Gossip

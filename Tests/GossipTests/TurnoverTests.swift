@@ -1,7 +1,7 @@
-import TestSupport
 import Foundation
 import GossipFixtures
 import Model
+import TestSupport
 import Testing
 
 @testable import Gossip

@@ -1,6 +1,6 @@
-import TestSupport
 import Model
 import Raft
+import TestSupport
 import Testing
 
 @testable import Lock

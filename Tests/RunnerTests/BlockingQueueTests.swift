@@ -1,6 +1,6 @@
-import TestSupport
 import Dispatch
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Runner

@@ -1,8 +1,8 @@
-import TestSupport
 import CShims
 import Foundation
 import Glibc
 import Model
+import TestSupport
 import Testing
 
 @testable import Runner

@@ -1,8 +1,8 @@
-import TestSupport
 import FileTrees
 import Glibc
 import Model
 import ProtocolInspection
+import TestSupport
 import Testing
 
 @testable import Runner

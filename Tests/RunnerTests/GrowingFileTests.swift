@@ -1,7 +1,7 @@
-import TestSupport
 import FileTrees
 import Glibc
 import Model
+import TestSupport
 import Testing
 
 @testable import Runner

@@ -1,6 +1,6 @@
-import TestSupport
 import Foundation
 import Model
+import TestSupport
 import Testing
 
 @testable import Runner

@@ -1,7 +1,7 @@
-import TestSupport
 import Foundation
 import Glibc
 import Model
+import TestSupport
 import Testing
 
 @testable import Runner

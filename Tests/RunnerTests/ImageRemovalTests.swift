@@ -1,7 +1,7 @@
-import TestSupport
 import Foundation
 import Model
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Runner

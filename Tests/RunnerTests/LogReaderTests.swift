@@ -1,7 +1,7 @@
-import TestSupport
 import CShims
 import Foundation
 import Model
+import TestSupport
 import Testing
 
 @testable import Runner

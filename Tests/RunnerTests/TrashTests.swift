@@ -1,8 +1,8 @@
-import TestSupport
 import Dispatch
 import Glibc
 import Model
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Runner

@@ -1,6 +1,6 @@
-import TestSupport
 import Gossip
 import Model
+import TestSupport
 import Testing
 
 @testable import Administration

@@ -1,8 +1,8 @@
-import TestSupport
 import CRDT
 import Foundation
 import Lock
 import Model
+import TestSupport
 import Testing
 
 @testable import Administration

@@ -1,6 +1,6 @@
-import TestSupport
 import Cron
 import Model
+import TestSupport
 import Testing
 
 @testable import Administration

@@ -1,6 +1,6 @@
-import TestSupport
 import Model
 import NodeInspection
+import TestSupport
 import Testing
 
 @testable import Administration

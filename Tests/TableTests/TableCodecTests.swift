@@ -1,7 +1,7 @@
-import TestSupport
 import CRDT
 import LatticeLaws
 import Model
+import TestSupport
 import Testing
 
 @testable import Administration

@@ -1,7 +1,7 @@
-import TestSupport
 import LatticeLaws
 import Model
 import NodeInspection
+import TestSupport
 import Testing
 
 @testable import Administration

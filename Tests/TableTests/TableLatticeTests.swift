@@ -1,8 +1,8 @@
-import TestSupport
 import CRDT
 import LatticeLaws
 import Model
 import NodeInspection
+import TestSupport
 import Testing
 
 @testable import Administration

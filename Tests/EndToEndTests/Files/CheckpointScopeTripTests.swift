@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// What `--checkpoint` covers, from the user's folder to the next attempt and back.

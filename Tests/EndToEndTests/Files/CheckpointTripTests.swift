@@ -1,6 +1,6 @@
-import TestSupport
 import ControlAPI
 import Foundation
+import TestSupport
 import Testing
 
 /// Long jobs keep their progress; `Scripts/trials/checkpoint` tries a real training loop.

@@ -1,7 +1,7 @@
-import TestSupport
 import ControlAPI
 import Foundation
 import SystemPackage
+import TestSupport
 import Testing
 
 /// What somebody saves in an attached task comes home while it runs, and survives its node.

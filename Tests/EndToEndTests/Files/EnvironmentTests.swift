@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 import Testing
 
 /// Installed folders that travel with a task; `Scripts/trials/environment` tries real packages.

@@ -1,6 +1,6 @@
-import TestSupport
 import ControlAPI
 import Foundation
+import TestSupport
 import Testing
 
 /// Files and logs in clusters whose nodes share no folder with the user, and fail one by one.

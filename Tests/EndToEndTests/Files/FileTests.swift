@@ -1,6 +1,6 @@
-import TestSupport
 import ControlAPI
 import Foundation
+import TestSupport
 import Testing
 
 /// Files that go to tasks and come back, with real daemons and the real client.

@@ -1,6 +1,6 @@
-import TestSupport
 import Foundation
 import Model
+import TestSupport
 import Testing
 
 /// Random programs run in one folder locally, and in another by `--here --delete`.

@@ -1,9 +1,9 @@
-import TestSupport
 import AsyncHTTPClient
 import ControlAPI
 import Foundation
 import NIOCore
 import NIOHTTP1
+import TestSupport
 
 extension TestNode {
     /// The answer of `/metrics`, and its values by name and labels.

@@ -1,5 +1,5 @@
-import TestSupport
 import Foundation
+import TestSupport
 
 /// A user's shell in a folder of its own, with the client in its path.
 struct UserShell: Sendable {

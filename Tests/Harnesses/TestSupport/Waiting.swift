@@ -15,13 +15,13 @@ private let pauseMax: Duration = .milliseconds(500)
 ///
 /// The pauses grow with the time that has passed, so that looking leaves the CPU to what is awaited.
 package func eventually(
-    _ what: @autoclosure () -> String, within limit: Duration = patience,
+    _ what: String, within limit: Duration = patience,
     _ condition: () async throws -> Bool
 ) async throws {
     let start = ContinuousClock.now
     while try await !condition() {
         let waited = ContinuousClock.now - start
-        guard waited < limit else { throw NeverHappened(description: "never: \(what())") }
+        guard waited < limit else { throw NeverHappened(description: "never: \(what)") }
         try await Task.sleep(for: min(.milliseconds(2) + waited / 4, pauseMax))
     }
 }
