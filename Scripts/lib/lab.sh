@@ -13,6 +13,8 @@ source "$(dirname "${BASH_SOURCE[0]}")/debian.sh"
 
 sudo_password='open $esame'
 lab_hosts_max=200
+# Words before each command on a host, with which a test gives it a deadline.
+lab_deadline=()
 
 # open_lab WHEEL PROGRAMS PACKAGES ARGUMENT...: makes the system in $lab, and restarts the script with its
 # arguments in namespaces that reach nothing else. Without a wheel, it packs one of PROGRAMS, or of a new build.
@@ -185,7 +187,7 @@ on() {
     local init
     init=$(init_of "$1") && [ "/proc/$init/root" -ef "$lab/$1" ] || return
     nsenter --target "$init" --mount --net --uts --ipc --pid \
-        env -i PATH=/usr/sbin:/usr/bin HOME=/root TERM="${TERM:-dumb}" "${@:2}"
+        env -i PATH=/usr/sbin:/usr/bin HOME=/root TERM="${TERM:-dumb}" "${lab_deadline[@]}" "${@:2}"
 }
 
 # laptop COMMAND...: runs a command as the laptop's user, with the virtual environment ~/venv.

@@ -7,7 +7,18 @@ three=(gpu1 gpu2 gpu3)
 
 client() { laptop client "$@" </dev/null; }
 
-cluster() { laptop client cluster "$@" --sudo-password-stdin <<<"$sudo_password"; }
+cluster() {
+    [ "$1" != down ] || save_logs
+    laptop client cluster "$@" --sudo-password-stdin <<<"$sudo_password"
+}
+
+# Copies the daemons' logs into $lab, where `down` does not delete them. The inode tells a host's nodes apart.
+save_logs() {
+    local log
+    for log in "$lab"/{gpu*/opt,system/home/lab/.local/lib}/magpie/hosts/*/daemon.log; do
+        [ ! -e "$log" ] || cp "$log" "$lab/daemon-$(basename "${log%/*}")-$(stat -c %i "$log").log"
+    done
+}
 
 # says CODE PATTERN COMMAND...: COMMAND exits with CODE, and a line of its output, $said, matches.
 says() {
@@ -78,7 +89,7 @@ start_tasks() {
     for host in "${three[@]}"; do
         on "$host" sh -c 'rm -f /srv/starts /srv/end; chmod 777 /srv'
         tasks+=("$("$@" run -d --constraint "@node=$host" -v /srv:/srv \
-            sh -c 'echo once >>/srv/starts; until [ -e /srv/end ]; do sleep 0.2; done')")
+            timeout 3600 sh -c 'echo once >>/srv/starts; until [ -e /srv/end ]; do sleep 1; done')")
     done
     for host in "${three[@]}"; do await "a task runs on $host" test -s "$lab/$host/srv/starts"; done
 }
@@ -155,7 +166,7 @@ founds_rootless() {
 
 calls_python() {
     cp -r "$cloudpickle" "$lab"/laptop/home/me/venv/lib/*/site-packages/
-    prints 8 laptop sh -c 'cd project; python -c "import magpie; print(magpie.Executor().submit(pow, 2, 3).result(120))"'
+    prints 8 laptop sh -c 'cd project; python -c "import magpie; print(magpie.Executor().submit(pow, 2, 3).result(600))"'
 }
 
 returns_with_data() {

@@ -20,7 +20,13 @@ show() {
 }
 
 submit() { sbatch --parsable "$@" 2>/dev/null; }
-until_prints() { until [ "$("${@:2}" 2>&1)" = "$1" ]; do sleep 1; done; }
+until_prints() {
+    local end=$((SECONDS + 600))
+    until [ "$("${@:2}" 2>&1)" = "$1" ]; do
+        [ "$SECONDS" -lt "$end" ] || { echo "timed out waiting for '$1' from: ${*:2}" >&2 && exit 1; }
+        sleep 1
+    done
+}
 states() { sacct -nXP -j "$1" -o State | cut -d ' ' -f 1 | sort -u | paste -sd ' '; }
 wait_for_all() { until_prints '' squeue -h; }
 
