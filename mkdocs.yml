@@ -130,4 +130,5 @@ nav:
       - Docs/Internals/Security.md
       - Docs/Internals/Membership.md
       - Docs/Internals/Validation.md
+      - Docs/Internals/Releasing.md
       - Docs/Internals/Decisions/README.md
