@@ -114,9 +114,8 @@ struct PolicyTests {
     private func leaveQueued(_ cluster: TestCluster) async throws -> String {
         let errors = cluster.folder.appendingPathComponent("errors").path
         let script =
-            "\(Program.path("client")) run --ack 1 true 2> \(errors) & "
-            + "timeout 300 sh -c \"until grep -q 'no node has claimed the task' \(errors); "
-            + "do sleep 0.05; done\"; "
+            shellAwait + "\(Program.path("client")) run --ack 1 true 2> \(errors) & "
+            + "await grep -qs 'no node has claimed the task' \(errors); "
             + "kill -TERM $!; wait $!"
         let left = try await Program.run(
             "/bin/sh", ["-c", script], environment: cluster.nodes[0].environment)

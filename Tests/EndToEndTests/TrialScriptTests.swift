@@ -1,8 +1,9 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// `Scripts/trial`, in a copy of the scripts that has only made-up trials.
-@Suite(.timeLimit(.minutes(30))) struct TrialScriptTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct TrialScriptTests {
     @Test func `all trials run, and the table says how each has ended`() async throws {
         let result = try await run(
             """

@@ -1,10 +1,11 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Runs that consist of arrays and dependents: the checks see every path, and notice every broken rule.
-@Suite struct ArraySafetyTests {
+@Suite(.slow) struct ArraySafetyTests {
     /// A small run; its seed is one that does what the test looks for.
     struct Run: Sendable {
         /// The search goes on from there when traces have changed.

@@ -1,9 +1,10 @@
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// The central queue with EASY backfill, against schedules that were worked out on paper.
-@Suite struct BackfillQueueTests {
+@Suite(.slow) struct BackfillQueueTests {
     struct Job {
         var at: Int64
         var cores: UInt32

@@ -1,12 +1,13 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 @testable import Reports
 
 /// A checker that can't fail is worth nothing: each check is shown what it must notice.
-@Suite struct CheckerTests {
+@Suite(.slow) struct CheckerTests {
     private let task = TaskID(Wide128(high: 0, low: 1))
 
     private func token(_ index: UInt64) -> FencingToken {

@@ -1,10 +1,11 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Runs in which tasks have checkpoints: the checks notice every broken rule.
-@Suite struct CheckpointSafetyTests {
+@Suite(.slow) struct CheckpointSafetyTests {
     struct Broken: Sendable, CustomTestStringConvertible {
         var mutation: NodeMutation
         var faults: [FaultKind] = []

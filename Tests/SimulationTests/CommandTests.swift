@@ -1,10 +1,11 @@
 import Foundation
 import Subprocess
 import SystemPackage
+import TestSupport
 import Testing
 
 /// The command line, from outside: what it prints, what it refuses, what it leaves behind.
-@Suite(.timeLimit(.minutes(60))) struct CommandTests {
+@Suite(.slow, .timeLimit(.minutes(60))) struct CommandTests {
     private struct Result {
         var code: Int32
         var output: String

@@ -1,10 +1,11 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Devices and counts under all faults.
-@Suite struct DeviceSafetyTests {
+@Suite(.slow) struct DeviceSafetyTests {
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 60)
         scenario.deviceChance = 1

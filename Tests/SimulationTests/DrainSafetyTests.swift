@@ -1,10 +1,11 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Nodes are drained and resumed while everything else goes wrong.
-@Suite struct DrainSafetyTests {
+@Suite(.slow) struct DrainSafetyTests {
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 40)
         (scenario.drainChance, scenario.longTaskShare) = (1, 0.6)

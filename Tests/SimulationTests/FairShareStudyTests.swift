@@ -1,10 +1,11 @@
 import Model
+import TestSupport
 import Testing
 
 @testable import SimulationHarness
 
 /// Users in studies: their ideal shares, and what the schedulers give them.
-@Suite struct FairShareStudyTests {
+@Suite(.slow) struct FairShareStudyTests {
     struct Division: CustomTestStringConvertible, Sendable {
         var testDescription: String
         var users: String

@@ -1,10 +1,11 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Runs in which most tasks have files: the checks see every path, and notice every broken rule.
-@Suite struct FileSafetyTests {
+@Suite(.slow) struct FileSafetyTests {
     private static func scenario(
         _ seed: UInt64, nodes: Int, tasks: Int, faults: [FaultKind], seconds: Int
     ) -> Scenario {

@@ -1,9 +1,10 @@
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// What nodes say to each other when nobody wants anything of them.
-@Suite struct IdleTests {
+@Suite(.slow) struct IdleTests {
     /// IP packets that a node sends in a second, in a cluster without tasks.
     ///
     /// A frame on a stream counts as two: its segment, and the acknowledgement. What a connection costs

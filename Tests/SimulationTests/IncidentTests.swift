@@ -1,9 +1,10 @@
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// What happens to machines during a study.
-@Suite struct IncidentTests {
+@Suite(.slow) struct IncidentTests {
     private func study(_ settings: [(String, String)]) throws -> FairnessStudy {
         var study = FairnessStudy(seed: 4, nodeCount: 5, taskCount: 60, load: 0.5)
         for (name, value) in settings { try study.set(name, to: value) }

@@ -1,10 +1,11 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Runs in which an admin changes limits while faults happen.
-@Suite struct LimitSafetyTests {
+@Suite(.slow) struct LimitSafetyTests {
     private static func scenario(_ seed: UInt64) -> Scenario {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 50)
         (scenario.limitChance, scenario.deviceChance) = (1, 1)

@@ -1,9 +1,10 @@
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// The workloads and measures of studies with long jobs.
-@Suite struct LongJobStudyTests {
+@Suite(.slow) struct LongJobStudyTests {
     private static let second: Int64 = 1_000_000_000
 
     private func study(_ settings: [String: String]) throws -> FairnessStudy {

@@ -1,9 +1,10 @@
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Measures of small runs, counted by hand.
-@Suite struct MeasureTests {
+@Suite(.slow) struct MeasureTests {
     private static let second: Int64 = 1_000_000_000
 
     private static func resources(_ cores: Int, _ gibibytes: Int = 1) -> Resources {

@@ -1,10 +1,11 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Waiting for a parent's start or its members, single cancels and excluded nodes, under all faults.
-@Suite struct MemberSafetyTests {
+@Suite(.slow) struct MemberSafetyTests {
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 60)
         (scenario.memberChance, scenario.arrayShare) = (1, 1)

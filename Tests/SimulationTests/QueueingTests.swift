@@ -1,8 +1,9 @@
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
-@Suite struct EstimateTests {
+@Suite(.slow) struct EstimateTests {
     struct Row: Sendable, CustomTestStringConvertible {
         var confidence: Double
         var degrees: Int
@@ -70,7 +71,7 @@ import Testing
     }
 }
 
-@Suite struct DistributionTests {
+@Suite(.slow) struct DistributionTests {
     @Test(arguments: [
         Distribution.constant(3), .exponential(mean: 3), .uniform(1, 5),
         .boundedPareto(shape: 1.5, least: 1, most: 1_000),
@@ -114,7 +115,7 @@ import Testing
     }
 }
 
-@Suite struct QueueingSystemTests {
+@Suite(.slow) struct QueueingSystemTests {
     private func responses(
         _ setting: QueueingSetting, _ scheduler: some ReferenceScheduler, count: Int
     ) -> [JobRecord] {
@@ -181,7 +182,7 @@ import Testing
     }
 }
 
-@Suite struct RumourMongeringTests {
+@Suite(.slow) struct RumourMongeringTests {
     @Test func `a rumour that nobody needs any more stops`() {
         var random = SeededGenerator(seed: 1)
         let outcome = RumourMongering(siteCount: 2, patience: 3).run(using: &random)

@@ -1,10 +1,11 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Tasks on several nodes under all faults.
-@Suite struct RankSafetyTests {
+@Suite(.slow) struct RankSafetyTests {
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 4, taskCount: 25)
         (scenario.rankChance, scenario.checkpointChance, scenario.drainChance) = (1, 1, 0.5)

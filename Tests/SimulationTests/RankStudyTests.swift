@@ -1,9 +1,10 @@
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// The workloads and measures of studies with tasks on several nodes.
-@Suite struct RankStudyTests {
+@Suite(.slow) struct RankStudyTests {
     private static let second: Int64 = 1_000_000_000
 
     private func study(_ settings: [String: String]) throws -> FairnessStudy {

@@ -1,9 +1,10 @@
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Reference schedulers run the tasks of studies.
-@Suite struct ReferenceTests {
+@Suite(.slow) struct ReferenceTests {
     private static let second: Int64 = 1_000_000_000
 
     /// Executions of jobs of one task each: when they arrive, cores, seconds.

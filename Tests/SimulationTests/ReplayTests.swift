@@ -3,12 +3,13 @@ import Foundation
 import Model
 import SimulationHarness
 import Subprocess
+import TestSupport
 import Testing
 
 @testable import Simulate
 
 /// Traces in the Standard Workload Format are replayed, and every change to them is told.
-@Suite final class ReplayTests {
+@Suite(.slow) final class ReplayTests {
     private static let second: Int64 = 1_000_000_000
     private let folder = FileManager.default.temporaryDirectory
         .appendingPathComponent("magpie-replay-\(UUID().uuidString)")

@@ -2,6 +2,7 @@ import Foundation
 import SimulationHarness
 import Subprocess
 import SystemPackage
+import TestSupport
 import Testing
 
 /// A browser without a window.
@@ -35,6 +36,7 @@ enum Chromium {
 
 /// What a browser makes of a report.
 @Suite(
+    .slow,
     .enabled(
         if: Chromium.path != nil,
         "chromium is not installed: NOBODY HAS LOOKED AT THE REPORTS' PAGES"),

@@ -1,7 +1,8 @@
 import SimulationHarness
+import TestSupport
 import Testing
 
-@Suite struct ReportedUseTests {
+@Suite(.slow) struct ReportedUseTests {
     @Test func `under faults a node's reported use is recent and true, or unknown`() {
         let results = ([7, 15, 19] as [UInt64]).map { seed in
             var scenario = Scenario(seed: seed, nodeCount: 4, taskCount: 30)

@@ -2,10 +2,11 @@ import Cluster
 import Lock
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// A few seeds of the whole thing; `Scripts/check` runs more of them, in a release build.
-@Suite struct SafetyTests {
+@Suite(.slow) struct SafetyTests {
     @Test(arguments: [1, 7, 24] as [UInt64])
     func `a cluster under faults keeps its promises`(seed: UInt64) {
         let report = World.run(Scenario(seed: seed, nodeCount: 5, taskCount: 60))

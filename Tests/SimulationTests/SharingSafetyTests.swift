@@ -1,10 +1,11 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Kept room and preemption under all faults.
-@Suite struct SharingSafetyTests {
+@Suite(.slow) struct SharingSafetyTests {
     private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 60)
         (scenario.preemptionChance, scenario.deviceChance) = (1, 0.5)

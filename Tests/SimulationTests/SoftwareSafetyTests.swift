@@ -1,10 +1,11 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Runs in which tasks bring software, and a small study of tasks with data.
-@Suite struct SoftwareSafetyTests {
+@Suite(.slow) struct SoftwareSafetyTests {
     private static func scenario(_ seed: UInt64) -> Scenario {
         var scenario = Scenario(seed: seed, nodeCount: 3, taskCount: 50)
         (scenario.faultKinds, scenario.isSwarm) = ([], false)

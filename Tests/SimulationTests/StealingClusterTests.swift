@@ -1,11 +1,12 @@
 import Cluster
 import Model
+import TestSupport
 import Testing
 
 @testable import SimulationHarness
 
 /// Studies of which only what decides about stealing is the production core's.
-@Suite struct StealingClusterTests {
+@Suite(.slow) struct StealingClusterTests {
     /// A study that is run in both ways.
     struct Setting: CustomTestStringConvertible, Sendable {
         var policy = "proportional"
@@ -155,7 +156,7 @@ import Testing
 }
 
 /// Pushes down the production tree.
-@Suite struct NewsDelaysTests {
+@Suite(.slow) struct NewsDelaysTests {
     @Test func `a share changes at its origin at once, and elsewhere when the push arrives`() {
         let delays = NewsDelays(
             nodeCount: 2, delay: DelayRange(.nanoseconds(5), .nanoseconds(5)), seed: 1)

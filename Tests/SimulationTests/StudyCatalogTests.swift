@@ -1,5 +1,6 @@
 import Foundation
 import SimulationHarness
+import TestSupport
 import Testing
 
 @testable import Simulate
@@ -16,7 +17,7 @@ enum StudyCatalog {
 }
 
 /// Every study that is committed can be run and drawn.
-@Suite struct StudyCatalogTests {
+@Suite(.slow) struct StudyCatalogTests {
     @Test(arguments: StudyCatalog.files.map(\.lastPathComponent))
     func `a committed study can be run, here at small scale`(name: String) throws {
         let file = try #require(StudyCatalog.files.first { $0.lastPathComponent == name })

@@ -2,10 +2,11 @@ import Foundation
 import Glibc
 import Subprocess
 import SystemPackage
+import TestSupport
 import Testing
 
 /// `simulate study` from outside: what it leaves behind, and how it goes on.
-@Suite(.timeLimit(.minutes(60))) final class StudyCommandTests {
+@Suite(.slow, .timeLimit(.minutes(60))) final class StudyCommandTests {
     private let folder: URL
 
     init() throws {

@@ -1,5 +1,6 @@
 import Foundation
 import SimulationHarness
+import TestSupport
 import Testing
 
 #if canImport(FoundationXML)
@@ -7,7 +8,7 @@ import Testing
 #endif
 
 /// Reports: numbers, page and plots of a small study from end to end.
-@Suite struct StudyReportTests {
+@Suite(.slow) struct StudyReportTests {
     /// Names that would be markup, if they were not taken for text.
     static let plan: StudyPlan = {
         var plan = StudyPlan(

@@ -1,12 +1,13 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 @testable import Scheduling
 
 /// A small study from end to end.
-@Suite struct StudyTests {
+@Suite(.slow) struct StudyTests {
     static let study = FairnessStudy(seed: 3, nodeCount: 4, taskCount: 60, load: 0.6)
     static let results = [StealPolicy.proportional(), .none].map { World.study(study, by: $0) }
 

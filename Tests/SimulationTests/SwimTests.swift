@@ -1,8 +1,9 @@
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// The study of membership, as far as it takes a moment.
-@Suite struct SwimTests {
+@Suite(.slow) struct SwimTests {
     /// Few nodes, for a debug build; `Scripts/check` compares more of them with theory.
     private static let study = {
         var study = SwimStudy(nodeCount: 24, seed: 3)

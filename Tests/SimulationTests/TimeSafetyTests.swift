@@ -1,10 +1,11 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Runs with schedules, start times and wrong clocks: the checks see every path and every broken rule.
-@Suite struct TimeSafetyTests {
+@Suite(.slow) struct TimeSafetyTests {
     /// Small runs from a seed that does what a test looks for; later ones serve when traces have changed.
     private static func scenarios(from seed: UInt64, faults: [FaultKind]) -> [Scenario] {
         (seed..<seed + 60).map { seed in

@@ -1,10 +1,11 @@
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// The simulator reproduces published figures, and would not if its models were wrong.
 ///
 /// Seeds are fixed, so these either always pass or never.
-@Suite struct ValidationTests {
+@Suite(.slow) struct ValidationTests {
     /// A case, and what is wrong with its model on purpose.
     struct Wrong: Sendable, CustomTestStringConvertible {
         var name: String

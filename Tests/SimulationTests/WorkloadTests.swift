@@ -1,9 +1,10 @@
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Workloads are what they say that they are.
-@Suite struct WorkloadTests {
+@Suite(.slow) struct WorkloadTests {
     struct Row: Sendable, CustomTestStringConvertible {
         var arrivals: Arrivals
         /// The mean of squared gaps, over the squared mean gap.
@@ -128,7 +129,7 @@ import Testing
 }
 
 /// Recorded tasks are read as they were written, or refused with a line.
-@Suite struct StudyTraceTests {
+@Suite(.slow) struct StudyTraceTests {
     @Test func `a table gives a job per line, in the order of submission`() throws {
         let trace = try StudyTrace(
             """

@@ -1,12 +1,13 @@
 import Cluster
 import Model
 import SimulationHarness
+import TestSupport
 import Testing
 
 @testable import Reports
 
 /// The harness as a whole: what it does to nodes, and what it makes of what they do.
-@Suite struct WorldTests {
+@Suite(.slow) struct WorldTests {
     private func scenario(
         seed: UInt64 = 11, nodes: Int = 3, tasks: Int = 30, faults: [FaultKind]
     ) -> Scenario {
