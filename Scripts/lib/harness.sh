@@ -33,8 +33,10 @@ check() {
     fi
 }
 
-# keep_logs LOG...: copies the logs of a failed test to where they outlast it, and says where.
+# keep_logs LOG...: copies the logs of a failed test to where they outlast it, and says where; only once.
 keep_logs() {
+    [ -z "${has_kept_logs:-}" ] || return 0
+    has_kept_logs=1
     local folder=${MAGPIE_TEST_LOGS:-$root/.build/test-logs}
     mkdir -p "$folder"
     folder=$(mktemp -d "$folder/${0##*/}-XXXXXX")
