@@ -1,37 +1,108 @@
 """One real daemon for all tests. `daemon` and `client` must be on the PATH."""
 
+import faulthandler
 import os
+import re
 import shutil
+import signal
 import subprocess
 import tempfile
 import time
+from pathlib import Path
 
 import pytest
 
 import magpie
 
+# These limits only bound a failing test. The second is for all waits that have none of their own.
+WAIT_SECONDS_MAX = 300
+PHASE_SECONDS_MAX = 500
+# Cleaning up after a missed deadline may block as well.
+UNWIND_SECONDS_MAX = 60
+LOGS = Path(
+    os.environ.get("MAGPIE_TEST_LOGS") or Path(__file__).parents[2] / ".build/test-logs"
+).absolute()
+DAEMON_LOG = pytest.StashKey[Path]()
+
+
+def wait_until(condition):
+    deadline, pause = time.monotonic() + WAIT_SECONDS_MAX, 0.01
+    while not (value := condition()):
+        assert time.monotonic() < deadline, f"still false after {WAIT_SECONDS_MAX} s"
+        time.sleep(pause := min(1.5 * pause, 1))
+    return value
+
+
+@pytest.hookimpl(wrapper=True)
+def within_deadline():
+    def expire(*_):
+        faulthandler.dump_traceback(2)
+        pytest.fail(f"still waiting after {PHASE_SECONDS_MAX} s")
+
+    signal.signal(signal.SIGALRM, expire)
+    signal.setitimer(signal.ITIMER_REAL, PHASE_SECONDS_MAX, UNWIND_SECONDS_MAX)
+    try:
+        return (yield)
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, 0)
+
+
+pytest_runtest_setup = pytest_runtest_call = pytest_runtest_teardown = within_deadline
+
+
+def pytest_unconfigure():
+    # Python's exit waits for the calls that a failed test has left, whose daemon is gone.
+    signal.signal(signal.SIGALRM, signal.SIG_DFL)
+    signal.alarm(UNWIND_SECONDS_MAX)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item):
+    report = yield
+    log = item.config.stash.get(DAEMON_LOG, None)
+    # The daemon stops in the teardown of the last test, whichever that is.
+    if report.failed and log and ("daemon" in item.fixturenames or report.when == "teardown"):
+        LOGS.mkdir(parents=True, exist_ok=True)
+        name = re.sub(r"\W+", "-", item.name)[:100]
+        folder = Path(tempfile.mkdtemp(prefix=f"{name}-", dir=LOGS))
+        folder.chmod(0o755)
+        report.sections.append((f"The daemon's log, {report.when}", shutil.copy(log, folder)))
+    return report
+
 
 class Daemon:
-    def __init__(self, data: str) -> None:
+    def __init__(self, data: str, log: Path) -> None:
         self.data = data
+        self._log = log
+        self._process = None
 
     def start(self) -> None:
+        def is_ready():
+            assert self._process.poll() is None, "the daemon has exited"
+            return re.search(rb"^ready ", self._log.read_bytes()[offset:], re.MULTILINE)
+
         options = ["--data-dir", self.data, "--bind", "127.0.0.1:0", "--cpus", "2"]
-        self._process = subprocess.Popen(["daemon", "start", *options], stdout=subprocess.PIPE)
-        assert self._process.stdout.readline().startswith(b"ready")
+        with self._log.open("ab") as log:
+            offset = log.tell()
+            self._process = subprocess.Popen(["daemon", "start", *options], stdout=log, stderr=log)
+        wait_until(is_ready)
 
     def stop(self) -> None:
-        with self._process:
+        if self._process:
             self._process.terminate()
-            self._process.wait()
+            try:
+                self._process.wait(WAIT_SECONDS_MAX)
+            finally:
+                self._process.kill()
 
 
 @pytest.fixture(scope="session")
-def daemon():
+def daemon(pytestconfig, tmp_path_factory):
     if os.geteuid() != 0:
         pytest.skip("containers in these tests need root")
     folder = tempfile.mkdtemp(prefix="magpie-python-")
-    daemon = Daemon(f"{folder}/node")
+    log = pytestconfig.stash[DAEMON_LOG] = tmp_path_factory.mktemp("daemon") / "daemon.log"
+    daemon = Daemon(f"{folder}/node", log)
     try:
         daemon.start()
         with pytest.MonkeyPatch.context() as patch:
@@ -75,13 +146,19 @@ def cluster(project, label):
 
 
 @pytest.fixture
-def until():
-    def wait(condition):
-        # The limit only bounds a failing test.
-        deadline = time.monotonic() + 300
-        while not (value := condition()):
-            assert time.monotonic() < deadline
-            time.sleep(0.05)
-        return value
+def single(project, label, lasting_workers):
+    executor = magpie.Executor(1, label=label, grace=0)
+    yield executor
+    executor.shutdown(cancel_futures=True)
 
-    return wait
+
+@pytest.fixture
+def lasting_workers(monkeypatch):
+    """For tests that count on one worker: on a slow machine, it would end between two steps."""
+    monkeypatch.setattr("magpie._standing.IDLE_SECONDS", PHASE_SECONDS_MAX)
+    monkeypatch.setattr("magpie._standing.TURN_SECONDS", PHASE_SECONDS_MAX)
+
+
+@pytest.fixture
+def until():
+    return wait_until

@@ -42,7 +42,7 @@ def test_a_call_runs_in_a_container_with_the_environment_and_local_classes(clust
     assert capsys.readouterr().out == "moving\n"
 
 
-def test_map_shares_a_worker_for_each_slot(cluster, client, label):
+def test_map_shares_a_worker_for_each_slot(cluster, client, label, lasting_workers):
     squares = cluster.map(lambda a, b: a * b, range(1000), range(2000))
     assert list(squares) == [n * n for n in range(1000)]
     assert list(cluster.map(abs, [])) == []
@@ -94,7 +94,9 @@ def test_the_home_folder_is_not_sent_unasked(project, monkeypatch):
         assert not cluster.submit(os.path.exists, "private").result()
 
 
-def test_a_shared_argument_travels_once_and_calls_cannot_change_it(project, node, monkeypatch):
+def test_a_shared_argument_travels_once_and_calls_cannot_change_it(
+    project, node, monkeypatch, lasting_workers
+):
     def count(channel, path, send_file=Channel.send_file):
         streamed.append(os.path.getsize(path))
         send_file(channel, path)
@@ -227,7 +229,7 @@ def test_a_wrong_option_is_named(project):
 
 
 @pytest.mark.parametrize("batch_size", ["auto", 3])
-def test_joblib_shares_a_worker_for_each_slot(client, batch_size):
+def test_joblib_shares_a_worker_for_each_slot(client, batch_size, lasting_workers):
     label = f"batch={batch_size}"
     with joblib.parallel_config(backend="magpie", label=label):
         parallel = joblib.Parallel(n_jobs=-1, batch_size=batch_size)

@@ -24,13 +24,6 @@ from magpie._session import Session
 model = None
 
 
-@pytest.fixture
-def single(project, label):
-    executor = magpie.Executor(1, label=label, grace=0)
-    yield executor
-    executor.shutdown(cancel_futures=True)
-
-
 def task_of(executor):
     return executor.submit(os.getenv, "MAGPIE_TASK_ID").result()
 
@@ -52,7 +45,7 @@ def test_submit_forks_afresh_map_reuses_its_process_and_a_crash_fails_one_call(s
     assert list(single.map(lambda _: draw()[0], range(3))) == [1, 2, 3]
 
 
-def test_an_initializer_sets_globals_once_in_each_process(project):
+def test_an_initializer_sets_globals_once_in_each_process(project, lasting_workers):
     def load(first):
         global model
         model = [first]
@@ -227,7 +220,7 @@ def test_a_restart_of_the_daemon_repeats_and_loses_nothing(single, daemon, capsy
     assert capsys.readouterr().out.split() == [str(n) for n in range(50)]
 
 
-def test_a_line_says_that_a_preempted_call_runs_again(client, capsys, until):
+def test_a_line_says_that_a_preempted_call_runs_again(client, capsys, until, lasting_workers):
     with magpie.Executor(1, cpus=2, preemptible=True, grace=0) as cluster:
         first = task_of(cluster)
         future = cluster.submit(

@@ -1,4 +1,4 @@
-"""The conftest.py of Scripts/trials/python-conformance: chooses the tests that run against Magpie."""
+"""The conftest.py of Scripts/trials/python-conformance: chooses the tests to run on Magpie."""
 
 import pytest
 from joblib.test import test_parallel

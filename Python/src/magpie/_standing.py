@@ -14,7 +14,7 @@ from ._processes import show
 from ._session import Session
 from ._task import WorkerTask
 from ._worker.channel import Channel
-from ._worker.protocol import HEARTBEAT_SECONDS, PORT_TAKEN, TOKEN_BYTES, Order
+from ._worker.protocol import EXIT_SECONDS_MAX, HEARTBEAT_SECONDS, PORT_TAKEN, TOKEN_BYTES, Order
 from ._workspace import Workspace
 from .client import Task
 from .errors import ClientError
@@ -269,6 +269,8 @@ class StandingWorker:
     def _await_end(self) -> None:
         """A process may write files as it exits."""
         deadline, pause = time.monotonic() + _END_SECONDS_MAX, _PAUSE_SECONDS
+        if self._instance:
+            deadline += EXIT_SECONDS_MAX
         with contextlib.suppress(ClientError):
             while time.monotonic() < deadline:
                 if (task := self._task.peek()).ended:
@@ -279,6 +281,8 @@ class StandingWorker:
                 if task.state == "running" and not self._begun_at:
                     self._task.kill()
                 time.sleep(pause := min(1.5 * pause, _LOOK_SECONDS))
+            if self._instance:
+                show(f"magpie: worker {self.task_id} is slow to end; its last files stay there\n")
 
     def _give_up(self) -> None:
         self._release()

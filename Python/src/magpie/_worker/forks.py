@@ -4,7 +4,7 @@ import sys
 from collections import deque
 from collections.abc import Callable
 
-from .preloading import Preloader
+from .preloading import Imports, Preloader
 from .process import Process
 from .protocol import Settings
 
@@ -12,6 +12,8 @@ from .protocol import Settings
 _SPARES_MAX = 12
 # For a longer call that does not matter, and the next may need its memory or its GPU.
 _QUICK_SECONDS = 0.01
+# Each process that waits for its threads holds memory.
+_LINGERING_MAX = 8
 
 
 class Forks:
@@ -25,7 +27,16 @@ class Forks:
         # By whether they are for a fresh call.
         self._ready: dict[bool, deque[Process]] = {True: deque(), False: deque()}
         self._exiting: list[Process] = []
+        self._lingering: list[Process] = []
         self._quick_count = 0
+
+    def has_room(self) -> bool:
+        """Whether a call can begin beside the processes that wait for their threads."""
+        if not self._lingering:
+            return True
+        self._lingering = [process for process in self._lingering if not process.has_exited()]
+        holds_gpu = any(process.has_gpu() for process in self._lingering)
+        return len(self._lingering) < _LINGERING_MAX and not holds_gpu
 
     def next(self, is_fresh: bool) -> Process:
         ready = self._ready[is_fresh]
@@ -35,14 +46,16 @@ class Forks:
             self._fork(is_fresh)
         return ready[0]
 
-    def replace(self, is_fresh: bool, modules: list[str], seconds: float) -> None:
+    def replace(self, is_fresh: bool, imports: Imports | None, seconds: float) -> None:
         """The process has made its last call, in this time and with these imports."""
         ready = self._ready[is_fresh]
         used = self._dismiss(ready)
         self._quick_count = self._quick_count + 1 if is_fresh and seconds < _QUICK_SECONDS else 0
-        if not self._quick_count:
+        if used.lingers:
+            self._lingering.append(used)
+        elif not self._quick_count:
             used.wait()
-        if self._preloader.load(modules):
+        if imports and self._preloader.load(*imports):
             while ready:
                 self._dismiss(ready)
         if not ready:

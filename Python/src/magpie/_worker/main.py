@@ -8,6 +8,7 @@ import socket
 from typing import Any
 
 from .calling import CallMaker
+from .exiting import join_threads
 from .outputs import WrittenFiles, stamp
 from .protocol import CALLS, PORT_TAKEN, RESULTS, WORK, Ending, Settings
 from .serving import Server
@@ -56,6 +57,7 @@ def call(results: str) -> int:
             pickle.dump((outcome, files), records)
             # A later call may be killed.
             records.flush()
+    join_threads(int(failed))
     return int(failed)
 
 

@@ -4,15 +4,25 @@ import contextlib
 import gc
 import importlib
 import os
+import signal
 import site
 import sys
-import threading
 import warnings
+from collections.abc import Callable
 from types import FrameType
 from typing import Any
 
+from .threads import has_had_threads, threads_of
+
 _LIBRARY = os.path.dirname(os.__file__)
 _GPUS = ("/dev/nvidia", "/dev/kfd", "/dev/dri/", "/dev/dxg")
+# jemalloc, which PyArrow and so pandas load, does without this thread in a fork.
+_DISPENSABLE_THREAD = "jemalloc_bg_thd"
+# A library's handler can block a fork.
+_FORK_SECONDS_MAX = 10
+
+# The installed modules that a fork has imported, and whether it has had threads.
+Imports = tuple[list[str], bool]
 
 
 class Preloader:
@@ -22,19 +32,22 @@ class Preloader:
         self._installed = (_LIBRARY, *site.getsitepackages(), site.getusersitepackages())
         self._count = len(sys.modules)
         self._tried: set[str] = set()
+        self._refused: list[set[str]] = []
         self._generators: list[Any] = []
         self._has_set_variables = False
         self._putenv, os.putenv = os.putenv, self._note_variable
 
-    def load(self, names: list[str]) -> bool:
+    def load(self, names: list[str], had_threads: bool) -> bool:
         """In the worker: imports what a fork has reported. Returns whether any was new."""
         if not (names := [name for name in names if name not in self._tried]):
             return False
+        if any(refused <= self._tried.union(names) for refused in self._refused):
+            return False
+        if had_threads and not _can_fork_after(names):
+            self._refused.append(set(names))
+            return False
         self._tried.update(names)
-        for name in names:
-            # The next fork that needs the module meets the error itself.
-            with contextlib.suppress(Exception, SystemExit):
-                importlib.import_module(name)
+        _import(names)
         if random := sys.modules.get("random"):
             self._generators += [
                 found
@@ -55,16 +68,17 @@ class Preloader:
         if torch := sys.modules.get("torch"):
             torch.default_generator.seed()
 
-    def imported(self) -> list[str]:
+    def imported(self) -> Imports | None:
         """In a fork: the modules to report."""
         # A variable such as OMP_NUM_THREADS counts only if it is set before the import.
-        if len(sys.modules) == self._count or self._has_set_variables or not _can_fork():
-            return []
-        return [
+        if len(sys.modules) == self._count or self._has_set_variables or has_gpu(os.getpid()):
+            return None
+        names = [
             name
             for name, module in list(sys.modules.items())[self._count :]
             if str(getattr(module, "__dict__", {}).get("__file__")).startswith(self._installed)
         ]
+        return (names, has_had_threads()) if names else None
 
     def _note_variable(self, name: Any, value: Any, /) -> None:
         frame: FrameType | None = sys._getframe(1)
@@ -75,7 +89,51 @@ class Preloader:
         self._putenv(name, value)
 
 
-def _can_fork() -> bool:
-    """An import may have started a thread or opened a GPU, and neither works in a fork."""
-    files = (os.path.realpath(f"/proc/self/fd/{name}") for name in os.listdir("/proc/self/fd"))
-    return threading.active_count() == 1 and not any(file.startswith(_GPUS) for file in files)
+def has_gpu(pid: int) -> bool:
+    """Whether a process has opened a GPU, which does not work in its forks."""
+    with contextlib.suppress(OSError):
+        for name in os.listdir(f"/proc/{pid}/fd"):
+            with contextlib.suppress(OSError):
+                if os.readlink(f"/proc/{pid}/fd/{name}").startswith(_GPUS):
+                    return True
+    return False
+
+
+def _import(names: list[str]) -> None:
+    for name in names:
+        # The next fork that needs the module meets the error itself.
+        with contextlib.suppress(Exception, SystemExit):
+            importlib.import_module(name)
+
+
+def _can_fork_after(names: list[str]) -> bool:
+    """Whether these imports leave no thread that a fork would wait for in vain.
+
+    An import cannot be undone, so a process of its own tries them. That counts its threads after a
+    fork, since a library such as OpenBLAS ends them then, and starts new ones when it needs them.
+    """
+
+    def trial() -> bool:
+        for descriptor in (1, 2):
+            os.dup2(os.open(os.devnull, os.O_WRONLY), descriptor)
+        _import(names)
+        signal.signal(signal.SIGALRM, signal.SIG_DFL)
+        signal.alarm(_FORK_SECONDS_MAX)
+        if not _holds_in_fork(lambda: True):
+            return False
+        return sum(thread.name != _DISPENSABLE_THREAD for thread in threads_of(os.getpid())) == 1
+
+    return _holds_in_fork(trial)
+
+
+def _holds_in_fork(check: Callable[[], bool]) -> bool:
+    try:
+        pid = os.fork()
+    except OSError:
+        return False
+    if pid == 0:
+        try:
+            os._exit(0 if check() else 1)
+        finally:
+            os._exit(1)
+    return os.waitpid(pid, 0)[1] == 0

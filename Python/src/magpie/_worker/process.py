@@ -3,22 +3,19 @@
 import atexit
 import contextlib
 import gc
-import io
 import marshal
 import os
 import pickle
-import sys
-import threading
 import traceback
 from collections.abc import Callable
 from typing import Any
 
 from .calling import CallMaker
-from .preloading import Preloader
+from .exiting import finalize, join_threads
+from .preloading import Imports, Preloader, has_gpu
 from .protocol import RESULTS, Ending, Outcome, PackedCall
 
 _SIZE_BYTES = 8
-_BUFFERED = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)
 
 
 class Process:
@@ -33,6 +30,8 @@ class Process:
         prepare: Callable[[], None],
     ) -> None:
         self.calls_left = calls_max
+        #: Whether threads keep it from exiting after its last call.
+        self.lingers = False
         self._status: int | None = None
         calls, self._calls = os.pipe()
         #: Readable when the call has ended.
@@ -44,7 +43,7 @@ class Process:
                 self.close()
                 prepare()
                 atexit._clear()
-                # So that `_finalize` looks only at what the calls have made.
+                # So that `finalize` looks only at what the calls have made.
                 gc.freeze()
                 preloader.reseed()
                 self._serve(calls, outcomes, f"{folder}/{RESULTS}", maker, preloader)
@@ -62,17 +61,20 @@ class Process:
         with contextlib.suppress(BrokenPipeError):
             _write(self._calls, (number, call))
 
-    def outcome(self) -> tuple[Outcome, list[str]]:
+    def outcome(self) -> tuple[Outcome, Imports | None]:
         """How the call ended, and the modules to preload."""
         if self._status is not None:
             # Its children may hold the pipe open.
             os.set_blocking(self.outcomes, False)
         try:
-            outcome, modules = _read(self.outcomes)
+            outcome, imports, self.lingers = _read(self.outcomes)
         except (EOFError, BlockingIOError):
             self.calls_left = 0
-            return (Ending.CRASHED, pickle.dumps(self.wait()), ""), []
-        return outcome, modules
+            return (Ending.CRASHED, pickle.dumps(self.wait()), ""), None
+        return outcome, imports
+
+    def has_gpu(self) -> bool:
+        return has_gpu(self._pid)
 
     def mapped_files(self) -> set[str]:
         """Those that it can write through memory."""
@@ -107,32 +109,29 @@ class Process:
             try:
                 number, data = _read(calls)
             except EOFError:
-                return _finalize()
+                join_threads(exit_code=0)
+                return finalize()
             self.calls_left -= 1
             call, index = marshal.loads(data)
             if index is not None:
                 os.environ["MAGPIE_ARRAY_INDEX"] = str(index)
             outcome = maker.make(call, f"{results}/{number}")
-            if not self.calls_left:
-                _finalize()
-            _write(outcomes, (outcome, [] if self.calls_left else preloader.imported()))
+            if self.calls_left:
+                _write(outcomes, (outcome, None, False))
+            else:
+                self._finish(outcomes, outcome, preloader.imported())
 
+    def _finish(self, outcomes: int, outcome: Outcome, imports: Imports | None) -> None:
+        """The last outcome follows the files that the exit writes, unless threads delay that."""
 
-def _finalize() -> None:
-    """What Python does at its exit, as far as it can write files."""
-    if threading.active_count() > 1:
-        threading._shutdown()  # type: ignore[attr-defined]
-    atexit._run_exitfuncs()
-    if sys.stdout is not sys.__stdout__ or sys.stderr is not sys.__stderr__:
-        for stream in (sys.stdout, sys.stderr):
-            with contextlib.suppress(OSError, ValueError, AttributeError):
-                stream.flush()
-    for found in gc.get_objects():
-        if type(found) in _BUFFERED:
-            with contextlib.suppress(OSError, ValueError):
-                # A pipe could block.
-                if found.seekable():
-                    found.flush()
+        def linger() -> None:
+            self.lingers = True
+            _write(outcomes, (outcome, imports, True))
+
+        join_threads(exit_code=0, when_slow=linger)
+        finalize()
+        if not self.lingers:
+            _write(outcomes, (outcome, imports, False))
 
 
 def _write(pipe: int, message: Any) -> None:

@@ -17,7 +17,16 @@ from .forks import Forks
 from .outputs import Batches, WrittenFiles
 from .printing import Stream
 from .process import Process
-from .protocol import ADVANCE_SECONDS, BATCHES, HEARTBEAT_SECONDS, Ending, Order, Report, Settings
+from .protocol import (
+    ADVANCE_SECONDS,
+    BATCHES,
+    EXIT_SECONDS_MAX,
+    HEARTBEAT_SECONDS,
+    Ending,
+    Order,
+    Report,
+    Settings,
+)
 
 # A worker with nothing to do ends when its caller has been silent for this long.
 _ALONE_SECONDS_MAX = 15.0
@@ -26,8 +35,6 @@ _HELD_SECONDS_MAX = 3 * ADVANCE_SECONDS
 # While more calls wait, the results of this long share a packet.
 _GATHER_SECONDS = 0.005
 _TICK_SECONDS = 0.05
-# How long a process may take to exit at the worker's end.
-_EXIT_SECONDS_MAX = 10.0
 # What `client kill` sends is meant for the call.
 _PASSED_SIGNALS = {signal.SIGHUP, signal.SIGINT, signal.SIGTERM, signal.SIGUSR1, signal.SIGUSR2}
 # Without the wrapper that makes enums, which costs a fork many pages.
@@ -64,6 +71,7 @@ class Server:
             self._printed.register(reader, select.POLLIN)
             self._caller.poll.register(reader, select.POLLIN)
         self._is_dropping_output = False
+        self._has_mentioned_threads = False
         self._forks = Forks(folder, settings, self._leave)
         self._waiting: deque[_Call] = deque()
         self._running: _Running | None = None
@@ -155,7 +163,7 @@ class Server:
             self._waiting.clear()
 
     def _begin_call(self) -> None:
-        if self._running or not self._waiting or self._is_stuck:
+        if self._running or not self._waiting or self._is_stuck or not self._forks.has_room():
             return
         if self._caller.channel and self._caller.is_behind:
             return
@@ -168,16 +176,19 @@ class Server:
     def _end_call(self, running: _Running) -> None:
         call, process, self._running = running.call, running.process, None
         self._caller.poll.unregister(process.outcomes)
-        outcome, modules = process.outcome()
+        outcome, imports = process.outcome()
         seconds = time.monotonic() - running.begun_at
         self._finish_lines()
+        if process.lingers and not self._has_mentioned_threads:
+            self._has_mentioned_threads = True
+            self._say("a call left a thread running; what it writes arrives after the result")
         # What a call does after the stop signal is no result: it may run again elsewhere.
         if self._exit_code is None:
             batch = 0
             try:
                 if paths := self._written.take():
                     batch = self._batches.add(paths, call.number, call.version)
-                    if process.calls_left:
+                    if process.calls_left or process.lingers:
                         self._batches.note_mapped(process.mapped_files())
             except OSError as error:
                 outcome = (Ending.RAISED, pickle.dumps(error), "while copying the call's files")
@@ -185,9 +196,9 @@ class Server:
             self._caller.report(Report.RESULT, *fields, content=outcome[1])
             self._offer_files()
         if not process.calls_left:
-            if modules or not self._waiting:
+            if imports or not self._waiting:
                 self._caller.flush()
-            self._forks.replace(call.is_fresh, modules, seconds)
+            self._forks.replace(call.is_fresh, imports, seconds)
 
     def _leave(self) -> None:
         """In a fork: gives up what is the worker's."""
@@ -218,11 +229,16 @@ class Server:
         self._caller.report(Report.OUTPUT, "stderr", os.fsencode(f"magpie: {line}\n"))
 
     def _end(self) -> None:
-        deadline = time.monotonic() + _EXIT_SECONDS_MAX
+        deadline = time.monotonic() + EXIT_SECONDS_MAX
         while not self._forks.end() and time.monotonic() < deadline:
             self._printed.poll(_GATHER_SECONDS * 1000)
             self._finish_lines()
         self._finish_lines()
+        if not self._forks.end():
+            self._say(
+                f"stopped a process that took over {EXIT_SECONDS_MAX:g} s to exit; "
+                "its files may be incomplete"
+            )
         self._batches.add_last(self._written.take())
         self._offer_files(is_last=True)
         self._caller.save()
