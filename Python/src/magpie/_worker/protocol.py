@@ -17,8 +17,8 @@ LARGE_BYTES = 64 << 10
 # How much work a worker holds in advance.
 ADVANCE_SECONDS = 0.1
 HEARTBEAT_SECONDS = 2.0
-# How long threads may go on working after the last call of their process.
-THREADS_SECONDS_MAX = 30.0
+# How long threads may go on working after the last call of their process: enough to save a model.
+THREADS_SECONDS_MAX = 600.0
 # How long a process may take to exit at the worker's end.
 EXIT_SECONDS_MAX = THREADS_SECONDS_MAX + 10.0
 # The exit code of a worker whose port is taken, as can happen on the host network.
