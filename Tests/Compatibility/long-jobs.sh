@@ -31,8 +31,9 @@ record_ranks() {
     client wait "$(client run -d --name ended-ranks --nodes 2 --download 'of-*' sh -c "$script")"
     client run --name saved-ranks --nodes 2 --checkpoint ckpt \
         sh -c '[ "$MAGPIE_RANK" = 0 ] || exit 0; '"$counter" || [ $? -eq 3 ]
+    ! has 0.4.0 || record_merged_checkpoint
     daemon leave --data-dir "$work/guest"
-    wait "${daemons[guest]}"
+    await_exit "${daemons[guest]}"
     queue --name queued-ranks --nodes 2 sh -c "$script"
 }
 
@@ -43,10 +44,12 @@ record_software() {
     queue --name queued-software --with "$shared/tool" greet
 }
 
-# sbatch_in FOLDER ARGUMENT...: a job stores its submitter's folder, host name and variables.
+# sbatch_in FOLDER ARGUMENT...: a job stores its submitter's folder, host name, variables and limits.
 sbatch_in() {
+    local nothing=(--export=NONE)
+    ! has 0.4.0 || nothing+=(--propagate=NONE)
     env --chdir "$1" unshare --uts sh -c 'hostname login && exec "$@"' sh \
-        client slurm sbatch --parsable --export=NONE "${@:2}"
+        "${bounded[@]}" client slurm sbatch --parsable "${nothing[@]}" "${@:2}"
 }
 
 record_waiting_jobs() {
@@ -105,7 +108,7 @@ retry_prints() {
 
 limits_hold() {
     unchanged limits.jsonl '{default, submitters: [.submitters[] | {submitter, limits, own}]}' \
-        sh -c 'client limits -o json | jq "[.]"'
+        "${bounded[@]}" sh -c 'client limits -o json | jq "[.]"'
     if as_user alice run -d true 2>refusal; then return 1; fi
     grep limit refusal
 }

@@ -8,6 +8,17 @@ api=127.0.0.1:8443
 shared=/var/local
 declare -A daemons
 
+# Gives a command that blocks the deadline of `await`. A client would pass SIGTERM on to its task, and wait for that.
+bounded=(timeout --foreground --verbose --signal KILL 300)
+client() { "${bounded[@]}" client "$@"; }
+daemon() { "${bounded[@]}" daemon "$@"; }
+
+# Scripts for tasks with `--checkpoint ckpt`. The first saves and fails twice, and is then killed during a save.
+# In the second, each rank saves a file of its own, and its version of a common one.
+# shellcheck disable=SC2016,SC2034
+cut_short='printf x >>ckpt/steps; cp ckpt/steps outside; [ "$(cat outside)" = xxx ] || exit 3; kill -9 $$' \
+    ranks_save='cd ckpt; echo *; echo "$MAGPIE_RANK" | tee both >"of-$MAGPIE_RANK"'
+
 # has VERSION: whether the release that the script deals with, `version`, has the features of that one.
 has() {
     # shellcheck disable=SC2154
@@ -33,8 +44,7 @@ start_node() {
     touch "nodes/$name"
     # Through env, because libfaketime sets a variable in the first process that loads it, and after
     # that Swift's runtime does not find the arguments.
-    env daemon "$@" --name "$name" --data-dir "$work/$name" --profile local --cpus 2 --memory 2G \
-        >"$name.log" 2>&1 &
+    env daemon "$@" --name "$name" --data-dir "$work/$name" --cpus 2 --memory 2G >"$name.log" 2>&1 &
     daemons[$name]=$!
     await_ready $! "$name.log"
 }
@@ -45,7 +55,22 @@ start_first() {
 
 stop_node() {
     kill "${daemons[$1]}"
-    wait "${daemons[$1]}"
+    await_exit "${daemons[$1]}"
+}
+
+# await_exit PID: waits until a process that this script has started has exited, and returns its exit code.
+await_exit() {
+    await "process $1 has exited" has_exited "$1"
+    wait "$1"
+}
+
+has_exited() {
+    ! kill -0 "$1"
+}
+
+# request METHOD PATH CURL-OPTION...: calls the API of the node `first`.
+request() {
+    curl --silent --no-buffer --max-time 300 --unix-socket "$work/first/api.sock" -X "$1" "http://magpie$2" "${@:3}"
 }
 
 # pretend_machine BOOT_ID: gives the node `first` the same machine identity wherever this runs.
@@ -102,9 +127,14 @@ task_is() {
     client status -o json "$1" | jq --exit-status "if $2 then true else ., false end"
 }
 
+# errors_of ID: prints what a task has written to standard error.
+errors_of() {
+    client logs --stderr "$1" 2>&1
+}
+
 # Prints all tasks as a JSON list. `client list` would leave out their specs.
 all_tasks() {
-    client list -o json | jq --raw-output '.[].id' | xargs -n 1 client status -o json | jq --slurp .
+    client list -o json | jq --raw-output '.[].id' | xargs -n 1 "${bounded[@]}" client status -o json | jq --slurp .
 }
 
 alive_nodes() {
@@ -112,11 +142,13 @@ alive_nodes() {
 }
 
 tidy_up() {
-    local node
+    local node folder
     for node in "$work"/nodes/*; do
         node=$work/${node##*/}
         [ ! -d "$node" ] || daemon purge --data-dir "$node" >/dev/null
     done
-    ! mountpoint -q "$work/first" || umount --lazy "$work/first"
+    for folder in "$work"/{first,hosts}; do
+        ! mountpoint -q "$folder" || umount --lazy "$folder"
+    done
     rm -rf --one-file-system "$work"
 }

@@ -30,7 +30,8 @@ record_schedules() {
 }
 
 record_files() {
-    mkdir -p project/{data,empty}
+    mkdir -p "$HOME"/project/{data,empty}
+    ln -s "$HOME/project" project
     seq 1000 >project/data/numbers
     # Small files share a blob, and a large one has several.
     seq --format '%010000g' 600 >project/data/large
@@ -38,7 +39,7 @@ record_files() {
     chmod 600 'project/data/a private name'
     ln -s data/numbers project/link
     (
-        cd project || exit
+        cd -P project || exit
         client run --name with-files --here sh -c 'mkdir -p out/empty; tac link >out/reversed; ln -s reversed out/link
             echo "#!/bin/sh" >out/tool; chmod 750 out/tool'
         client run -d --name queued-files --constraint stage=upgraded --priority -3 --resource licence=1 \
@@ -103,7 +104,7 @@ remove_stored_logs() {
 
 has_long_log() {
     client logs --stdout "$(id_of long-log)" | cmp - <(seq --format %0100g 1000)
-    prints 'to stderr' sh -c 'client logs --stderr "$0" 2>&1' "$(id_of long-log)"
+    prints 'to stderr' errors_of "$(id_of long-log)"
 }
 
 has_outputs() {
@@ -134,7 +135,7 @@ users_keep_their_own() {
 check_stored_workloads() {
     check "the node is still drained, and has started nothing" is_drained_and_idle
     check "tasks have their submitters, priorities and parents" unchanged tasks.jsonl \
-        '{id, submitter, priority, schedule, dependencies: (.dependencies // [])}' all_tasks
+        '{id, submitter, priority, schedule, dependencies: (.dependencies // [])}' cat tasks.json
     check "images have their owners" unchanged images.jsonl '{name, owner}' client image ls -o json
     check "users have their tokens, and only their own tasks and images" users_keep_their_own
     check "a stored log is whole" has_long_log
@@ -163,7 +164,7 @@ retries_failed_member() {
     touch "$shared/repaired"
     local retry
     retry=$(client retry "$(id_of ended-array)")
-    client wait "$retry"
+    await "the retry has ended" task_is "$retry" '.state == "complete" and (.unconfirmed | not)'
     task_is "$retry" '.array.members == 1'
     prints 'member 2' client logs "${retry}_2"
 }
@@ -179,7 +180,9 @@ schedule_goes_on() {
 
 paused_schedule_runs_on_request() {
     runs_are resting '. == []'
-    prints rested client logs -f "$(client schedule run-now resting)"
+    local run
+    run=$(client schedule run-now resting)
+    await "the run has printed its line" prints rested client logs "$run"
 }
 
 # The checks after it is resumed.

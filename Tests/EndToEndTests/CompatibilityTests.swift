@@ -10,7 +10,7 @@ import Testing
         if: FileManager.default.isExecutableFile(atPath: "/usr/bin/jq"),
         "the compatibility tests need jq"), .timeLimit(.minutes(30)))
 struct CompatibilityTests {
-    private static let releases = ["0.1.0", "0.2.0", "0.3.0"]
+    private static let releases = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"]
 
     #if arch(x86_64)
         private static let canRunNodes = TestCluster.canRunContainers
