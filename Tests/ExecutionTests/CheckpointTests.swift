@@ -86,6 +86,19 @@ import Testing
         #expect(try cluster.status(task, at: other).checkpointWarning == nil)
     }
 
+    /// With a warning, clients take each rank's stale folder in place of the merged one.
+    @Test(arguments: [true, false])
+    func `a complete task has a warning only if its final try has failed`(fails: Bool) throws {
+        let (cluster, attempt, other) = try running()
+        try cluster.save(1, in: attempt)
+        let busy = CheckpointFailure(.busy)
+        try cluster.answerNext(attempt, .notStored(busy))
+        try cluster.exit(attempt, code: 0, fails ? .notStored(busy) : .unchanged)
+        cluster.run(for: .seconds(1))
+        let status = try cluster.status(task, at: other)
+        #expect(status.state == .complete && status.checkpointWarning == (fails ? busy : nil))
+    }
+
     @Test func `a store that does not answer is asked once, and holds up no end for ever`() throws {
         let (cluster, attempt, other) = try running()
         cluster.run(for: FileCluster.timing.storeWait + FileCluster.checkpointInterval * 4)

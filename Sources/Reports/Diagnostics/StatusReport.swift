@@ -70,7 +70,7 @@ package enum StatusReport {
         status.checkpoint = record.checkpoints.first
         status.previousCheckpoint = record.checkpoints.dropFirst().first
         (status.setAside, status.checkpointRemark) = (record.setAside, record.checkpointRemark)
-        status.checkpointWarning = record.knownCheckpoints.warning
+        status.checkpointWarning = record.knownCheckpoints.warning(of: status.state)
         status.usage = attempt?.usage
         status.attempts = record.attempts.map { self.attempt($0, of: record, membership) }
         return status
@@ -97,4 +97,14 @@ package enum StatusReport {
 extension AttemptRow {
     /// The exit as clients see it: not before the outputs that go with it.
     fileprivate var reportedExit: ExitStatus? { isStoringOutputs ? nil : exit }
+}
+
+extension CheckpointRegister {
+    /// A complete task has had a final try, which leaves a note of its own if it fails.
+    ///
+    /// So a periodic try's failure is over then, even if the folder was unchanged and gave no checkpoint.
+    fileprivate func warning(of state: TaskState) -> CheckpointFailure? {
+        guard state == .complete, let note, !checkpoints.isEmpty else { return warning }
+        return lastSequence(of: note.token) == Checkpoint.finalSequence ? warning : nil
+    }
 }
