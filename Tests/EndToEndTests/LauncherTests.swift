@@ -4,7 +4,7 @@ import Testing
 
 /// What programs find in the ranks of a task; the command lines are in `Tests/Scenarios/Ranks`.
 @Suite(
-    .sharesCore, .serialized, .timeLimit(.minutes(30)),
+    .needsCore, .serialized, .timeLimit(.minutes(30)),
     .enabled(if: TestCluster.canRunContainers, "network namespaces need root"))
 struct LauncherTests {
     private let folder = FileManager.default.temporaryDirectory

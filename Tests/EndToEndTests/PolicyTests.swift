@@ -115,7 +115,7 @@ struct PolicyTests {
         let errors = cluster.folder.appendingPathComponent("errors").path
         let script =
             shellAwait + "\(Program.path("client")) run --ack 1 true 2> \(errors) & "
-            + "await grep -qs 'no node has claimed the task' \(errors); "
+            + "await grep -qs 'waiting for lock quorum' \(errors); "
             + "kill -TERM $!; wait $!"
         let left = try await Program.run(
             "/bin/sh", ["-c", script], environment: cluster.nodes[0].environment)
