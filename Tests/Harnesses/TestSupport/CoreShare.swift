@@ -38,7 +38,7 @@ package struct CoreShare: TestTrait, SuiteTrait, TestScoping {
         }
     }
 
-    /// Tests that only compute are not admitted, and go first. While they hold all of Swift's few
+    /// Lets the tests that only compute go first: they need no admission, and while they hold all
     /// threads, another test's connections would time out.
     private static func awaitFreeThreads() async throws {
         var promptCount = 0
