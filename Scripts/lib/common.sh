@@ -109,7 +109,7 @@ fail() {
 
 # Prints the comment at the top of the running script.
 usage() {
-    awk 'NR > 1 { if (!/^#/) exit; sub(/^# ?/, ""); print }' "$0"
+    awk 'NR > 1 { if (!/^#/ || /^# shellcheck /) exit; sub(/^# ?/, ""); print }' "$0"
 }
 
 require_swift() {
