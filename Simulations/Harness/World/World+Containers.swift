@@ -10,7 +10,7 @@ extension World {
         }
     }
 
-    func advance(_ machine: Machine, _ step: VirtualRuntime.Step) {
+    func advance(_ machine: Machine, _ step: VirtualRuntime.Step, killedBecause: EndCause? = nil) {
         if machine.pausedUntil > now {
             return queue.insert(.step(machine.index, step), at: machine.pausedUntil)
         }
@@ -27,6 +27,8 @@ extension World {
             earlyExits.insert(step.id)
             tell(machine, .container(step.id, .exitedBeforeStop))
         }
+        // In the runner's order: an earlier exit takes back the core's cause, and not this one.
+        if let killedBecause { tell(machine, .container(step.id, .killed(because: killedBecause))) }
         if let event = outcome.event { tell(machine, .container(step.id, event)) }
     }
 

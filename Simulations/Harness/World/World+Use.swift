@@ -41,8 +41,7 @@ extension World {
         let usage = ResourceUsage(
             cpuMicroseconds: 0, memoryPeakBytes: bytes, readBytes: 0, writtenBytes: 0)
         tell(machine, .container(id, .used(usage)))
-        tell(machine, .container(id, .killed(because: .displaced)))
-        advance(machine, end)
+        advance(machine, end, killedBecause: .displaced)
     }
 
     /// Whether the runtime finds no room for a task, because busy programs use all memory.
