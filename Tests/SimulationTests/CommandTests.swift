@@ -58,6 +58,15 @@ import Testing
         #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
     }
 
+    /// In 812300011 a stale node shortens the wait for inputs.
+    ///
+    /// In 930120057 a preempted task, whose program has exited, is also killed for its memory.
+    @Test(arguments: ["812300011", "930120057"])
+    func `a larger seed that has shown a fault is clean`(seed: String) async throws {
+        let options = ["--nodes", "5", "--tasks", "200", "--faults", "all"]
+        #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
+    }
+
     @Test func `a failing seed prints the command that replays it`() async throws {
         let options = [
             "--nodes", "4", "--tasks", "25", "--faults", "crash,drift", "--span", "20",

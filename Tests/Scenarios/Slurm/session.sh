@@ -34,7 +34,7 @@ show sinfo -n node1
 for options in -N -s -Nl; do show sinfo -n node1 $options | grep -v '^... ... .. ..:'; done
 show sinfo -n node1 -o '%P|%a|%l|%D|%T|%c|%m|%G|%C'
 show sinfo -a -n node1 -o '%P %G %l %p %c %m %I %M %B %S %X %Y %Z %b'
-show sbatch --wait -o export.out --export='ALL,L="a,b","M=c,d",N=e' --wrap 'printenv L M N'
+show sbatch --wait -o export.out --mem 64 --export='ALL,L="a,b","M=c,d",N=e' --wrap 'printenv L M N'
 show scontrol show hostnames 'gpu[08-10],login'
 
 slow=$(submit "$jobs/timeout.sh")
