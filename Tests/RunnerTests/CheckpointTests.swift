@@ -178,6 +178,9 @@ struct CheckpointTests {
             #expect(try bench.listing(first).last == "ckpt/step=1")
             try bench.restart()
             _ = bench.runner.recover()
+            let log = "\(bench.paths(job.id).work.root)/ckpt/log"
+            let taken = Files.text(log)
+            try await eventually("the log has grown") { Files.text(log) != taken }
             let second = try await job.tree(after: first)
             #expect(try await job.stop() == 143)
             try bench.restart()
