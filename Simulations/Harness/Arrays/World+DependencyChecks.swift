@@ -29,27 +29,26 @@ extension World {
         guard arrays.share > 0, let job = job(owning: id.task) else { return }
         let expected = imports(of: job)
         let given = spec.files?.imports.filter { !$0.parts.isEmpty } ?? []
-        guard
-            given.map({ ImportedFiles($0.parts.map(\.tree), of: $0.parent, path: $0.path) })
-                == expected,
-            (spec.files != nil) == job.hasFiles
-        else {
+        guard given.map(\.treesOnly) == expected, (spec.files != nil) == job.hasFiles else {
             return checker.fail(
                 "\(machine.name) created \(id) with other files than its parents' outputs", at: now)
         }
         for imported in expected {
-            if imported.trees.count > 1 { count(.arrayOutputsImported) }
+            if imported.parts.count > 1 { count(.arrayOutputsImported) }
             if arrayChecker.ledgers[imported.parent] == nil { count(.taskOutputsImported) }
             if sources(of: imported.parent).count > 1 { count(.retryOutputsImported) }
         }
     }
 
-    /// The outputs that a job takes from those of its parents that have left any.
+    /// The outputs that a job takes from those of its parents that have left any, with their marks.
     func imports(of job: Job) -> [ImportedFiles] {
         job.spec.dependencies.compactMap { dependency in
             guard let path = dependency.upload else { return nil }
-            let trees = outputs(of: dependency.parent).compactMap(\.files?.digest)
-            return trees.isEmpty ? nil : ImportedFiles(trees, of: dependency.parent, path: path)
+            let parts = outputs(of: dependency.parent).compactMap { outputs in
+                outputs.files.map { OutputPart(tree: $0.digest, marks: outputs.marks?.digest) }
+            }
+            return parts.isEmpty
+                ? nil : ImportedFiles(parent: dependency.parent, parts: parts, path: path)
         }
     }
 
@@ -157,8 +156,9 @@ extension World {
 }
 
 extension ImportedFiles {
-    /// An import of which only the trees are known.
-    fileprivate init(_ trees: [BlobDigest], of parent: TaskID, path: String) {
-        self.init(parent: parent, parts: trees.map { OutputPart(tree: $0) }, path: path)
+    /// The import with nothing but its parts' trees and marks.
+    fileprivate var treesOnly: ImportedFiles {
+        let parts = parts.map { OutputPart(tree: $0.tree, marks: $0.marks) }
+        return ImportedFiles(parent: parent, parts: parts, path: path)
     }
 }
