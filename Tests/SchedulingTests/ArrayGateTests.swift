@@ -115,6 +115,23 @@ import Testing
         #expect(rig.node.members(of: Self.id, in: [.failed]).description == "1-50")
     }
 
+    @Test func `attempts in quick succession do not shorten the wait for an image`() throws {
+        var spec = Self.array(10, parallel: 1)
+        spec.rootfs = .image(try #require(ImageName("gone")), ImageBench.digest([1]))
+        var rig = try start(spec)
+        rig.run(for: .seconds(10))
+        let chunk = PartNames(array: Self.id).id(ofChunk: 0)
+        var row = try #require(rig.node.table.record(chunk)?.attempts.last { $0.phase == .lost })
+        for _ in 1...8 {
+            row.token.index += 1_000
+            rig.hear(row, of: chunk)
+        }
+        let record = try #require(rig.node.table.record(chunk))
+        try #require(MissingImage.backoffs(of: record) >= FileCluster.timing.inputsWait)
+        rig.run(for: FileCluster.timing.inputsWait - .seconds(12))
+        #expect(rig.node.members(of: Self.id, in: [.failed]).isEmpty)
+    }
+
     @Test func `an array whose parent was collected is stopped, and fails`() throws {
         var rig = try NodeRig()
         rig.run(for: .seconds(2))

@@ -26,8 +26,8 @@ package enum MissingImage {
         wait(of: record, failures: failures).map { "\($0.reason); \(remedy)" }
     }
 
-    /// The least time for which a task's newest attempts have lacked its image: their backoffs.
-    package static func timeWaited(by record: TaskRecord) -> Duration {
+    /// The sum of the backoffs that were due to a task's newest attempts that lacked its image.
+    package static func backoffs(of record: TaskRecord) -> Duration {
         guard let image = record.spec.rootfs.imageDigest else { return .zero }
         let count = record.attempts.reversed().prefix { $0.started == nil }
             .count { cause(image, in: $0) != nil }

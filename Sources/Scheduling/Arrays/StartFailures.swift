@@ -14,6 +14,10 @@ struct StartFailures: Sendable {
     private let wait: Duration
     /// When a chunk was last seen to have started, on any node.
     private var lastStart: Instant?
+    /// When a chunk was first seen to lack the image since then.
+    ///
+    /// The attempts' backoffs alone may say too much: a holder with a stale table chooses a shorter one.
+    private var imageLackedSince: Instant?
     private var finding: (reason: OutcomeReason, until: Instant)?
 
     init(wait: Duration) {
@@ -23,9 +27,15 @@ struct StartFailures: Sendable {
     /// Takes in a change of a chunk's row; only this node's own attempts are recent for certain.
     mutating func observe(_ row: TaskRecord, node: NodeID, at now: Instant) {
         guard let attempt = row.latestAttempt else { return }
-        if attempt.started != nil { return (lastStart, finding) = (now, nil) }
+        if attempt.started != nil {
+            return (lastStart, imageLackedSince, finding) = (now, nil, nil)
+        }
+        if imageLackedSince == nil, MissingImage.wait(of: row, failures: [:]) != nil {
+            imageLackedSince = now
+        }
         guard attempt.node == node, row.outcome == nil,
-            lastStart.map({ now - $0 >= wait }) ?? true, let reason = finalObstacle(to: row)
+            lastStart.map({ now - $0 >= wait }) ?? true,
+            let reason = finalObstacle(to: row, at: now)
         else { return }
         finding = (OutcomeReason(reason), now + Self.validity)
     }
@@ -37,11 +47,11 @@ struct StartFailures: Sendable {
     }
 
     /// What the newest attempt lacked, if the chunk has waited long enough for it.
-    private func finalObstacle(to row: TaskRecord) -> String? {
-        switch row.latestAttempt?.phase {
+    private func finalObstacle(to row: TaskRecord, at now: Instant) -> String? {
+        let waited = min(now - (imageLackedSince ?? now), MissingImage.backoffs(of: row))
+        return switch row.latestAttempt?.phase {
         case .failed: MissingInputs.obstacle(to: row)?.text
-        case .lost where MissingImage.timeWaited(by: row) >= wait:
-            MissingImage.obstacle(to: row, failures: [:])
+        case .lost where waited >= wait: MissingImage.obstacle(to: row, failures: [:])
         default: nil
         }
     }
