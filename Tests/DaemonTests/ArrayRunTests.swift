@@ -13,7 +13,7 @@ import TreeFixtures
 @testable import Daemon
 
 /// The routes for chunks and members, with real containers.
-@Suite(.sharesCore, .timeLimit(.minutes(30)), .enabled(if: geteuid() == 0, "containers need root"))
+@Suite(.sharesCore, .timeLimit(.minutes(30)), .needsContainers)
 struct ArrayRunTests {
     private func run(_ body: @escaping @Sendable (TestAPI) async throws -> Void) async throws {
         try await TestAPI.run(profile: .lan, runsTasks: true, body)

@@ -5,7 +5,7 @@ import TestSupport
 import Testing
 
 /// The API over TCP with real daemons and clients: logins, roles, and every way to be refused.
-@Suite(.sharesCore, .serialized, .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsNode, .timeLimit(.minutes(30)))
 struct APIAccessTests {
     /// A node with its API on TCP, and a user who may log in to it.
     private struct Stage {

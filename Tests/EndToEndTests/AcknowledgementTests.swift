@@ -3,10 +3,7 @@ import TestSupport
 import Testing
 
 /// What an acknowledged submission is worth, and what is said when it is worth less.
-@Suite(
-    .needsCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.needsCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct AcknowledgementTests {
     @Test func `a submission says on how many disks it is, and is there when its node is gone`()
         async throws

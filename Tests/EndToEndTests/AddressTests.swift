@@ -3,10 +3,7 @@ import TestSupport
 import Testing
 
 /// Machines with several networks, of which one is the cluster's.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "network namespaces need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct AddressTests {
     @Test func `a node that starts again stays at the address by which it has joined`()
         async throws

@@ -3,10 +3,7 @@ import TestSupport
 import Testing
 
 /// An array on real daemons that are killed and cut off while it runs.
-@Suite(
-    .needsCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.needsCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ArrayFaultTests {
     /// Notes its start, and waits until its index is at most the number in `/shared/open`.
     private static let member = #"""

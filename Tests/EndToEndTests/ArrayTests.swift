@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// Arrays as a user types them, through a node that runs nothing.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ArrayTests {
     @Test func `arrays run, print, return files, stop and are retried`() async throws {
         try await TestCluster.run(of: 2, ownOptions: [0: ["--no-tasks"]]) { cluster in

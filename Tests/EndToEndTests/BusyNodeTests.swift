@@ -9,9 +9,7 @@ import Testing
 /// What keeps a node's lease while its tasks use the whole machine.
 ///
 /// These tests load nothing, so others can run beside them. `Scripts/trials/load` does load a machine.
-@Suite(
-    .needsCore, .enabled(if: TestCluster.canRunContainers, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.needsCore, .needsContainers, .timeLimit(.minutes(30)))
 struct BusyNodeTests {
     @Test(.enabled(if: access("/dev/loop-control", W_OK) == 0, "this needs a loop device"))
     func `tasks keep running while all disks and logs hang for longer than a lease`() async throws {
@@ -117,7 +115,7 @@ struct BusyNodeTests {
         }
     }
 
-    @Test(.enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
+    @Test(.skipped(for: TestUser.obstacle))
     func `without cgroups, tasks and exec sessions yield to the daemon`() async throws {
         try await Checkout.withScratchDirectory { scratch in
             try await TestCluster.run(of: 1, user: try TestUser(.alone, in: scratch)) { cluster in

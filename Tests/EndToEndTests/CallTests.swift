@@ -7,10 +7,7 @@ import Testing
 
 /// Programs that clients start in tasks, and what clients type, by way of nodes that do and that do
 /// not run the task.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct CallTests {
     /// Starts a task that stays, and waits until every node knows that it runs.
     private func sleeper(

@@ -3,10 +3,7 @@ import TestSupport
 import Testing
 
 /// Work goes on while daemons die and return.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ChurnTests {
     static let taskCount = 200
 

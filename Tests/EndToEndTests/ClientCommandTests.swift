@@ -5,10 +5,7 @@ import TestSupport
 import Testing
 
 /// The client as people and scripts use it, against nodes that did not run the task.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ClientCommandTests {
     struct Row: CustomTestStringConvertible, Sendable {
         let arguments: [String]

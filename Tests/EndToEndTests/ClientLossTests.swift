@@ -6,10 +6,7 @@ import TestSupport
 import Testing
 
 /// What becomes of tasks whose client loses its node, or its terminal, at the wrong moment.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ClientLossTests {
     @Test func `a task that was taken in before its node restarted is not submitted anew`()
         async throws

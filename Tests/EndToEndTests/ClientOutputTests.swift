@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// What the client writes, and what it does when it can't.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: TestCluster.canRunContainers, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ClientOutputTests {
     /// Runs a script in which `client` is this package's, talking to `node`.
     private func shell(_ script: String, _ node: TestNode) async throws -> ProgramResult {

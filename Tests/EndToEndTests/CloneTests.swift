@@ -4,9 +4,7 @@ import TestSupport
 import Testing
 
 /// A copied data directory runs on another port while the original lives: the younger daemon ends.
-@Suite(
-    .sharesCore, .serialized, .timeLimit(.minutes(30)),
-    .enabled(if: TestCluster.canRunContainers, "containers need root"))
+@Suite(.sharesCore, .serialized, .timeLimit(.minutes(30)), .needsContainers)
 struct CloneTests {
     @Test func `a copy ends with an error, and the original does not notice`() async throws {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in

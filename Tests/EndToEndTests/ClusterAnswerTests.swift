@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// `health`, `run`, `status` and `why` give the cluster's answer, through any node.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ClusterAnswerTests {
     private func shell(at node: TestNode, in cluster: TestCluster) -> UserShell {
         UserShell(folder: cluster.folder.appendingPathComponent("operator"), node: node)

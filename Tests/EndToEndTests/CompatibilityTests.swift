@@ -5,21 +5,18 @@ import Testing
 /// Today's programs against what each release stored and offered (`Docs/Reference/Upgrading.md`).
 ///
 /// The scripts in `Tests/Compatibility` do the work, since they must also run the released programs.
-@Suite(
-    .needsCore, .serialized,
-    .enabled(
-        if: FileManager.default.isExecutableFile(atPath: "/usr/bin/jq"),
-        "the compatibility tests need jq"), .timeLimit(.minutes(30)))
+@Suite(.needsCore, .serialized, .needs("jq"), .timeLimit(.minutes(30)))
 struct CompatibilityTests {
     private static let releases = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"]
 
     #if arch(x86_64)
-        private static let canRunNodes = TestCluster.canRunContainers
+        private static let isX86 = true
     #else
-        private static let canRunNodes = false
+        private static let isX86 = false
     #endif
 
-    @Test(.enabled(if: canRunNodes, "the stored node needs root and x86-64"), arguments: releases)
+    @Test(
+        .needsContainers, .enabled(if: isX86, "the stored node needs x86-64"), arguments: releases)
     func `a node's state from a release opens whole, and its work goes on`(release: String)
         async throws
     {
@@ -30,7 +27,7 @@ struct CompatibilityTests {
         try await expectFacts(of: "commands.txt", from: "describe-commands")
     }
 
-    @Test(.enabled(if: canRunNodes, "a real node with an image needs root and x86-64"))
+    @Test(.needsContainers, .enabled(if: isX86, "the image needs x86-64"))
     func `every released route, JSON key and environment variable still exists`() async throws {
         try await expectFacts(of: "node.txt", from: "describe-node")
     }

@@ -4,10 +4,7 @@ import TestSupport
 import Testing
 
 /// Options of tasks, signals and measurements, by way of nodes that do not run the task.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ContainerOptionTests {
     struct Row: CustomTestStringConvertible, Sendable {
         let options: [String]

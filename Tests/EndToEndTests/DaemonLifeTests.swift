@@ -5,10 +5,7 @@ import TestSupport
 import Testing
 
 /// How daemons begin and end, and what they say when they can't.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct DaemonLifeTests {
     struct Row: CustomTestStringConvertible, Sendable {
         let words: String

@@ -3,7 +3,7 @@ import TestSupport
 import Testing
 
 /// `client dashboard` and `client top` at a terminal, with a real daemon; curl stands in for the browser.
-@Suite(.sharesCore, .timeLimit(.minutes(30))) struct DashboardCommandTests {
+@Suite(.sharesCore, .needs("curl"), .timeLimit(.minutes(30))) struct DashboardCommandTests {
     @Test func `both commands work through the socket and a login, across a restart`() async throws
     {
         let api = LoopbackAddresses.draw(1)[0]

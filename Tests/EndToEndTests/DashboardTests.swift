@@ -5,7 +5,7 @@ import Testing
 /// The dashboard in headless Chromium, against real daemons.
 @Suite(
     .sharesCore,
-    .enabled(if: TestCluster.canRunContainers, "needs root: THE DASHBOARD WAS NOT TESTED"),
+    .needsContainers,
     .enabled(
         if: DashboardPage.isAvailable, "needs chromium and node: THE DASHBOARD WAS NOT TESTED"),
     .timeLimit(.minutes(30)))

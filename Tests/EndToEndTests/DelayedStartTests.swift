@@ -2,9 +2,7 @@ import TestSupport
 import Testing
 
 /// `run --at` as a user types it.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct DelayedStartTests {
     @Test func `tasks wait for their start time`() async throws {
         try await TestCluster.run(of: 2) { cluster in

@@ -2,9 +2,7 @@ import TestSupport
 import Testing
 
 /// Dependencies as a user types them.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct DependencyTests {
     @Test func `tasks wait for their parents and get their files`() async throws {
         try await TestCluster.run(of: 1) { cluster in

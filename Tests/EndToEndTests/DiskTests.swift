@@ -6,10 +6,7 @@ import TestSupport
 import Testing
 
 /// Disks that are full, and files that are not what was written.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct DiskTests {
     @Test func `a full disk refuses submissions, says so, harms no task, and works again`()
         async throws

@@ -92,7 +92,7 @@ import Testing
         #expect(result.errors.contains("ordering cycle") == !added.isEmpty, "\(result.errors)")
     }
 
-    @Test func `the doctor's exit code follows from what it finds`() async throws {
+    @Test(.needsNode) func `the doctor's exit code follows from what it finds`() async throws {
         struct Finding: Decodable {
             let subject: String
             let level: String

@@ -4,10 +4,7 @@ import TestSupport
 import Testing
 
 /// A node is shut out for good: what it ran runs elsewhere, once, and its key opens nothing.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct EvictionTests {
     @Test func `tasks of an evicted node run elsewhere once, and it can't come back`() async throws
     {

@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// The examples that need nothing but a cluster; `Scripts/trials/snakemake` runs the other.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ExampleTests {
     @Test func `the sweep and the pipeline give their results`() async throws {
         try await TestCluster.run(of: 1) { cluster in

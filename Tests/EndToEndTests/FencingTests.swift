@@ -4,10 +4,7 @@ import TestSupport
 import Testing
 
 /// A task that is run again elsewhere does not run any more where it was, whatever happened there.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct FencingTests {
     /// What becomes of the node that runs the task.
     enum Blow: CaseIterable {

@@ -3,10 +3,7 @@ import TestSupport
 import Testing
 
 /// A task that waits for its node is freed by a person alone, once the lock knows the node's end.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ForgetTests {
     @Test func `forgetting is refused while the node may live, and frees what waits for it`()
         async throws

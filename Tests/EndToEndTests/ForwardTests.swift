@@ -4,9 +4,7 @@ import TestSupport
 import Testing
 
 /// `client forward` and `client run -p`, with real sockets at both ends.
-@Suite(
-    .sharesCore, .serialized, .timeLimit(.minutes(30)),
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"))
+@Suite(.sharesCore, .serialized, .timeLimit(.minutes(30)), .needsContainers)
 struct ForwardTests {
     private static let python = "/usr/bin/python3"
     private static let peer = URL(fileURLWithPath: #filePath).deletingLastPathComponent()
@@ -155,7 +153,7 @@ struct ForwardTests {
         }
     }
 
-    @Test(.enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
+    @Test(.skipped(for: TestUser.obstacle))
     func `a rootless node forwards too`() async throws {
         let folder = FileManager.default.temporaryDirectory
             .appendingPathComponent("magpie-user-\(UUID().uuidString.prefix(8))")

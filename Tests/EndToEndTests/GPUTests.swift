@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// GPUs through real daemons; `/dev/zero` and `/dev/full` stand in for them.
-@Suite(
-    .sharesCore, .timeLimit(.minutes(30)),
-    .enabled(if: TestCluster.canRunContainers, "containers need root"))
+@Suite(.sharesCore, .timeLimit(.minutes(30)), .needsContainers)
 struct GPUTests {
     /// Writes a spec as Windows would; the GPUs get their indices in this order.
     private func writeSpec(_ gpus: [String], in folder: URL) throws {

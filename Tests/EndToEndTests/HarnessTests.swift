@@ -5,7 +5,14 @@ import Testing
 
 /// What all tests with real daemons rely on.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct HarnessTests {
-    @Test(arguments: [true, false])
+    private static let isCheck = ProcessInfo.processInfo.environment["MAGPIE_STRICT"] != nil
+
+    @Test(.needsRoot, .enabled(if: isCheck, "only Scripts/check must have installed everything"))
+    func `the checks skip no container for a missing program`() {
+        #expect(Prerequisites.containerObstacle == nil)
+    }
+
+    @Test(.needsNode, arguments: [true, false])
     func `a test keeps its daemons' logs and names them, only if it fails`(fails: Bool) async throws
     {
         let test = try #require(Test.current)

@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// `client list` and `client status` at a terminal and in a pipe, against a real daemon.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: TestCluster.canRunContainers, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct HistoryTests {
     /// The lines that a client command shows on a terminal of 70 columns.
     private func screen(_ words: String, _ node: TestNode) async throws -> [String] {

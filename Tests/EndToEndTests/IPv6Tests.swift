@@ -3,10 +3,7 @@ import TestSupport
 import Testing
 
 /// Nodes that speak IPv6, and nodes that speak both.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct IPv6Tests {
     /// A port that no other test has: one on all addresses meets whoever has its number on any.
     private static func port() -> Int {

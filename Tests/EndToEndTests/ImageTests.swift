@@ -4,10 +4,7 @@ import TestSupport
 import Testing
 
 /// Images that are brought to one node, and run on all.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ImageTests {
     @Test func `an image that one node has runs on every node, and outlives that one`()
         async throws

@@ -3,10 +3,7 @@ import TestSupport
 import Testing
 
 /// Images as users meet them: pulled by `run`, faulty, or lost with a node.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ImageUseTests {
     /// A layout whose command prints a word.
     private func layout(

@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 /// Installing from a clone; the Debian package has its own test, `Scripts/package-test`.
-@Suite(.needsCore, .timeLimit(.minutes(30))) struct InstallTests {
+@Suite(.needs("jq"), .needsCore, .timeLimit(.minutes(30))) struct InstallTests {
     @Test(arguments: ["daemon", "client", "magpie-launch", "magpie-guard"])
     func `an installed program loads no library of Swift's or C++'s`(name: String) async throws {
         let result = try await Program.run("/usr/bin/ldd", [Program.path(name).string])
@@ -14,7 +14,7 @@ import Testing
         }
     }
 
-    @Test(.enabled(if: TestCluster.canRunContainers, "containers in this test need root"))
+    @Test(.needsContainers)
     func `tasks run from a prefix, and through a second installation over it`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let prefix = cluster.folder.appendingPathComponent("my prefix").path
@@ -59,7 +59,7 @@ import Testing
     }
 
     @Test(
-        .enabled(if: InstallTests.has("man", "mandoc"), "needs man and mandoc"),
+        .needs("man", "mandoc"),
         arguments: [("client", "--max-attempts"), ("daemon", "--allow-volume")])
     func `man shows an installed page, and mandoc finds no fault in it`(
         program: String, option: String
@@ -97,7 +97,7 @@ import Testing
         }
     }
 
-    @Test(.enabled(if: InstallTests.has("fish", "zsh"), "needs fish and zsh"))
+    @Test(.needs("fish", "zsh"))
     func `fish completes an option, and zsh loads its completions`() async throws {
         try await Checkout.withScratchDirectory { prefix in
             try await install(in: prefix.path)
@@ -115,10 +115,6 @@ import Testing
             let loaded = try await run(["zsh", "-fc", zsh], with: prefix)
             #expect(loaded.output == "_client _daemon\n", "\(loaded.errors)")
         }
-    }
-
-    private static func has(_ tools: String...) -> Bool {
-        tools.allSatisfy { FileManager.default.isExecutableFile(atPath: "/usr/bin/\($0)") }
     }
 
     /// Runs a command as a user whose home directory is the prefix.

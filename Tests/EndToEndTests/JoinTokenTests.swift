@@ -4,10 +4,7 @@ import TestSupport
 import Testing
 
 /// Tokens with real daemons: for so many machines, and taken back.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct JoinTokenTests {
     private func token(_ words: String..., of node: TestNode) async throws -> ProgramResult {
         let reply = try await Program.run(

@@ -3,10 +3,7 @@ import TestSupport
 import Testing
 
 /// A node's key is renewed while it works; the old one is worth nothing.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct KeyRotationTests {
     @Test func `a node renews its key while its tasks run, and restarts under it`() async throws {
         try await TestCluster.run(of: 3) { cluster in

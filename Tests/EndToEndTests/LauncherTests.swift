@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// What programs find in the ranks of a task; the command lines are in `Tests/Scenarios/Ranks`.
-@Suite(
-    .needsCore, .serialized, .timeLimit(.minutes(30)),
-    .enabled(if: TestCluster.canRunContainers, "network namespaces need root"))
+@Suite(.needsCore, .serialized, .timeLimit(.minutes(30)), .needsContainers)
 struct LauncherTests {
     private let folder = FileManager.default.temporaryDirectory
         .appendingPathComponent("magpie-ranks-\(UUID().uuidString.prefix(8))")
@@ -68,7 +66,7 @@ struct LauncherTests {
         }
     }
 
-    @Test(.enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
+    @Test(.skipped(for: TestUser.obstacle))
     func `the helper works on rootless nodes`() async throws {
         try await run(count: 2, isRootless: true) { cluster in
             try await check(cluster, "helper")

@@ -3,10 +3,7 @@ import TestSupport
 import Testing
 
 /// Output of tasks as users read it: parts of it, with times, and when its node is gone.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct LogTests {
     private func submit(
         _ script: String, _ options: [String] = [], to node: TestNode

@@ -5,10 +5,7 @@ import Testing
 /// The main job with real daemons and containers.
 ///
 /// Needs root; elsewhere it is skipped, and says so.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct MainJobTests {
     @Test func `a command runs once, and its streams and exit code come back`() async throws {
         try await TestCluster.run(of: 3) { cluster in

@@ -6,9 +6,7 @@ import TestSupport
 import Testing
 
 /// What an operator sees of `nodes drain`, `nodes resume` and `health`.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct MaintenanceTests {
     @Test func `a drain outlasts its client and its daemon, and health follows it`() async throws {
         try await TestCluster.run(of: 1) { cluster in

@@ -15,7 +15,7 @@ import Testing
         + ProcessInfo.processInfo.environment["PATH", default: ""].fields(separatedBy: ":"))
         .map { "\($0)/promtool" }.first(where: FileManager.default.isExecutableFile)
 
-    @Test(.enabled(if: promtool != nil, "needs promtool, which Scripts/test fetches"))
+    @Test(.needsNode, .enabled(if: promtool != nil, "needs promtool, which Scripts/test fetches"))
     func `promtool accepts the metrics, rules and queries, and every metric they name exists`()
         async throws
     {
@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    @Test(.enabled(if: TestCluster.canRunContainers, "containers and mounts need root"))
+    @Test(.needsContainers)
     func `each stage of an attempt is counted once in the cluster, and the log is JSON`()
         async throws
     {

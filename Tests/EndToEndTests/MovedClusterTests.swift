@@ -2,9 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct MovedClusterTests {
     @Test func `members that all come back at new addresses heal by their seeds`() async throws {
         try await TestCluster.run(of: 3) { cluster in

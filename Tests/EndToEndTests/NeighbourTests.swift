@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// One task's mistake hurts only that task, on a node with a small disk and little memory.
-@Suite(
-    .needsCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.needsCore, .needsContainers, .timeLimit(.minutes(30)))
 struct NeighbourTests {
     private func onSmallNode(
         options: [[String]], _ body: (TestCluster, UserShell, MountPoint) async throws -> Void

@@ -7,9 +7,7 @@ import TestSupport
 import Testing
 
 /// Real daemons with a long past: views of many frames, and many rows.
-@Suite(
-    .needsCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.needsCore, .needsContainers, .timeLimit(.minutes(30)))
 struct OldClusterTests {
     private let visitorCount = 10_000
 

@@ -3,10 +3,7 @@ import TestSupport
 import Testing
 
 /// What works on the host works under `client run`, with no options.
-@Suite(
-    .needsCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.needsCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct OrdinaryProgramTests {
     private static let hasPrograms = ["g++", "python3", "node", "mvn", "java", "keytool"].allSatisfy
     {

@@ -6,7 +6,7 @@ import Testing
 /// Nodes of somebody who is not root: what they do, what they refuse, and that their leases hold.
 @Suite(
     .sharesCore, .serialized, .timeLimit(.minutes(30)),
-    .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
+    .skipped(for: TestUser.obstacle))
 struct OrdinaryUserTests {
     @Test(arguments: TestUser.Kind.allCases)
     func `an ordinary user's node runs tasks as him`(kind: TestUser.Kind) async throws {

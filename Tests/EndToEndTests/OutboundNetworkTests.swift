@@ -9,7 +9,7 @@ import Testing
 /// Nothing leaves that namespace. The rule for link-local addresses is read from the routing table.
 @Suite(
     .sharesCore, .serialized, .timeLimit(.minutes(30)),
-    .enabled(if: TestCluster.canRunContainers, "network namespaces need root"),
+    .needsContainers,
     .enabled(
         if: ["/usr/bin/slirp4netns", "/usr/sbin/dnsmasq", "/usr/bin/curl", "/dev/net/tun"]
             .allSatisfy(FileManager.default.fileExists), "needs slirp4netns, dnsmasq, curl and tun")

@@ -2,9 +2,7 @@ import TestSupport
 import Testing
 
 /// No output is lost in silence between arrays, their retries and their dependents.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct OutputTests {
     @Test func `outputs are kept through retries and clashes, or their loss is reported`()
         async throws

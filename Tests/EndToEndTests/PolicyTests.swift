@@ -3,10 +3,7 @@ import TestSupport
 import Testing
 
 /// When tasks are run again, what is kept of that, and what a cut-off node says.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct PolicyTests {
     private struct Status: Decodable {
         let state: String

@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// A task gives way to a higher priority, and goes on from its checkpoint; a large one has room kept.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct PreemptionTripTests {
     @Test func `a preempted task saves its state, says so, and runs again`() async throws {
         try await TestCluster.run(of: 2, ownOptions: [0: ["--no-tasks"], 1: ["--cpus", "2"]]) {

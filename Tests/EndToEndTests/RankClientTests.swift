@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// Tasks on several nodes as the client shows them, with real daemons.
-@Suite(
-    .sharesCore, .serialized, .timeLimit(.minutes(30)),
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"))
+@Suite(.sharesCore, .serialized, .timeLimit(.minutes(30)), .needsContainers)
 struct RankClientTests {
     private static let prelude = #"""
         api() { curl -sf --unix-socket "$DATA/api.sock" "http://localhost/v1/$1"; }

@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// A cluster that has lost most of its voters goes on once a person has said so.
-@Suite(
-    .sharesCore, .serialized, .timeLimit(.minutes(30)),
-    .enabled(if: TestCluster.canRunContainers, "containers need root"))
+@Suite(.sharesCore, .serialized, .timeLimit(.minutes(30)), .needsContainers)
 struct RecoverLockTests {
     @Test func `the lock is begun anew when its majority is lost, and not before`() async throws {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in

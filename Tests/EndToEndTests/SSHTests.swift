@@ -5,7 +5,7 @@ import Testing
 /// The client reaches real daemons through real ssh, and outlives its node.
 @Suite(
     .sharesCore, .timeLimit(.minutes(30)),
-    .enabled(if: TestSSH.obstacle == nil, "\(TestSSH.obstacle ?? "")"))
+    .skipped(for: TestSSH.obstacle))
 struct SSHTests {
     @Test func `one session of ssh carries the whole API, as the user there`() async throws {
         try await TestSSH.run { lab in

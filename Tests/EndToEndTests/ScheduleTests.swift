@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// Schedules as a user types them.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ScheduleTests {
     @Test func `a schedule is managed through any node, and outlives the one that took it`()
         async throws

@@ -6,7 +6,7 @@ import Testing
 /// A Unix user runs job scripts through Slurm's commands, on real daemons that share a folder.
 @Suite(
     .sharesCore, .timeLimit(.minutes(30)),
-    .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
+    .skipped(for: TestUser.obstacle))
 struct SlurmJobTests {
     private let user = UInt32.random(in: 300_000_000..<400_000_000)
     private let top = "/tmp/magpie-slurm-\(UUID().uuidString.prefix(8))"

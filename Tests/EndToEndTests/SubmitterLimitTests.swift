@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// An admin limits a submitter on one node, and the other keeps to it.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct SubmitterLimitTests {
     @Test func `limits hold tasks back, refuse submissions, and outlast a restart`() async throws {
         try await TestCluster.run(of: 2, ownOptions: [0: ["--no-tasks"], 1: ["--cpus", "4"]]) {

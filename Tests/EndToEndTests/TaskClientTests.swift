@@ -6,7 +6,7 @@ import Testing
 /// Tasks use the cluster, and jobs run steps; the command lines are in `Tests/Scenarios/Slurm/checks`.
 @Suite(
     .sharesCore, .timeLimit(.minutes(30)),
-    .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
+    .skipped(for: TestUser.obstacle))
 struct TaskClientTests {
     private let alice = UInt32.random(in: 300_000_000..<400_000_000)
     private let top = "/tmp/magpie-client-\(UUID().uuidString.prefix(8))"

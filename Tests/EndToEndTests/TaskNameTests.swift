@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// Commands that are given a task's name in place of its ID.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct TaskNameTests {
     @Test func `every command takes a name, and none changes a task by an ambiguous one`()
         async throws

@@ -4,9 +4,7 @@ import TestSupport
 import Testing
 
 /// Two Unix users share a cluster of real daemons through the user socket.
-@Suite(
-    .needsCore, .timeLimit(.minutes(30)),
-    .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"))
+@Suite(.needsCore, .timeLimit(.minutes(30)), .skipped(for: TestUser.obstacle))
 struct TeamTests {
     /// A user without a name, whom the nodes know by number.
     private struct Member {

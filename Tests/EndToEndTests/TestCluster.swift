@@ -8,8 +8,8 @@ struct TestCluster: Sendable {
     let nodes: [TestNode]
     let folder: URL
 
-    /// Whether this machine can run containers for tests: root is needed.
-    static let canRunContainers = geteuid() == 0
+    /// Whether this machine can run containers for tests.
+    static let canRunContainers = Prerequisites.containerObstacle == nil
     /// The options of a test that waits for a lost node, or for longer than a lease.
     static let shortLease = ["--profile", "local"]
 

@@ -25,7 +25,7 @@ struct TestUser: Sendable {
 
     /// Why nobody can be made here who may make containers; `nil` when somebody can.
     static let obstacle: String? = {
-        guard geteuid() == 0 else { return "making users needs root" }
+        if let obstacle = Prerequisites.containerObstacle { return obstacle }
         for program in ["setpriv", "unshare", "newuidmap"]
         where !FileManager.default.isExecutableFile(atPath: "/usr/bin/\(program)") {
             return "\(program) is missing (apt-get install util-linux uidmap)"

@@ -4,7 +4,7 @@ import Testing
 
 /// Runs the commands of `Docs/Tutorial.md` and compares their output with the page.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct TutorialTests {
-    @Test(.enabled(if: TestCluster.canRunContainers, "the tutorial needs root"))
+    @Test(.needsContainers)
     func `every command of the tutorial prints what the page shows`() async throws {
         let page = try String(contentsOfFile: Checkout.path("Docs/Tutorial.md"), encoding: .utf8)
         let steps = ConsoleStep.all(in: page)
@@ -15,7 +15,7 @@ import Testing
     }
 
     @Test(
-        .enabled(if: TestCluster.canRunContainers, "a network namespace needs root"),
+        .needsContainers,
         arguments: ["$ echo two\none", "$ echo one; echo two\non…", "$ echo one", "$ false"])
     func `wrong output or a failing command is noticed`(block: String) async throws {
         let result = try await play(ConsoleStep.all(in: "```console\n\(block)\n```"))

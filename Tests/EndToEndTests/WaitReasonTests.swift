@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// `run`, `status` and `why` agree on why a task waits.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct WaitReasonTests {
     /// Runs a task with the given options, and expects all of `words` from each of the three commands.
     ///

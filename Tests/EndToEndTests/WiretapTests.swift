@@ -3,10 +3,7 @@ import TestSupport
 import Testing
 
 /// Somebody listens on the wire between real daemons.
-@Suite(
-    .sharesCore, .serialized,
-    .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct WiretapTests {
     @Test func `no datagram between daemons tells what a task's command is`() async throws {
         let tap = try DatagramTap()

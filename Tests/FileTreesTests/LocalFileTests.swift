@@ -51,7 +51,7 @@ import Testing
         #expect(try [trip.files, trip.scratch.summary("outside")] == ["x=mine", ""])
     }
 
-    @Test(.enabled(if: geteuid() == 0, "mounting a file system needs root"))
+    @Test(.needsRoot)
     func `an old version on another file system is copied`() throws {
         try trip.local("mkdir x; mount -t tmpfs none x; echo mine > x/f; ln -s mine x/l")
         defer { _ = try? trip.local("umount x") }

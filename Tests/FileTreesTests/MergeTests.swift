@@ -107,7 +107,7 @@ import Testing
         #expect(try result.conflictCount == 1 && scratch.shell("cat here/f") == "me\n")
     }
 
-    @Test(.enabled(if: geteuid() == 0, "mounting a small file system needs root"))
+    @Test(.needsRoot)
     func `a full disk leaves no partial file`() throws {
         try scratch.shell(
             "head -c 2000000 /dev/urandom > task/f; mount -t tmpfs -o size=1m none here")

@@ -119,7 +119,7 @@ import TreeFixtures
         #expect(await fixture.isWhole(tooLarge))
     }
 
-    @Test(.enabled(if: geteuid() == 0, "mounting a small disk needs root"))
+    @Test(.needsRoot)
     func `transfers leave the disk's reserve, and outputs that fill the disk leave nothing`()
         async throws
     {

@@ -8,9 +8,7 @@ import Testing
 @testable import Runner
 
 /// Programs that clients start in running tasks, and what they type.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct CallTests {
     /// A task that runs until it is ended.
     private static func sleeper(_ settings: (inout TaskSpec) -> Void = { _ in }) -> TaskSpec {

@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// Checkpoints of several folders, and of all of `/work`, in real containers.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct CheckpointScopeTests {
     /// A container that has run a script to its end.
     private struct Attempt {

@@ -8,9 +8,7 @@ import Testing
 @testable import Runner
 
 /// Checkpoint folders of real containers are stored whole or not at all, and are put back.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct CheckpointTests {
     /// A container with checkpoints, whose script stops at each `pause N` until the test lets it go.
     struct Job {

@@ -8,9 +8,7 @@ import Testing
 @testable import Runner
 
 /// Chunks of arrays in real containers.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ChunkTests {
     private func exit(_ code: Int32) -> ContainerEvent { .exited(ExitStatus(code: code)) }
 

@@ -10,7 +10,7 @@ import Testing
 /// Opening one fails with "No such device" where the cgroup allows it, and "not permitted" elsewhere.
 @Suite(
     .sharesCore, .serialized,
-    .enabled(if: geteuid() == 0 && RunnerBench.hasGroups, "mknod needs root"),
+    .needsContainers, .enabled(if: RunnerBench.hasGroups, "mknod needs root"),
     .timeLimit(.minutes(30)))
 struct ContainerDeviceTests {
     private static func gpu(_ name: String) -> Device {

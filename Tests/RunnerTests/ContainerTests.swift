@@ -8,9 +8,7 @@ import Testing
 @testable import Runner
 
 /// Real containers; needs root, and says so where it is skipped.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ContainerTests {
     @Test func `a program's output and exit code come back`() async throws {
         try await RunnerBench.run { bench in

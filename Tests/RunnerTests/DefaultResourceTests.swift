@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// Tasks that name no limits, on real cgroups of either version.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct DefaultResourceTests {
     private static let capacity = Resources(cpuMillis: 1_000, memoryBytes: 400 << 20)
 

@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// Desks of real containers are stored file by file, and nothing half-written is among the files.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct DeskTests {
     /// A desk whose script stops at each `pause N` until the test lets it go.
     private struct Job {

@@ -1,5 +1,6 @@
 import Glibc
 import Model
+import TestSupport
 import Testing
 
 @testable import Runner
@@ -163,7 +164,7 @@ import Testing
             DeviceInventory(read(), counts: ["gpu": 2], expectsGPUSpec: true).devices.count == 2)
     }
 
-    @Test(.enabled(if: geteuid() == 0 && RunnerBench.hasGroups, "mknod needs root"))
+    @Test(.needsContainers, .enabled(if: RunnerBench.hasGroups, "mknod needs root"))
     func `a GPU with numbers goes and comes with its device node`() throws {
         let folder = try TemporaryFolder()
         defer { withExtendedLifetime(folder) {} }

@@ -36,7 +36,7 @@ import Testing
     }
 
     /// An ordinary user's node has its exit files on the disk that its tasks fill.
-    @Test(.enabled(if: geteuid() == 0, "containers and mounts need root"))
+    @Test(.needsContainers)
     func `a task whose exit code finds no room on the disk has failed`() async throws {
         try await RunnerBench.onDisk(with: "size=24m") { disk in
             try await RunnerBench.run(in: disk) {
@@ -59,7 +59,7 @@ import Testing
         }
     }
 
-    @Test(.enabled(if: geteuid() == 0, "containers and mounts need root"))
+    @Test(.needsContainers)
     func `on a disk that takes in no more files programs run on, and their output has an end`()
         async throws
     {

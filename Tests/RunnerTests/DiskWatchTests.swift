@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// Tasks against a small disk without quotas.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers and mounts need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct DiskWatchTests {
     private static let awaiting = "await() { until [ -e /dev/shm/$1 ]; do sleep 0.02; done; }; "
 

@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// What goes wrong is said for what it is, harms nobody else, and leaves nothing behind.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct FaultTests {
     struct BadProgram: CustomTestStringConvertible, Sendable {
         let name: String

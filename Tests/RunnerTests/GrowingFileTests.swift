@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// A file that has only grown for a whole interval is a log, however often it is reopened.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct GrowingFileTests {
     private typealias Job = CheckpointTests.Job
 

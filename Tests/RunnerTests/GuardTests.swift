@@ -8,9 +8,7 @@ import Testing
 @testable import Runner
 
 /// What ends containers when nobody else does; needs root, and says so where it is skipped.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: getuid() == 0, "needs root: containers are really run"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct GuardTests {
     @Test func `a lease that is not renewed ends its containers`()
         async throws

@@ -65,7 +65,7 @@ import Testing
         return try await bench.finish(bench.newID(), spec)
     }
 
-    @Test(.enabled(if: geteuid() == 0, "containers need root"), arguments: faults)
+    @Test(.needsContainers, arguments: faults)
     func `a fault of the image fails the task with 125 and its cause`(fault: Fault) async throws {
         let files = try ImageBench()
         let layout = try files.layout(
@@ -98,7 +98,7 @@ import Testing
         #expect((try? await bench.store.missingBlobs(of: image))?.isEmpty != true)
     }
 
-    @Test(.enabled(if: geteuid() == 0, "mounting a small disk needs root"), arguments: [3, 80])
+    @Test(.needsRoot, arguments: [3, 80])
     func `an image too large for a disk with room is at fault itself`(mebibytes: Int) async throws {
         let bench = try ImageBench()
         try bench.shell("mkdir small && mount -t tmpfs -o size=\(mebibytes)m tmpfs small")

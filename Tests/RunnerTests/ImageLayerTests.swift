@@ -7,7 +7,7 @@ import Testing
 @testable import Runner
 
 /// Layers that docker unpacks, though they are not what GNU tar writes by default.
-@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageLayerTests {
+@Suite(.sharesCore, .needs("zstd"), .timeLimit(.minutes(30))) struct ImageLayerTests {
     private static let whole = TarBuilder.archive { $0.file("word", "here") }
 
     private func word(_ layers: [[UInt8]]) async throws -> String? {

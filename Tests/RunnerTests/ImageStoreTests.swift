@@ -7,7 +7,7 @@ import Testing
 @testable import Runner
 
 /// Images come in, are unpacked, and go.
-@Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageStoreTests {
+@Suite(.sharesCore, .needs("zstd", "xz"), .timeLimit(.minutes(30))) struct ImageStoreTests {
     static let small = TarBuilder.archive {
         $0.directory("./")
         $0.file("bin/tool", "tool", mode: 0o755)
@@ -340,7 +340,7 @@ import Testing
         #expect(bench.contents().isEmpty)
     }
 
-    @Test(.enabled(if: geteuid() == 0, "mounting a small disk needs root"))
+    @Test(.needsRoot)
     func `a full disk is said to be that, and nothing stays`() async throws {
         let bench = try ImageBench()
         try bench.shell("mkdir small && mount -t tmpfs -o size=3m tmpfs small")

@@ -7,7 +7,7 @@ import Testing
 @testable import Runner
 
 /// Tasks that wait for their image hold up no other task.
-@Suite(.sharesCore, .enabled(if: geteuid() == 0, "containers need root"), .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ImageWaitTests {
     @Test func `a task runs while a hundred others wait for their image to be unpacked`()
         async throws

@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// What a task sees of the machine, looked at from inside real containers.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct IsolationTests {
     /// Prints `name: value` lines about everything that a container should not have.
     static let look = """

@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// Limits hold, are read back, and what was used is known at the end.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct LimitTests {
     @Test func `the kernel has the limits that were asked for`() async throws {
         try await RunnerBench.run { bench in

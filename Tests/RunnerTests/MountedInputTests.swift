@@ -10,7 +10,7 @@ import Testing
 /// Inputs are unpacked once, and each task has a view of its own.
 @Suite(
     .sharesCore, .serialized,
-    .enabled(if: geteuid() == 0 && RootlessUser.current == nil, "overlays at /work need root"),
+    .needsContainers, .enabled(if: RootlessUser.current == nil, "overlays at /work need root"),
     .timeLimit(.minutes(30)))
 struct MountedInputTests {
     private static let project = """

@@ -15,7 +15,7 @@ enum Podman {
 
 /// What our tasks see, beside what podman's see on the same machine.
 @Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
+    .sharesCore, .serialized, .needsContainers,
     .enabled(
         if: Podman.path != nil,
         "podman is not installed: isolation is checked, but compared with nobody's"),

@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// How a task's process is set up, looked at from inside real containers.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ProcessTests {
     struct Identity: CustomTestStringConvertible, Sendable {
         let user: String

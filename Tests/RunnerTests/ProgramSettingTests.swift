@@ -6,9 +6,7 @@ import Testing
 @testable import Runner
 
 /// What numerical programs expect of their container: shared memory, thread counts and limits.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ProgramSettingTests {
     @Test func `only the task's memory limits its shared memory`() async throws {
         try await RunnerBench.run { (bench) async throws in

@@ -35,7 +35,9 @@ import Testing
         #expect(RuntimeVersion(output: output)?.isTooOld == isOld)
     }
 
-    @Test func `an old runtime is refused by name and version, or passed over`() throws {
+    @Test(.needs("crun")) func `an old runtime is refused by name and version, or passed over`()
+        throws
+    {
         let folder = try TemporaryFolder()
         let (old, new) = (try careless("0.17", in: folder), try careless("1.21", in: folder))
         let error = #expect(throws: RunnerError.self) { try Programs.runtime(old) }
@@ -43,7 +45,7 @@ import Testing
         #expect(try RuntimeVersion.firstUsable(of: [old, new]) == new)
     }
 
-    @Test(.enabled(if: geteuid() == 0, "containers need root"))
+    @Test(.needsContainers)
     func `no program starts behind a writable mount, whatever version is claimed`() async throws {
         let folder = try TemporaryFolder()
         let runtime = try careless("9.9", in: folder)
@@ -65,7 +67,7 @@ import Testing
         withExtendedLifetime(folder) {}
     }
 
-    @Test(.enabled(if: geteuid() == 0, "containers need root"))
+    @Test(.needsContainers)
     func `a read-only volume may hide a writable mount`() async throws {
         try await RunnerBench.run { bench in
             let volume = bench.folder + "/allowed"

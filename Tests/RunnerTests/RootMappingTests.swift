@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// A user's task on the host network: root inside, and that user to the node.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct RootMappingTests {
     private static let account = UnixAccount(user: 300_000_001, group: 300_000_002)
 

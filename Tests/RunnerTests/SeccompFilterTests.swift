@@ -1,3 +1,4 @@
+import TestSupport
 import Testing
 
 @testable import Runner
@@ -17,7 +18,8 @@ import Testing
         Rule(names: [name], action: "SCMP_ACT_ALLOW", args: arguments)
     }
 
-    @Test func `the usual profile compiles, and always to the same`() throws {
+    @Test(.needs(RunnerConfiguration.seccompProfileUsual))
+    func `the usual profile compiles, and always to the same`() throws {
         let profile = try SeccompProfile(path: RunnerConfiguration.seccompProfileUsual)
         let rights = profile.rights(for: ["CAP_CHOWN"])
         let first = try #require(SeccompFilter(rights.rules))

@@ -6,9 +6,7 @@ import Testing
 @testable import Runner
 
 /// Installed folders are where the user has them, and cannot be changed.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct SoftwareMountTests {
     private static let tool = """
         mkdir bin; printf '#!/bin/sh\\necho $0\\n' >bin/tool; chmod 700 bin/tool

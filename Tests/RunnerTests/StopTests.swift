@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// Whatever state a task is in, it can be ended, and nothing of it stays.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct StopTests {
     @Test func `a program is asked to end by its own signal, its image's, or SIGTERM`() async throws
     {

@@ -13,7 +13,7 @@ import Testing
         WallTime(milliseconds: (Int64(time(nil)) + hours * 3_600) * 1_000)
     }
 
-    @Test(.enabled(if: geteuid() == 0, "a runner needs root"))
+    @Test(.needsContainers)
     func `a stored log reads like the raw one, across segments and a hole`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
@@ -48,7 +48,7 @@ import Testing
         }
     }
 
-    @Test(.enabled(if: geteuid() == 0, "containers need root"))
+    @Test(.needsContainers)
     func `an hour after its end a raw log goes if it is stored or empty, and unread`() async throws
     {
         try await RunnerBench.run { bench in
@@ -79,7 +79,7 @@ import Testing
         }
     }
 
-    @Test(.enabled(if: geteuid() == 0, "containers need root"))
+    @Test(.needsContainers)
     func `a removed log does not read as an empty one`() async throws {
         try await RunnerBench.run { bench in
             let (id, _, _) = try await bench.complete(TaskSpec(command: ["echo", "text"]))

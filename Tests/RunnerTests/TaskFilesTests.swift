@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// What ordinary programs expect to find in a container.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct TaskFilesTests {
     /// A task in the bench's own root file system, which stands for an image.
     private func inImage(_ root: String, _ script: String) -> TaskSpec {

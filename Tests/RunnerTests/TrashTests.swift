@@ -9,7 +9,7 @@ import Testing
 
 /// While a daemon starts nobody keeps its lease: it does not wait for a disk that removes large trees.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct TrashTests {
-    @Test(.enabled(if: geteuid() == 0, "a runner needs root"))
+    @Test(.needsContainers)
     func `layers without a bundle are out of the way at once, and removed later`()
         async throws
     {

@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// Whether a task or its node is to blame for a container that was not made.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct TrialTests {
     @Test func `what no runtime can make fails where others can be made`() async throws {
         try await RunnerBench.run { bench in

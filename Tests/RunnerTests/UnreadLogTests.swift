@@ -6,9 +6,7 @@ import Testing
 @testable import Runner
 
 /// A log keeps what its reader has yet to read; needs root, and says so where it is skipped.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct UnreadLogTests {
     /// How much of a log is kept for whoever has yet to read it, where that is tested.
     private static let unreadSizeBytesMax: UInt64 = 1 << 20

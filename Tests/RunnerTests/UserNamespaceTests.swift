@@ -7,9 +7,7 @@ import Testing
 @testable import Runner
 
 /// Users of a task's own: what root in a container is outside of it, and what it can do inside.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct UserNamespaceTests {
     private static func spec(_ command: String...) -> TaskSpec {
         var spec = TaskSpec(command: command)

@@ -8,9 +8,7 @@ import Testing
 @testable import Runner
 
 /// What a task finds in `/work`, and how its creation fails.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct WorkInputTests {
     private static let job = #"printf '#!/bin/sh\necho sent $PWD\n' >job; chmod 755 job"#
 

@@ -8,9 +8,7 @@ import Testing
 @testable import Runner
 
 /// What is stored of `/work`.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct WorkOutputTests {
     @Test func `outputs are what changed or matches, and links stay links`() async throws {
         try await RunnerBench.run { bench in

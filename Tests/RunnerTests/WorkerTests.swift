@@ -8,9 +8,7 @@ import Testing
 @testable import Runner
 
 /// A launcher's workers get the stop signal and their grace period, and their deaths are noticed.
-@Suite(
-    .sharesCore, .serialized, .enabled(if: geteuid() == 0, "containers need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct WorkerTests {
     private typealias Job = CheckpointTests.Job
 

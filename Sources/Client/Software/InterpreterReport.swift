@@ -61,7 +61,7 @@ struct InterpreterReport {
             if not (os.path.isdir(entry) and os.access(entry, os.R_OK)):
                 tell("installed", entry)
                 continue
-            names = os.listdir(entry)
+            names = sorted(os.listdir(entry))
             if not names:
                 continue
             if entry == site.USER_SITE:

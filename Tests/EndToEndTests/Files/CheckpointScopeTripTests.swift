@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// What `--checkpoint` covers, from the user's folder to the next attempt and back.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct CheckpointScopeTripTests {
     private func run(_ script: String) async throws {
         try await TestCluster.run(of: 1) { cluster in

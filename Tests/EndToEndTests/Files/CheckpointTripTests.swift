@@ -4,9 +4,7 @@ import TestSupport
 import Testing
 
 /// Long jobs keep their progress; `Scripts/trials/checkpoint` tries a real training loop.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct CheckpointTripTests {
     /// Each attempt adds a word when it begins, and another when it is asked to stop.
     private static let job = #"""

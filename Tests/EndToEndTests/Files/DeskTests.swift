@@ -5,9 +5,7 @@ import TestSupport
 import Testing
 
 /// What somebody saves in an attached task comes home while it runs, and survives its node.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct DeskTests {
     /// `start OPTION…` stays with a server that keeps `server.log` open; `work SCRIPT` runs in it.
     private static let helpers = #"""

@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// Installed folders that travel with a task; `Scripts/trials/environment` tries real packages.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct EnvironmentTests {
     private static let project = #"""
         mkdir -p 'my project/src' 'my project/data' library; cd 'my project'

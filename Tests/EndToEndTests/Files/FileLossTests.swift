@@ -4,10 +4,7 @@ import TestSupport
 import Testing
 
 /// Files and logs in clusters whose nodes share no folder with the user, and fail one by one.
-@Suite(
-    .sharesCore,
-    .enabled(if: TestCluster.canRunContainers, "containers and network namespaces need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct FileLossTests {
     @Test func `a C project is built remotely, and no lost node takes files or logs along`()
         async throws

@@ -4,9 +4,7 @@ import TestSupport
 import Testing
 
 /// Files that go to tasks and come back, with real daemons and the real client.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct FileTests {
     /// How many scenarios run at a time.
     private static let scenariosAtOnce = 3
@@ -138,7 +136,7 @@ struct FileTests {
     }
 
     @Test(
-        .enabled(if: TestUser.canBeMade, "\(TestUser.obstacle ?? "")"),
+        .skipped(for: TestUser.obstacle),
         arguments: TestUser.Kind.allCases)
     func `a rootless node takes and returns files`(kind: TestUser.Kind) async throws {
         try await Checkout.withScratchDirectory { folder in

@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// What `--here` sends of a real project, and what the client says about the rest.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct HereTests {
     private static let worktree = #"""
         export HOME="$OWN" GIT_CONFIG_NOSYSTEM=1

@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// What `status` prints about kept work is true, and its commands work as they stand.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct KeptWorkTripTests {
     /// `printed TASK LINE LABEL` is the first command with that label below a line of `status`.
     private static let helpers = #"""

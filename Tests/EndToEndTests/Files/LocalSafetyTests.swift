@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// The real client loses none of the user's files, and says what it does to them.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct LocalSafetyTests {
     private static let scripts = [
         "ignored": #"""

@@ -9,9 +9,7 @@ import Testing
 ///
 /// Nothing can tell that a task would have removed a file that it was not sent, so the programs clear an
 /// ignored folder only to fill it again.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ResultPropertyTests {
     /// The lowest three bits of a seed choose the options.
     private struct Story {

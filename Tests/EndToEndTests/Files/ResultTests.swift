@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// Results come home as if the program had run there, or the client says what differs.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers in these tests need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct ResultTests {
     /// `silent COMMAND…` wants exit code 0 and no message; `lines N` counts those of the last command.
     private static let helpers = #"""

@@ -3,9 +3,7 @@ import TestSupport
 import Testing
 
 /// A node's cache of unpacked trees, with a real daemon.
-@Suite(
-    .sharesCore, .enabled(if: TestCluster.canRunContainers, "containers and mounts need root"),
-    .timeLimit(.minutes(30)))
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct UnpackedInputTests {
     @Test func `a daemon that is killed while it unpacks gives the next tasks whole inputs`()
         async throws
