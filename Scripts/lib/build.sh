@@ -26,38 +26,24 @@ toolchain() {
     printf '%s\n' "${resources%/lib/swift}/bin"
 }
 
-# Prints the path of a copy of Scripts/lib/swiftc that has the toolchain's libraries beside it, where SwiftPM looks for them.
+# Prints a folder with copies of Scripts/lib/swiftc and cc. The toolchain's libraries are beside it, where SwiftPM
+# looks for them.
 #
-# The path changes with the script and the toolchain, so SwiftPM then compiles everything again.
-wrapped_compiler() {
-    local real sum directory draft
+# The path changes with those scripts and the toolchain, so SwiftPM then compiles everything again.
+wrapped_compilers() {
+    local real sum directory draft files=("$root"/Scripts/lib/{swiftc,cc,boringssl.h})
     real=$(toolchain)
-    sum=$(swift --version 2>&1 | cat - "$root/Scripts/lib/swiftc" <(echo "$real") | cksum)
+    sum=$(swift --version 2>&1 | cat - "${files[@]}" <(echo "$real") | cksum)
     directory=$root/.build/compiler-${sum%% *}
     if [ ! -d "$directory" ]; then
         mkdir -p "$root/.build"
         draft=$(mktemp -d "$directory.XXXXXX")
-        install -D "$root/Scripts/lib/swiftc" "$draft/bin/swiftc"
+        install -D -t "$draft/bin" "${files[@]}"
         ln -s "${real%/bin}/lib" "$draft/lib"
         # Another script may have been faster.
         mv -T "$draft" "$directory" 2>/dev/null || rm -r "$draft"
     fi
-    printf '%s\n' "$directory/bin/swiftc"
-}
-
-# precompile_headers FILE LEVEL: precompiles the standard headers that the 500 C++ files of BoringSSL include,
-# unless FILE is still valid.
-#
-# The flags are those that SwiftPM gives these files; clang rejects the result if they differ. Unless it is told
-# to, clang compares a system header with the result only when it needs that header's text, as an empty file never does.
-precompile_headers() {
-    local clang=("$(toolchain)/clang" -x c++-header -std=c++17 "$2" -fPIC -fblocks) headers=${1%.pch}.h
-    "${clang[@]}" -include-pch "$1" -Xclang -fmodules-validate-system-headers -fsyntax-only /dev/null \
-        2>/dev/null && return
-    mkdir -p "${1%/*}"
-    printf '#include <%s>\n' algorithm array atomic functional iterator limits memory optional string_view \
-        type_traits utility >"$headers"
-    "${clang[@]}" -fpch-instantiate-templates "$headers" -o "$1"
+    printf '%s\n' "$directory/bin"
 }
 
 # build "$release"|"$quick" NAME...: builds programs and test targets, and shows how far it is.
@@ -65,29 +51,31 @@ precompile_headers() {
 # Both use SwiftPM's release configuration, which compiles a module in one job: that takes the least time in all.
 # One job more than there are cores keeps them all busy while a large module holds up its dependents.
 build() {
-    local scratch=${1%/*} level=-O2 kind=optimised products=("${@:2}")
+    local scratch=${1%/*} kind=optimised products=("${@:2}")
     local flags=(
         --package-path "$root" --scratch-path "$scratch" --jobs $(($(nproc) + 1)) -c release -debug-info-format none
-        --disable-xctest -Xcxx -include-pch -Xcxx "$scratch/standard-headers.pch"
+        --disable-xctest
     )
     if [ "$1" = "$quick" ]; then
-        level=-O0 kind=unoptimised flags+=(-Xswiftc -Onone -Xcc -O0)
+        kind=unoptimised flags+=(-Xswiftc -Onone -Xcc -O0 -Xswiftc -Xfrontend -Xswiftc -disable-llvm-verify)
     else
         # This shortens a daemon's start by a sixth.
         flags+=(-Xswiftc -Xfrontend -Xswiftc -disable-concrete-type-metadata-mangled-name-accessors)
     fi
     [[ ${*:2} != *Tests* ]] || flags+=(--build-tests) products+=(magpiePackageTests)
     echo "Building ${1#"$root"/} ($kind) …"
-    precompile_headers "$scratch/standard-headers.pch" "$level"
+    # The system's headers may have changed since Scripts/lib/cc made these.
+    rm -f "$1"/*.build/headers.pch
     swift_build "${*:2}" "${flags[@]}" 2>&1 | show_progress "$1.yaml" "${products[@]}"
 }
 
 # swift_build NAMES FLAG...: runs `swift build` for the programs and test targets in NAMES.
 swift_build() {
-    local settings=() variable
+    local settings=() variable compilers
+    compilers=$(wrapped_compilers)
     # SwiftPM compiles thirty manifests again whenever a variable is new to it.
     for variable in MAGPIE_SCRIPT MAGPIE_PHASE_TIMES SHLVL OLDPWD PWD _; do settings+=(-u "$variable"); done
-    settings+=("MAGPIE_BUILD=$1" "MAGPIE_TOOLCHAIN=$(toolchain)" "SWIFT_EXEC=$(wrapped_compiler)")
+    settings+=("MAGPIE_BUILD=$1" "MAGPIE_TOOLCHAIN=$(toolchain)" "SWIFT_EXEC=$compilers/swiftc" "CC=$compilers/cc")
     settings+=("SWIFT_EXEC_MANIFEST=$(toolchain)/swiftc")
     # Otherwise each plan has a library's traits in a random order, and another order compiles it again.
     settings+=(SWIFT_DETERMINISTIC_HASHING=1)

@@ -104,6 +104,7 @@ require_release() {
 build_release() {
     local commit=${release_commits[$1]} products=(daemon client magpie-launch magpie-guard "${@:2}")
     local tree=$root/.build/released-$commit
+    local headers=$tree/.build/standard-headers.pch
     require_swift
     if [ ! -d "$tree" ]; then
         git -C "$root" cat-file -e "$commit^{commit}" ||
@@ -112,11 +113,10 @@ build_release() {
         git -C "$root" archive "$commit" | tar -x -C "$tree.new" || return
         mv "$tree.new" "$tree"
     fi
-    if [ "$1" != 0.1.0 ]; then
-        products+=(magpie-chunk)
-        # The scripts of 0.2.0 do not notice that the system's headers have changed.
-        precompile_headers "$tree/.build/standard-headers.pch" -O2 || return
-    fi
+    [ "$1" = 0.1.0 ] || products+=(magpie-chunk)
+    # The scripts of 0.2.0 make this file again only if it is missing, and not when the system's headers have changed.
+    "$(toolchain)/clang" -x c++-header -std=c++17 -O2 -fPIC -fblocks -include-pch "$headers" -fsyntax-only \
+        -Xclang -fmodules-validate-system-headers /dev/null 2>/dev/null || rm -f "$headers"
     "$tree/Scripts/build" "${products[@]}" >&2 || return
     swift build --package-path "$tree" -c release --show-bin-path
 }

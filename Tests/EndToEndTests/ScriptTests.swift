@@ -4,26 +4,27 @@ import Testing
 
 /// The functions in `Scripts/lib` on which building and testing rest.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ScriptTests {
-    @Test func `the precompiled headers are renewed when a system header changes, and only then`()
-        async throws
+    /// The header prefixes a symbol as BoringSSL's does, and only the source file declares it.
+    @Test func `the headers of BoringSSL are precompiled once, and keep their prefix`() async throws
     {
-        // Clang takes the directories in this variable for the system's.
         let result = try await run(
             """
-            mkdir include
-            export CPLUS_INCLUDE_PATH=$PWD/include
-            precompiled=$PWD/standard-headers.pch
-            for edition in 1 22; do
-                printf '#include_next <algorithm>\\n#define EDITION %s\\n' "$edition" >include/algorithm
-                precompile_headers "$precompiled" -O2
-                echo "static_assert(EDITION == $edition);" | "$(toolchain)/clang" -x c++ -std=c++17 \\
-                    -O2 -fPIC -fblocks -include-pch "$precompiled" -fsyntax-only -
-            done
-            touch -d @1 "$precompiled"
-            precompile_headers "$precompiled" -O2
-            stat -c %Y "$precompiled"
+            mkdir include CNIOBoringSSL.build
+            printf '%s\\n' '#ifdef __PRAGMA_REDEFINE_EXTNAME' '#pragma redefine_extname f prefixed_f' \\
+                '#else' '#define f prefixed_f' '#endif' >include/CNIOBoringSSL_ssl.h
+            echo 'extern "C" void f() {}' >a.cc
+            compile() {
+                MAGPIE_TOOLCHAIN=$(toolchain) "$root/Scripts/lib/cc" -I include -MD -MT a -MF a.d \\
+                    -std=c++17 -c a.cc -o "$PWD/CNIOBoringSSL.build/a.cc.o"
+            }
+            compile
+            touch -d @1 CNIOBoringSSL.build/headers.pch
+            compile
+            stat -c %Y CNIOBoringSSL.build/headers.pch
+            nm --just-symbols CNIOBoringSSL.build/a.cc.o
+            grep -c CNIOBoringSSL_ssl.h a.d
             """)
-        #expect(result.code == 0 && result.output == "1\n", "\(result)")
+        #expect(result.code == 0 && result.output == "1\nprefixed_f\n1\n", "\(result)")
     }
 
     @Test func `a phase stops at its first error, and the later phases still run`() async throws {
