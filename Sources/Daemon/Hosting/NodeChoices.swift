@@ -1,5 +1,6 @@
 import ControlAPI
 import Foundation
+import Glibc
 import Model
 import NodeIO
 import Runner

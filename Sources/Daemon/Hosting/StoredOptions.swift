@@ -1,4 +1,5 @@
 import Foundation
+import Glibc
 import NodeIO
 import Runner
 import Secrets
