@@ -18,7 +18,7 @@ struct FileLossTests {
                     network: network
                 ) { cluster in
                     var shell = UserShell(folder: home, node: cluster.nodes[0])
-                    shell.variables["CHECKOUTS"] = Checkout.path(".build/checkouts")
+                    shell.variables["CHECKOUTS"] = Program.folder.path + "/../../checkouts"
                     try await buildTwice(shell)
                     try await loseNodes(cluster, shell)
                 }
