@@ -1,6 +1,5 @@
 import ControlAPI
 import Foundation
-import Glibc
 import Model
 import NodeIO
 import Runner
