@@ -68,8 +68,7 @@ struct NodeChoices {
     static func checkScratch(_ directory: String, making: Bool = false) throws {
         guard directory == scratchDirectory else { return }
         if making { mkdir(directory, 0o700) }
-        var status = stat()
-        guard lstat(directory, &status) == 0, status.st_uid != geteuid() else { return }
+        guard let owner = Files.owner(ofEntry: directory), owner != geteuid() else { return }
         throw StartFailure("\(directory) belongs to another user; set data-dir")
     }
 

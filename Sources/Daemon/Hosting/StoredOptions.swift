@@ -102,8 +102,7 @@ struct StoredOptions {
 
     /// Users' clients read root's file to find their socket, unless its owner has closed it.
     private func save(_ lines: [String], to target: String) throws {
-        var status = stat()
-        let mode = stat(path, &status) == 0 ? status.st_mode & 0o777 : 0o644
+        let mode = Files.permissions(path) ?? 0o644
         try HostLayout.write(lines.map { "\($0)\n" }.joined(), to: target, mode: mode)
     }
 }

@@ -28,6 +28,16 @@ package enum Files {
     /// The size of a file; `nil` when it is not there.
     static func size(_ path: String) -> UInt64? { target(path).map { UInt64($0.st_size) } }
 
+    package static func permissions(_ path: String) -> UInt32? {
+        target(path).map { $0.st_mode & 0o777 }
+    }
+
+    /// The user who owns `path`, or the link itself if it is one.
+    package static func owner(ofEntry path: String) -> UInt32? {
+        var status = stat()
+        return lstat(path, &status) == 0 ? status.st_uid : nil
+    }
+
     /// The path with all links resolved; the path itself when nothing is there.
     package static func realPath(_ path: String) -> String {
         guard let resolved = realpath(path, nil) else { return path }
