@@ -62,7 +62,8 @@ import Testing
     ///
     /// In 930120057 a preempted task, whose program has exited, is also killed for its memory.
     /// In 930120177 a task has its parent's outputs, but no node can send their marks.
-    @Test(arguments: ["812300011", "930120057", "930120177"])
+    /// In 641230535 a full disk keeps a collected record until the next start.
+    @Test(arguments: ["812300011", "930120057", "930120177", "641230535"])
     func `a larger seed that has shown a fault is clean`(seed: String) async throws {
         let options = ["--nodes", "5", "--tasks", "200", "--faults", "all"]
         #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)

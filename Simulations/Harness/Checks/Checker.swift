@@ -10,6 +10,8 @@ package struct Checker: Sendable {
     private var live: [TaskID: [(id: ContainerID, node: String)]] = [:]
     private var started: [TaskID: FencingToken] = [:]
     private var collected: [TaskID: Set<String>] = [:]
+    /// Collected records that a crash or a full disk has left on a node's disk.
+    private var undeleted: [String: Set<TaskID>] = [:]
     private var starts: [TaskID: Set<ContainerID>] = [:]
     /// Of programs that ended by their own doing.
     private var exitCodes: [TaskID: Set<Int32>] = [:]
@@ -73,6 +75,12 @@ package struct Checker: Sendable {
     /// A node has collected a task: its record does not come back there.
     package mutating func collected(_ task: TaskID, by node: String) {
         collected[task, default: []].insert(node)
+        undeleted[node]?.remove(task)
+    }
+
+    /// A node starts with these records on its disk: a deletion that it asked for was not done.
+    package mutating func found(_ tasks: [TaskID], by node: String) {
+        undeleted[node] = Set(tasks.filter { collected[$0]?.contains(node) == true })
     }
 
     /// Whether some node has collected a task.
@@ -80,7 +88,9 @@ package struct Checker: Sendable {
 
     /// A record is written to a disk.
     package mutating func wrote(_ task: TaskID, by node: String, at time: Int64) {
-        guard !collected.isEmpty, collected[task]?.contains(node) == true else { return }
+        guard !collected.isEmpty, collected[task]?.contains(node) == true,
+            undeleted[node]?.contains(task) != true
+        else { return }
         fail("task \(task) reappeared on \(node) after garbage collection", at: time)
     }
 

@@ -11,6 +11,8 @@ extension World {
         guard machine.node == nil else { return }
         let image = machine.disk.image
         let isNew = image[.identity].isEmpty
+        let stored = image[.task].compactMap { Wide128(bytes: $0.key[...]).map { TaskID($0) } }
+        checker.found(stored, by: machine.name)
         let origin: NodeOrigin =
             founding ? .found(nonce: random.boots.next()) : isNew ? .join : .resume
         var boot = NodeBoot(
