@@ -26,8 +26,9 @@ package enum Files {
     }
 
     /// The size of a file; `nil` when it is not there.
-    static func size(_ path: String) -> UInt64? { target(path).map { UInt64($0.st_size) } }
+    package static func size(_ path: String) -> UInt64? { target(path).map { UInt64($0.st_size) } }
 
+    /// The permission bits of what `path` leads to.
     package static func permissions(_ path: String) -> UInt32? {
         target(path).map { $0.st_mode & 0o777 }
     }
