@@ -57,6 +57,7 @@ package struct LockAudit {
             for operation in payload.request.operations {
                 switch operation {
                 case .close(let task, _, _, _): tasks.append(task)
+                case .drop(let claim, _): tasks.append(claim.task)
                 // The end of a session closes its last attempts as lost.
                 case .openSession, .expireSession, .forget, .endRecovery, .amend: return nil
                 default: continue

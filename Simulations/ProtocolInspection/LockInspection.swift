@@ -55,6 +55,7 @@ package enum LockInspection {
         case .close(let task, let token, let outcome, _):
             "close \(task) \(token?.description ?? "unclaimed") \(outcome.kind)"
         case .forget(let node): "forget \(short(node))"
+        case .drop(let claim, let last): "drop \(claim) after \(last)"
         case .collect(let births): "collect \(births.count)"
         case .setLeaseLength(let length): "lease length \(length)"
         case .settleLeaseLength: "lease length settled"

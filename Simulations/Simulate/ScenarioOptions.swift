@@ -52,6 +52,9 @@ struct ScenarioOptions: ParsableArguments {
     @Flag(help: "Leave out schedules, start times and jumps of wall clocks.")
     var untimed = false
 
+    @Flag(help: "Leave out tasks that pause in an outage, which seven runs in ten have.")
+    var unpaused = false
+
     @Flag(help: "Give every run tasks on several nodes, instead of three runs in ten.")
     var ranks = false
 
@@ -92,6 +95,7 @@ struct ScenarioOptions: ParsableArguments {
         scenario.preemptionChance = 0.3
         scenario.memberChance = 0.3
         scenario.rankChance = ranks ? 1 : 0.3
+        scenario.pauseChance = unpaused ? 0 : 0.7
         scenario.hasTimedWork = !untimed
         scenario.signatures = signatures
         scenario.mutation = mutation
@@ -109,6 +113,7 @@ struct ScenarioOptions: ParsableArguments {
         if let mutation { words.append("--mutation \(mutation.name)") }
         if unguarded { words.append("--unguarded") }
         if untimed { words.append("--untimed") }
+        if unpaused { words.append("--unpaused") }
         if ranks { words.append("--ranks") }
         return words.joined(separator: " ") + " "
     }

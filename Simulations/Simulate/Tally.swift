@@ -33,6 +33,8 @@ struct Tally: Encodable {
     var sharing: [String: Int] = [:]
     /// How often each thing happened to tasks on several nodes.
     var ranks: [String: Int] = [:]
+    /// How often each thing happened to tasks that pause.
+    var pauses: [String: Int] = [:]
     /// How often each thing happened with clocks, start times and schedules.
     var time: [String: Int] = [:]
     var virtualSeconds = 0.0
@@ -80,6 +82,9 @@ struct Tally: Encodable {
         for (activity, count) in report.counts.ranks {
             ranks[activity.rawValue, default: 0] += count
         }
+        for (activity, count) in report.counts.pauses {
+            pauses[activity.rawValue, default: 0] += count
+        }
         for (activity, count) in report.counts.time { time[activity.rawValue, default: 0] += count }
         if let violation = report.violation {
             failures.append(
@@ -96,7 +101,13 @@ struct Tally: Encodable {
             + FileActivity.allCases.map { "\(files[$0.rawValue] ?? 0) \($0.rawValue)" }
             .joined(separator: ", ") + "\narrays: "
             + ArrayActivity.allCases.map { "\(arrays[$0.rawValue] ?? 0) \($0.rawValue)" }
-            .joined(separator: ", ") + sharingText + timeText
+            .joined(separator: ", ") + sharingText + timeText + pauseText
+    }
+
+    private var pauseText: String {
+        "\npauses: "
+            + PauseActivity.allCases.map { "\(pauses[$0.rawValue] ?? 0) \($0.rawValue)" }
+            .joined(separator: ", ")
     }
 
     private var sharingText: String {

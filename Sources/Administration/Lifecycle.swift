@@ -48,6 +48,8 @@ package struct Lifecycle: Sendable {
     package private(set) var phase = Phase.starting
     /// An operator's drain, if there is one.
     package var drain: Drain
+    /// Whether the machine is shutting down, so that the tasks are being stopped.
+    package private(set) var isPoweringOff = false
     /// Whether the node bootstraps a cluster, and has not written its first rows yet.
     private var isBootstrapping: Bool
     /// Whether the handover is done, and the lock was asked to let this node go.
@@ -101,6 +103,13 @@ package struct Lifecycle: Sendable {
     package mutating func shutDown(for request: RequestID) -> [Action] {
         if phase == .active { phase = .stopping }
         return [.lock(.yieldLeadership), .reply(request, .accepted)]
+    }
+
+    /// The machine is shutting down: stops all tasks as a drain does, and records no drain.
+    package mutating func powerOff(for request: RequestID) -> [Action] {
+        isPoweringOff = true
+        let stops: [Action] = phase == .active ? [.endAllContainers(because: .drained)] : []
+        return shutDown(for: request) + stops
     }
 
     // MARK: Sessions

@@ -99,7 +99,7 @@ extension LockRecovery {
                         task: record.id, birth: record.birth, token: attempt.token,
                         session: attempt.session, node: attempt.node,
                         isLive: !attempt.phase.isTerminal,
-                        waits: record.spec.onPartition == .wait || record.spec.restart == .never,
+                        waits: record.spec.onPartition != .rerun || record.spec.restart == .never,
                         count: attempt.count, end: attempt.end ?? .loss,
                         isLastAttempt: !record.spec.runsAgain(after: .loss, attempt.count)))
             }

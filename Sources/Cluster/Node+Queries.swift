@@ -42,6 +42,12 @@ extension Node {
     /// Whether every member has a level of features.
     package func isOpen(_ level: FeatureLevel) -> Bool { content.features.isOpen(level) }
 
+    /// Whether every program of this node has ended, and what it has left is stored and copied.
+    package var hasSavedAll: Bool { executor.supervisor.isAllSaved }
+
+    /// Whether the lock has confirmed that this node holds no task.
+    package var holdsNothing: Bool { executor.supervisor.isEmpty && !lock.hasClaims }
+
     /// Why the cluster takes no tasks that need a level; `nil` when it does.
     package func refusal(of level: FeatureLevel) -> Refusal? { content.features.refusal(of: level) }
 

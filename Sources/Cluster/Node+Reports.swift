@@ -12,7 +12,7 @@ extension Node {
         WaitReport(
             configuration, membership, lock, table, content.images, dispatcher, clock,
             takesWork: lifecycle.takesWork, ownTroubles: now.map(troubles) ?? [],
-            stuckCount: executor.supervisor.stuckCount, at: now)
+            stuckCount: executor.supervisor.stuckCount, frozen: executor.supervisor.frozen, at: now)
     }
 
     /// Examines this node's view of its cluster.

@@ -219,6 +219,8 @@ package struct Node: Sendable {
         if dispatcher.sweep.isDue(table, lock, at: now) { reportCollected() }
         let lost = ReleasedClaims.markLost(dispatcher.scheduler.holders, table, membership, lock)
         perform(lost)
+        dropPausedClaims()
+        perform(dispatcher.rankContext(table, membership).holdSessions(executor.supervisor))
         perform(dispatcher.ranks.keepHouse(table, at: now))
         let returns = dispatcher.scheduler.keepHouse(
             executor.supervisor, replica.table, membership, clock.wall, at: now)

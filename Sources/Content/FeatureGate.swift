@@ -9,6 +9,8 @@ package import Model
 package struct FeatureGate: Sendable {
     /// The first byte of the keys of forgotten members in `DurableSpace.identity`.
     private static let keyPrefix: UInt8 = 16
+    /// The key there of the mark that the cluster has had a task that pauses.
+    private static let pauseKey: [UInt8] = [18]
     /// How many members a refusal names.
     private static let namesMax = 16
 
@@ -22,11 +24,14 @@ package struct FeatureGate: Sendable {
     private var forgotten: [NodeID: UInt64] = [:]
     /// The reachable peers that have `FeatureLevel.files`, in order of IDs.
     private(set) var peers: [NodeID] = []
+    /// The level below which no node may join any more, whatever the table has now.
+    package private(set) var floor = FeatureLevel.initial
 
     /// Restores whom an operator has forgotten.
     package init(level: FeatureLevel, restored: DurableImage) {
         self.level = level
         commonLevel = level
+        if restored.value(of: Self.pauseKey, in: .identity) != nil { floor = .release5 }
         for row in restored[.identity] where row.key.first == FeatureGate.keyPrefix {
             guard
                 case .forgotten(let node, let incarnation)? = try? BlobMessage(decoding: row.value)
@@ -55,7 +60,8 @@ package struct FeatureGate: Sendable {
             .map { "\($0.name) (\($0.metadata.release))" }.sorted()
         let feature =
             switch level {
-            case .release4...: "tasks that need release 0.4.0"
+            case .release5...: "tasks that need release 0.5.0"
+            case .release4: "tasks that need release 0.4.0"
             case .release3: "tasks that need release 0.3.0"
             case .schedules: "schedules or tasks with a start time"
             case .arrays: "arrays or tasks with dependencies"
@@ -86,6 +92,13 @@ package struct FeatureGate: Sendable {
                 Action.send(blobs: .forgotten($0.id, incarnation: $0.incarnation), to: peer)
             }
         }
+    }
+
+    /// The table has this task; one that pauses may leave entries in the lock's log for good.
+    package mutating func note(_ spec: TaskSpec) -> [Action] {
+        guard spec.onPartition == .pause, floor < .release5 else { return [] }
+        floor = .release5
+        return [.persist([.put(.identity, key: Self.pauseKey, value: [1])])]
     }
 
     /// The lock has forgotten a member at this node's request.
@@ -120,6 +133,7 @@ package struct FeatureGate: Sendable {
 extension TaskSpec {
     /// The level that a node needs to understand the task.
     package var requiredFeatures: FeatureLevel {
+        guard onPartition != .pause else { return .release5 }
         guard checkpoint?.isSingleFolder != false, !deletesLocally else { return .release4 }
         guard !needsClientProgram, !hasIndexArgument else { return .release4 }
         guard software == nil, schedule?.repeatsAfter == nil, due?.isRepeat != true else {

@@ -47,6 +47,10 @@ package enum Action: TargetAction {
     case replicateLog(ContainerID)
     /// A container that no session kept has ended; guard and session may have waited for that.
     case unleasedContainerEnded
+    /// A container is frozen, and goes on if the lock allows it.
+    case resumeIfHeld(ContainerID)
+    /// Open a new session, since the present one holds a claim that is forfeited.
+    case replaceSession
 
     // For scheduling.
     case capacity(CapacityEvent)

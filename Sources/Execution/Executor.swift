@@ -20,6 +20,7 @@ package protocol ExecutionSettings: Sendable {
     var takesTasks: Bool { get }
     var limitsResources: Bool { get }
     var limitsDisk: Bool { get }
+    var canPause: Bool { get }
     var allowsHostNetwork: Bool { get }
     var allowsOutboundNetwork: Bool { get }
     var hasOtherUsers: Bool { get }

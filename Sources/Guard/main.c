@@ -1,11 +1,14 @@
-// Ends the containers of a node when its lease does, whatever has become of the daemon.
+// Ends or freezes the containers of a node when its lease ends, whatever has become of the daemon.
 //
-//     magpie-guard SOCKET
+//     magpie-guard [--pause] SOCKET
 //
 // A kernel timer on CLOCK_BOOTTIME, which goes on while the machine sleeps, kills this process when
 // the daemon has not moved it on. Each container lives in a PID namespace whose first process is a
 // child of this one and dies with it; the kernel then kills whatever else is in the namespace. So a
 // guard that is killed, frozen or out of memory ends its containers too: it can only fail safe.
+//
+// With --pause it freezes its containers a second before the timer, kills those that it can't freeze,
+// and only then stops the timer. A later deadline thaws nothing: each container is resumed by name.
 //
 // Requests are packets on a SOCK_SEQPACKET socket, each answered by one packet:
 //
@@ -17,6 +20,14 @@
 //                        its root is UID and GID on the host
 //     watch PID MONITOR  end the namespace when its monitor ends    watching
 //     ping                                                          alive
+//
+// With --pause, "armed" is followed by the number of frozen containers, and there are these too:
+//
+//     mark PID FILE      create the file if it is killed unfrozen   noted
+//     freezer PID FILE   its cgroup.freeze or freezer.state         noted
+//     pause PID          freeze it now                              as for state
+//     resume PID         thaw it, if the deadline is not near       as for state
+//     state PID                                                     running | frozen NANOSECONDS
 //
 // Anything else, and what can't be done, is answered by "refused REASON". Without a client and
 // without a namespace the guard ends by itself.
@@ -45,6 +56,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/timerfd.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -64,10 +76,18 @@
 #define PIDS_RESERVED 300
 // The nice value of the guard, and of the first process of each namespace.
 #define GUARD_NICE (-10)
+// How long before the deadline containers are frozen, in nanoseconds; `PauseNews.lead` is the same.
+#define PAUSE_LEAD 1000000000LL
 
 struct sandbox {
     pid_t init;   // first process of the namespace, as seen from here
     int monitor;  // pidfd of the container's monitor, or -1
+    // The rest is for --pause.
+    int freezer;             // its control file, or -1 while the container can only be killed
+    bool is_unified;         // whether that is a file of cgroup v2
+    bool is_killed;
+    long long frozen_since;  // on CLOCK_BOOTTIME, or 0
+    char *mark;
 };
 
 static struct sandbox sandboxes[SANDBOXES_MAX];
@@ -75,6 +95,9 @@ static int count;
 static timer_t timer;
 static bool is_armed;
 static int listener, client = -1, signals, nowhere;
+// Fires when it is time to freeze; -1 without --pause.
+static int pause_timer = -1;
+static long long pause_time;
 
 static int fail(const char *operation, const char *subject) {
     fprintf(stderr, "magpie-guard: could not %s %s: %s\n", operation, subject, strerror(errno));
@@ -143,7 +166,15 @@ static _Noreturn void be_init(int go, bool is_bound, uint32_t pids) {
 
 static void forget(int index) {
     if (sandboxes[index].monitor >= 0) close(sandboxes[index].monitor);
+    if (sandboxes[index].freezer >= 0) close(sandboxes[index].freezer);
+    free(sandboxes[index].mark);
     sandboxes[index] = sandboxes[--count];
+}
+
+static struct sandbox *find(pid_t init) {
+    for (int index = 0; index < count; index++)
+        if (sandboxes[index].init == init) return &sandboxes[index];
+    return NULL;
 }
 
 static void reap(void) {
@@ -154,6 +185,45 @@ static void reap(void) {
                 forget(index);
                 break;
             }
+}
+
+// MARK: Pausing
+
+static long long now(void) {
+    struct timespec time;
+    clock_gettime(CLOCK_BOOTTIME, &time);
+    return time.tv_sec * 1000000000LL + time.tv_nsec;
+}
+
+// A timer's setting for an instant; 0 stops the timer.
+static struct itimerspec at(long long nanoseconds) {
+    return (struct itimerspec){.it_value = {.tv_sec = nanoseconds / 1000000000, .tv_nsec = nanoseconds % 1000000000}};
+}
+
+static bool set_freezer(const struct sandbox *sandbox, bool is_frozen) {
+    const char *word = sandbox->is_unified ? (is_frozen ? "1" : "0") : (is_frozen ? "FROZEN" : "THAWED");
+    return sandbox->freezer >= 0 && pwrite(sandbox->freezer, word, strlen(word), 0) == (ssize_t)strlen(word);
+}
+
+// The write is enough: no process gets back to its own code after it. One that hangs in the kernel,
+// as on NFS, would never be reported as frozen.
+static void freeze_or_kill(struct sandbox *sandbox) {
+    if (sandbox->frozen_since != 0 || sandbox->is_killed) return;
+    if (set_freezer(sandbox, true)) {
+        sandbox->frozen_since = now();
+        return;
+    }
+    kill(sandbox->init, SIGKILL);
+    sandbox->is_killed = true;
+    if (sandbox->mark != NULL) mknod(sandbox->mark, S_IFREG | 0600, 0);
+}
+
+static void pause_all(void) {
+    for (int index = 0; index < count; index++) freeze_or_kill(&sandboxes[index]);
+    struct itimerspec never = at(0);
+    timer_settime(timer, 0, &never, NULL);
+    timerfd_settime(pause_timer, 0, &never, NULL);
+    is_armed = false;
 }
 
 // MARK: Requests
@@ -167,8 +237,7 @@ static void refuse(const char *operation) {
 }
 
 static void arm(long long nanoseconds) {
-    struct itimerspec due = {.it_value = {.tv_sec = nanoseconds / 1000000000,
-                                          .tv_nsec = nanoseconds % 1000000000}};
+    struct itimerspec due = at(nanoseconds);
     if (nanoseconds <= 0) {
         errno = EINVAL;
         return refuse("arm");
@@ -177,6 +246,52 @@ static void arm(long long nanoseconds) {
     if (timer_settime(timer, TIMER_ABSTIME, &due, NULL) != 0) return refuse("arm");
     is_armed = true;
     answer("armed");
+}
+
+static void arm_to_pause(long long nanoseconds) {
+    struct itimerspec end = at(nanoseconds), start = at(nanoseconds - PAUSE_LEAD);
+    if (nanoseconds <= now() + PAUSE_LEAD) {
+        pause_all();
+    } else if (timerfd_settime(pause_timer, TFD_TIMER_ABSTIME, &start, NULL) == 0 &&
+               timer_settime(timer, TIMER_ABSTIME, &end, NULL) == 0) {
+        pause_time = nanoseconds - PAUSE_LEAD;
+        is_armed = true;
+    } else {
+        return refuse("arm");
+    }
+    int frozen = 0;
+    for (int index = 0; index < count; index++) frozen += sandboxes[index].frozen_since != 0;
+    char text[32];
+    snprintf(text, sizeof text, "armed %d", frozen);
+    answer(text);
+}
+
+// Carries out one of the requests that only --pause has.
+static void control(const char *verb, pid_t init, const char *file) {
+    struct sandbox *sandbox = find(init);
+    if (sandbox == NULL || sandbox->is_killed) return answer("refused: no such namespace");
+    if (strcmp(verb, "mark") == 0) {
+        free(sandbox->mark);
+        sandbox->mark = strdup(file);
+        return sandbox->mark == NULL ? refuse("mark") : answer("noted");
+    }
+    if (strcmp(verb, "freezer") == 0) {
+        if (sandbox->freezer < 0) {
+            sandbox->freezer = open(file, O_WRONLY | O_CLOEXEC);
+            sandbox->is_unified = strcmp(basename(file), "cgroup.freeze") == 0;
+        }
+        return sandbox->freezer < 0 ? refuse("freezer") : answer("noted");
+    }
+    if (strcmp(verb, "pause") == 0) {
+        freeze_or_kill(sandbox);
+    } else if (strcmp(verb, "resume") == 0) {
+        if (is_armed && now() < pause_time && set_freezer(sandbox, false)) sandbox->frozen_since = 0;
+    } else if (strcmp(verb, "state") != 0) {
+        return answer("refused: unknown request");
+    }
+    char text[32];
+    snprintf(text, sizeof text, "frozen %lld", sandbox->frozen_since);
+    answer(sandbox->frozen_since == 0 ? "running" : text);
 }
 
 // Says which of the host's users or groups those of a namespace are.
@@ -212,7 +327,7 @@ static void open_sandbox(bool is_bound, bool has_users, uint32_t pids, unsigned 
         close(go[1]);
         return refuse("open: clone");
     }
-    sandboxes[count++] = (struct sandbox){.init = init, .monitor = -1};
+    sandboxes[count++] = (struct sandbox){.init = init, .monitor = -1, .freezer = -1};
     // Before it goes: from then on it can do nothing more than wait.
     char byte;
     bool is_going = read(go[1], &byte, 1) == 1 &&
@@ -231,26 +346,27 @@ static void open_sandbox(bool is_bound, bool has_users, uint32_t pids, unsigned 
 }
 
 static void watch(pid_t init, pid_t monitor) {
-    for (int index = 0; index < count; index++) {
-        if (sandboxes[index].init != init) continue;
-        int descriptor = (int)syscall(SYS_pidfd_open, monitor, 0);
-        if (descriptor < 0) return refuse("watch");
-        if (sandboxes[index].monitor >= 0) close(sandboxes[index].monitor);
-        sandboxes[index].monitor = descriptor;
-        return answer("watching");
-    }
-    answer("refused watch: no such namespace");
+    struct sandbox *sandbox = find(init);
+    if (sandbox == NULL) return answer("refused watch: no such namespace");
+    int descriptor = (int)syscall(SYS_pidfd_open, monitor, 0);
+    if (descriptor < 0) return refuse("watch");
+    if (sandbox->monitor >= 0) close(sandbox->monitor);
+    sandbox->monitor = descriptor;
+    answer("watching");
 }
 
 static void handle(char *text) {
     long long nanoseconds;
     int first, second = 0;
     unsigned pids = 0, user = NO_ID, group = NO_ID;
-    if (sscanf(text, "arm %lld", &nanoseconds) == 1) arm(nanoseconds);
+    char verb[16];
+    if (sscanf(text, "arm %lld", &nanoseconds) == 1) (pause_timer < 0 ? arm : arm_to_pause)(nanoseconds);
     else if (sscanf(text, "open %d %d %u %u %u", &first, &second, &pids, &user, &group) >= 1)
         open_sandbox(first != 0, second != 0, pids, user, group);
     else if (sscanf(text, "watch %d %d", &first, &second) == 2) watch(first, second);
     else if (strcmp(text, "ping") == 0) answer("alive");
+    else if (pause_timer >= 0 && sscanf(text, "%15s %d %n", verb, &first, &second) == 2)
+        control(verb, first, text + second);
     else answer("refused: unknown request");
 }
 
@@ -265,19 +381,21 @@ static void hang_up(void) {
 // MARK: The loop
 
 static void serve(void) {
-    static struct pollfd polled[SANDBOXES_MAX + 3];
+    static struct pollfd polled[SANDBOXES_MAX + 4];
     for (;;) {
         if (client < 0 && count == 0) return;
         int number = 0;
         polled[number++] = (struct pollfd){.fd = signals, .events = POLLIN};
         polled[number++] = (struct pollfd){.fd = listener, .events = POLLIN};
         polled[number++] = (struct pollfd){.fd = client, .events = POLLIN};
+        polled[number++] = (struct pollfd){.fd = pause_timer, .events = POLLIN};
         for (int index = 0; index < count; index++)
             polled[number++] = (struct pollfd){.fd = sandboxes[index].monitor, .events = POLLIN};
         if (poll(polled, (nfds_t)number, -1) < 0) continue;
+        if (polled[3].revents != 0) pause_all();
         // The monitors first: reaping moves the table's rows.
         for (int index = 0; index < count; index++)
-            if (polled[index + 3].revents != 0) {
+            if (polled[index + 4].revents != 0) {
                 kill(sandboxes[index].init, SIGKILL);
                 close(sandboxes[index].monitor);
                 sandboxes[index].monitor = -1;
@@ -288,7 +406,7 @@ static void serve(void) {
             reap();
         }
         if (polled[2].revents != 0) {
-            char text[256];
+            char text[PATH_MAX + 64];
             ssize_t length = recv(client, text, sizeof text - 1, MSG_DONTWAIT);
             if (length > 0) {
                 text[length] = 0;
@@ -393,21 +511,25 @@ static int prepare(const char *path) {
 }
 
 int main(int argc, char **argv) {
-    if (argc != 2) {
-        fprintf(stderr, "usage: magpie-guard SOCKET\n");
+    bool pauses = argc == 3 && strcmp(argv[1], "--pause") == 0;
+    if (argc != 2 && !pauses) {
+        fprintf(stderr, "usage: magpie-guard [--pause] SOCKET\n");
         return 125;
     }
-    int status = prepare(argv[1]);
+    char *path = argv[argc - 1];
+    if (pauses && (pause_timer = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)) < 0)
+        return fail("create", "the pause timer");
+    int status = prepare(path);
     if (status != 0) return status;
     // The daemon that asked for it connects first; without one there is nothing to guard.
     client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     serve();
-    unlink(argv[1]);
+    unlink(path);
     // The daemon, if it went before, could not remove the directory with the socket in it.
-    char *slash = strrchr(argv[1], '/');
-    if (slash != NULL && slash != argv[1]) {
+    char *slash = strrchr(path, '/');
+    if (slash != NULL && slash != path) {
         *slash = 0;
-        rmdir(argv[1]);
+        rmdir(path);
     }
     return 0;
 }

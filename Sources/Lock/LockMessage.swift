@@ -43,6 +43,10 @@ indirect enum LockMessage: Hashable, Sendable {
     case leaseLimited(SessionID, nonce: UInt64)
     /// From the leader: how long the lock's waits still last.
     case countdowns(LockCountdowns.Announcement)
+    /// From the leader: these nodes are absent. Earlier versions ignore this and the next one.
+    case absences([Absences.Count])
+    /// From the leader: no lease of an earlier generation is valid any more.
+    case recovered
     /// Of a later generation than the first; the content is of another kind than this.
     case ofGeneration(UInt32, LockMessage)
 }
@@ -122,6 +126,10 @@ extension LockMessage: WireCodable {
         case .countdowns(let announcement):
             writer.byte(18)
             writer.countdowns(announcement)
+        case .absences(let counts):
+            writer.byte(19)
+            writer.absences(counts)
+        case .recovered: writer.byte(20)
         case .ofGeneration(let generation, let message):
             writer.byte(LockMessage.generationKind)
             writer.varint(UInt64(generation))
@@ -196,6 +204,8 @@ extension LockMessage: WireCodable {
             return .limitLease(session, length: try reader.leaseLength(), nonce: nonce)
         case 17: return .leaseLimited(try SessionID(from: &reader), nonce: try reader.fixed64())
         case 18: return .countdowns(try reader.countdowns())
+        case 19: return .absences(try reader.absences())
+        case 20: return .recovered
         default: throw .malformed
         }
     }
@@ -245,6 +255,13 @@ extension ByteWriter {
         fixed64(nonce)
     }
 
+    fileprivate mutating func absences(_ counts: [Absences.Count]) {
+        list(counts) { writer, count in
+            count.node.encode(into: &writer)
+            writer.varint(UInt64(clamping: count.length.nanoseconds))
+        }
+    }
+
     fileprivate mutating func countdowns(_ announcement: LockCountdowns.Announcement) {
         optional(announcement.recoveryLeft) { $0.varint(UInt64(clamping: $1.nanoseconds)) }
         list(announcement.leases) { writer, lease in
@@ -267,6 +284,14 @@ extension ByteReader {
                 node: try NodeID(from: &reader), left: try reader.leaseLength())
         }
         return LockCountdowns.Announcement(recoveryLeft: recoveryLeft, leases: leases)
+    }
+
+    fileprivate mutating func absences() throws(CodecError) -> [Absences.Count] {
+        try list(max: Absences.countMax) { (reader) throws(CodecError) in
+            let (node, length) = (try NodeID(from: &reader), try reader.duration())
+            guard length <= Absences.lengthMax else { throw .outOfBounds }
+            return Absences.Count(node: node, length: length)
+        }
     }
 
     fileprivate mutating func voters() throws(CodecError) -> [NodeID] {

@@ -22,6 +22,8 @@ package enum LockMutation: String, MutationSwitch {
     case freesWaiting
     /// Declares a node gone whose session lives.
     case forgetsLiving
+    /// Drops a waiting claim although its node has opened a session since the leader decided so.
+    case dropsAfterReturn
     /// Lets any opening take the place of a node's session, without naming it.
     case opensUnnamed
 
@@ -44,6 +46,8 @@ package enum LockMutation: String, MutationSwitch {
     case freesAtOpening
     /// Takes whoever opens a session for the machine on which the node's claims were made.
     case freesForCopies
+    /// Drops a claim whose session a copy has replaced, without waiting for that session's lease.
+    case dropsForCopies
     /// Shuts voters out without choosing others first.
     case evictsSeated
     /// Renews a session while an opening in its place is under way.
@@ -96,6 +100,10 @@ package enum LockMutation: String, MutationSwitch {
     case heedsOldGenerations
     /// Grants at once in a new generation.
     case grantsWhileRecovering
+    /// Drops a waiting claim while leases of the lost generation may be valid.
+    case dropsWhileRecovering
+    /// Lets a paused claim of the lost generation resume while its leases may be valid.
+    case resumesWhileRecovering
     /// Enters a new generation while a majority of the old one is alive.
     case recoversWhileInTouch
 }

@@ -27,6 +27,9 @@ package struct LockNode: Sendable {
     var generations: GenerationGate
     var departure: VoterDeparture
     var countdowns: LockCountdowns
+    var absences: Absences
+    /// The latest generation of which a leader has said that its recovery is over.
+    var recoveredGeneration: UInt32 = 1
 
     /// The sender and channel of the message that is being handled.
     private(set) var incoming: (peer: NodeID, channel: Channel)?
@@ -69,6 +72,7 @@ package struct LockNode: Sendable {
         generations = GenerationGate(configuration: configuration)
         departure = VoterDeparture(retryInterval: configuration.requestTimeout)
         countdowns = LockCountdowns(requestTimeout: configuration.requestTimeout)
+        absences = Absences(requestTimeout: configuration.requestTimeout)
     }
 
     // MARK: Events
@@ -102,6 +106,8 @@ package struct LockNode: Sendable {
             submit(.close(task, token, outcome, birth: birth), at: now, emit: emit)
         case .forget(let node):
             submit(.forget(node), at: now, emit: emit)
+        case .drop(let claims):
+            drop(claims, at: now, emit: emit)
         case .amend(let change):
             submit(.amend(change), at: now, emit: emit)
         case .amendmentsKnown(let fingerprint):
@@ -155,6 +161,7 @@ package struct LockNode: Sendable {
         if let bootstrap = log.takeBootstrap() { raft(bootstrap, at: now, emit: emit) }
         tracker.checkLeader(of: log.engine, at: now)
         countdowns.expire(at: now)
+        absences.expire(at: now)
         if recovery.idleVoterCount > 0 { recovery.checkQuorum(view: view) }
         // An event that arrives late must not find a lease that is over.
         if let session, session.leaseUntil <= now, !trustsLateClock(event) {

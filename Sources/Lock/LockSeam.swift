@@ -24,6 +24,8 @@ package enum LockEvent: Sendable {
     case close(TaskID, FencingToken?, TaskOutcome, birth: BirthDot? = nil)
     /// Declare a node gone for good; refused while its session lives.
     case forget(NodeID)
+    /// As the leader, give up these claims of absent nodes; each one that goes is `dropped`.
+    case drop([ContainerID])
     /// Change who may speak in the cluster; answered by `amendmentAnswered`, once the lock does.
     case amend(Amendment.Change)
     /// The amendments that this node knows have this fingerprint.
@@ -81,6 +83,10 @@ package enum LockEffect: Sendable {
     case closed(TaskID, FencingToken?, TaskOutcome)
     /// A node's session has expired in the log, and these claims of it are void.
     case gone(NodeID, SessionID, tokens: [(TaskID, FencingToken)])
+    /// This node leads, and has found another absent node; see `LockNode.absence`.
+    case absenceBegan
+    /// This node leads, and a claim that it wanted to give up is void.
+    case dropped(ContainerID)
     /// The lock has declared the node gone, or refuses to, since its session lives.
     case forgotten(NodeID, isRefused: Bool)
     /// The lock has agreed on this change of the ring of keys, as this node's log says; said again
@@ -164,7 +170,7 @@ package struct AcquireRequest: Hashable, Sendable {
     package var restart: RestartPolicy
     /// How many attempts it has at most; `nil` for no limit but that of its policy.
     package var attemptsMax: UInt32?
-    /// What happens to its claim when the holder is cut off.
+    /// What happens to its claim when the holder is cut off; one that pauses waits.
     package var onPartition: PartitionPolicy
 
     /// Makes a request.
@@ -176,7 +182,7 @@ package struct AcquireRequest: Hashable, Sendable {
         self.birth = birth
         self.restart = restart
         self.attemptsMax = attemptsMax
-        self.onPartition = onPartition
+        self.onPartition = onPartition == .pause ? .wait : onPartition
     }
 
     /// Whether the task ends when the attempt with this count is lost.

@@ -116,4 +116,12 @@ package enum NodeMutation: String, MutationSwitch {
     case ignoresExitBeforeStop
     /// Reports that it is drained while it still holds claims.
     case drainsWithoutWaiting
+    /// Resumes a paused container under any lease, whether or not the session holds its claim.
+    case resumesUnclaimed
+    /// Takes a container for frozen while the runner may be about to thaw it.
+    case trustsThawingContainers
+    /// Gives a paused attempt up as soon as its node's session has expired.
+    case hasNoPatience
+    /// Takes a failure right after a pause for the program's own.
+    case blamesPausedTasks
 }

@@ -8,7 +8,7 @@ extension RaftEngine {
         grants = []
         refusals = []
         leading = RaftLeading(
-            roundBegan: now, quorumDeadline: now + configuration.electionTimeout,
+            roundBegan: now, quorumDeadline: now + patience,
             firstIndexOfTerm: log.lastIndex + 1)
         for peer in members.everyone where peer != id {
             leading?.progress[peer] = RaftLeading.Progress(nextIndex: log.lastIndex + 1)

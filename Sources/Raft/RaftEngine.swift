@@ -49,6 +49,8 @@ package struct RaftEngine: Sendable {
     var random: SeededGenerator
     var storage = RaftStorageQueue()
 
+    /// The last term in which this member saw an entry committed, or else the one that it began in.
+    private var workingTerm: UInt64
     var electionDeadline: Instant
     var heartbeatDeadline: Instant?
     /// Until then a live leader is believed in, and votes are refused (thesis §4.2.3).
@@ -92,6 +94,7 @@ package struct RaftEngine: Sendable {
         appliedIndex = restored.snapshot.index
         (members, membersIndex) = log.newestMembers
         random = SeededGenerator(seed: seed)
+        workingTerm = hardState.term
         electionDeadline = now
         resetElectionTimer(at: now)
     }
@@ -170,9 +173,19 @@ package struct RaftEngine: Sendable {
         emit(.send(RaftMessage(term: term, content), to: peer))
     }
 
+    /// The election timeout; it doubles with each term that has got nowhere.
+    ///
+    /// An election takes two writes to disk, one after the other, and slow disks would never finish one.
+    var patience: Duration {
+        let failures = min(max(term - workingTerm, 1) - 1, Self.doublingsMax)
+        return configuration.electionTimeout * (1 << Int(failures))
+    }
+
+    private static let doublingsMax: UInt64 = 3
+
     /// Waits for a leader from now on, or from the end of its rest on.
     mutating func resetElectionTimer(at now: Instant, after rest: Duration = .zero) {
-        let timeout = configuration.electionTimeout
+        let timeout = patience
         electionDeadline = now + rest + timeout + random.duration(upTo: timeout)
     }
 
@@ -191,6 +204,7 @@ package struct RaftEngine: Sendable {
     mutating func advanceCommit(to index: UInt64, emit: (RaftEffect) -> Void) {
         guard index > commitIndex else { return }
         commitIndex = min(index, log.lastIndex)
+        if log.term(at: commitIndex) == term { workingTerm = term }
         if let incoming = incomingSnapshot, incoming.index <= commitIndex { incomingSnapshot = nil }
         guard commitIndex > appliedIndex else { return }
         while appliedIndex < commitIndex, let entry = log.entry(at: appliedIndex + 1) {

@@ -21,7 +21,8 @@ package final class ContainerRunner: @unchecked Sendable {
     private let tell: AsyncStream<(ContainerID, ContainerEvent)>.Continuation
     private let table = ContainerTable()
     private let runtime: ContainerRuntime
-    private let guardian: Guard
+    private let guards: Guards
+    private let pauses: ContainerPauses
     private let watcher: ContainerWatcher
     private let maker: ContainerMaker
     private let exits: ContainerExits
@@ -61,7 +62,7 @@ package final class ContainerRunner: @unchecked Sendable {
         runtime = ContainerRuntime(
             configuration: configuration, processes: processes,
             sealed: SealedRuntime(configuration.runtime))
-        guardian = Guard(program: configuration.guardProgram, socket: "\(run)/guard.sock")
+        guards = Guards(configuration)
         self.images = if let images { images } else { try Self.openImages(in: data) }
         heldImages = ContainerImages(self.images)
         hostRoot = try HostRootfs(directory: "\(data)/host-rootfs")
@@ -83,6 +84,9 @@ package final class ContainerRunner: @unchecked Sendable {
         rotator = LogRotator(configuration, packer: packer, life: life)
         logs = ContainerLogs(configuration, rotator: rotator, packer: packer, life: life)
         sessions = ExecSessions(runtime: runtime) { life($0).isRunning }
+        pauses = ContainerPauses(
+            guardian: guards.pausing, runtime: runtime, table: table, sessions: sessions, tell: tell
+        )
         ports = TaskPorts(processes: processes)
         devices = DeviceClaims(runtime: runtime) { life($0).isOver }
         let tasks = TaskPool(configuration, cgroups: processes.cgroups)
@@ -92,12 +96,12 @@ package final class ContainerRunner: @unchecked Sendable {
         maker = ContainerMaker(
             planner: ContainerPlanner(
                 bundles: bundles, images: heldImages, hostRoot: hostRoot, devices: devices,
-                rootMapping: RootMapping(configuration, guardian: guardian)),
+                rootMapping: RootMapping(configuration, guardian: guards.killing)),
             work: work, resources: resources,
-            launcher: ContainerLauncher(bundles: bundles, runtime: runtime, guardian: guardian),
+            launcher: ContainerLauncher(bundles: bundles, runtime: runtime, guards: guards),
             watcher: watcher, janitor: janitor)
         exits = ContainerExits(
-            runtime: runtime, guardian: guardian, watch: watch, rotator: rotator, work: work,
+            runtime: runtime, guards: guards, watch: watch, rotator: rotator, work: work,
             tell: tell)
         watcher.start { [weak self] notice, id in
             switch notice {
@@ -138,6 +142,9 @@ package final class ContainerRunner: @unchecked Sendable {
     /// Whether memory, processors and processes of tasks can be limited here.
     package var limitsResources: Bool { runtime.processes.cgroups.isUsable }
 
+    /// Whether containers can be frozen here.
+    package var canPause: Bool { runtime.processes.cgroups.canFreeze }
+
     /// How the cache of unpacked trees is doing.
     package var unpackedUsage: UnpackedUsage { unpacked.usage }
 
@@ -164,30 +171,21 @@ package final class ContainerRunner: @unchecked Sendable {
         return try hostRoot.acquire(for: nil)
     }
 
-    /// Builds the root file system of tasks without an image; returns what its `/etc` lacks, if anything.
-    ///
-    /// Call it after `recover()`. A failure is reported by the first task that needs that root.
-    package func describeHostRoot() -> String? {
-        guard configuration.rootfs == nil, let root = try? prepareHostRoot(),
-            let lines = Files.text(root + HostRootfs.omissionsPath)?.split(separator: "\n"),
-            let first = lines.first
-        else { return nil }
-        return
-            "tasks without an image lack \(lines.count) of the settings in /etc, such as \(first); "
-            + "'client run cat \(HostRootfs.omissionsPath)' lists them"
-    }
-
-    /// Has all containers that hang on the node's lease end at this instant of CLOCK_BOOTTIME, even
-    /// when this process is gone or frozen by then; returns at once.
+    /// Has all containers that hang on the node's lease be dead or frozen by this instant of
+    /// CLOCK_BOOTTIME, even when this process is gone or frozen by then; returns at once.
     ///
     /// Without it no such container can be made.
-    package func arm(until deadline: Instant) { guardian.want(deadline) }
+    package func arm(until deadline: Instant) {
+        guards.killing.want(deadline)
+        guards.pausing.want(deadline)
+        pauses.findFrozen()
+    }
 
     /// Calls back once the guard has the deadline of the last `arm`, or if there is no guard.
     ///
     /// There is no call if the guard does not answer.
     package func confirmGuard(then answer: @escaping @Sendable () -> Void) {
-        guardian.arming.async { [self] in if guardian.confirm() { answer() } }
+        guards.confirm(then: answer)
     }
 
     /// Looks at every container of an earlier life; none is told about by `events` before.
@@ -213,7 +211,7 @@ package final class ContainerRunner: @unchecked Sendable {
         workers.forgetAll()
         tell.finish()
         logs.releaseReaders()
-        guardian.release()
+        guards.release()
         removeIfUnused()
     }
 
@@ -363,6 +361,9 @@ package final class ContainerRunner: @unchecked Sendable {
         case .perform(.stop(let own)): workers.stop(paths, chosen: own)
         case .perform(.noteEnd(let cause)): paths.note(cause)
         case .perform(.kill): runtime.processes.endProgramFirst(paths)
+        case .perform(.pause): pauses.pause(paths)
+        case .perform(.resume): pauses.resume(paths)
+        case .perform(.holdSessions): sessions.hold(of: id)
         case .perform(.remove): remove(paths)
         case .perform(.removeLayer): work.emptyLayer(paths)
         case .perform(.removeLog):
@@ -411,13 +412,14 @@ package final class ContainerRunner: @unchecked Sendable {
             if let failure = try runtime.start(paths) {
                 runtime.destroy(paths)
                 // One whose guard died has not failed by its own doing: it may be made elsewhere.
-                let isUnguarded = guardian.hasLost(table.life(of: id).made?.guardLife)
+                let isUnguarded = guards.haveKilled(paths, table.life(of: id).made?.guardLife)
                 return end(paths, isUnguarded ? .guardDied : .failed(failure))
             }
         } catch {
             runtime.destroy(paths)
             return end(paths, .failed(ContainerFailure("\(error)")))
         }
+        pauses.begin(paths)
         checkpoints.begin(paths)
         workers.begin(paths)
         tell.yield((id, .started))
@@ -427,11 +429,12 @@ package final class ContainerRunner: @unchecked Sendable {
 
     private func adopt(_ paths: ContainerPaths) -> AdoptedContainer {
         let id = paths.id
-        let recovery = ContainerRecovery(runtime: runtime, guardian: guardian, rotator: rotator)
+        let recovery = ContainerRecovery(runtime: runtime, guards: guards, rotator: rotator)
         var (found, event, monitor) = recovery.find(paths)
         _ = table.queue(of: id)
         handle(event, id)
         if let monitor {
+            if found.state == .started { pauses.begin(paths) }
             resources.adopt(paths)
             rotator.reserve(id)
             hostRoot.adopt(id)
@@ -442,7 +445,7 @@ package final class ContainerRunner: @unchecked Sendable {
             // It may have ended between the look at the exit file and the watch.
             if Files.exists(paths.exitFile) { enqueue(.exitFileAppeared, id) }
         }
-        found.endCause = paths.endCause
+        (found.endCause, found.resumed) = (paths.endCause, Files.written(paths.thawMark))
         found.devices = devices.adopt(paths)
         return found
     }

@@ -192,6 +192,16 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
                 client run --priority -5 --preemptible true
                 """#),
         OptionSample(
+            testDescription: "a patience",
+            request: #"{"command":["true"],"patience_seconds":90}"#,
+            wire: "KwEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHcgEBcwaAiKyjzwI=",
+            shown: #"""
+                {"command":["true"],"cpus":0.1,"grace_seconds":10,"memory":67108864,\#
+                "network":"none","on_partition":"pause","patience_seconds":90,"pids":4096,\#
+                "restart":"on-node-loss","unnamed_limits":["cpus","memory","pids"]}
+                """#,
+            line: "client run --patience 90s true"),
+        OptionSample(
             testDescription: "several nodes",
             request: #"""
                 {"command":["true"],"nodes":4,"launcher":true}

@@ -58,6 +58,10 @@ import Testing
         for (key, expected) in try #require(released as? [String: [String: Any]]) {
             var schema = try #require(served[key], "\(key)")
             #expect(schema.removeValue(forKey: "description") is String, "\(key)")
+            // This choice is newer than the recording.
+            if key == "on_partition" {
+                schema["enum"] = (schema["enum"] as? [Any])?.filter { $0 as? String != "pause" }
+            }
             #expect(
                 try JSONSerialization.data(withJSONObject: schema, options: .sortedKeys)
                     == JSONSerialization.data(withJSONObject: expected, options: .sortedKeys),

@@ -53,7 +53,10 @@ import Testing
         task.checkpoint?.cause = "c"
         task.checkpoint?.message = "m"
         (task.ranks, task.headTask) = ([], "h")
+        task.pause = PauseView(node: "n", since: "t", until: "t", startsOver: true)
+        task.patienceSeconds = 1
         #expect(try keys(task) == schema("Task"))
+        #expect(try keys(task.pause) == schema("Pause"))
         #expect(try keys(task.checkpoint) == schema("Checkpoint"))
         #expect(try keys(task.checkpointWarning) == schema("CheckpointWarning"))
         #expect(try keys(task.checkpointRemark) == schema("CheckpointRemark"))

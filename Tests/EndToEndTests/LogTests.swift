@@ -85,7 +85,8 @@ struct LogTests {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             // It never ends, so its log is not stored, and the copies are all that is left.
             let id = try await submit(
-                "echo first; echo bad >&2; echo last; exec sleep 600", ["--restart", "never"],
+                "echo first; echo bad >&2; echo last; exec sleep 600",
+                ["--restart", "never", "--patience", "3s"],
                 to: cluster.nodes[0])
             try await eventually("the task runs") {
                 try await cluster.tasks(seenBy: cluster.nodes[0]).first?.state == "running"

@@ -55,10 +55,11 @@ struct WaitReasonTests {
                     .script
                         + """
 
-                        await sh -c 'client status busy | grep "lease expired"'
+                        await sh -c 'client status busy | grep "paused since"'
                         await sh -c '\(recover) >recovered'
                         grep 'no task starts for [0-9]* s' recovered
-                        await sh -c 'client status busy | grep -w running'
+                        await client exec busy true
+                        client list --name busy -o json | jq -e '.[0].attempt == 1'
                         """)
         }
     }

@@ -11,14 +11,16 @@ extension RuleSchedules {
     ///
     /// The fifth machine holds the task, and has renewed its lease after the last voter lost its
     /// own. Nobody can ask it before.
-    private func recoverOnLastVoter(in bench: LockBench) -> Int {
+    func recoverOnLastVoter(in bench: LockBench, knowing known: LockRecovery = LockRecovery())
+        -> Int
+    {
         let voters = (bench.machines[leader(of: bench)]?.node?.voters ?? []).map(LockBench.number)
         let last = voters.first { $0 != leader(of: bench) } ?? 0
         bench.isolate(last)
         bench.run(for: .seconds(3))
         for voter in voters where voter != last { bench.crash(voter) }
         _ = bench.run(atMost: .seconds(6)) { bench.machines[last]?.node?.session == nil }
-        bench.step(last, .recover(LockRecovery()))
+        bench.step(last, .recover(known))
         bench.heal()
         return last
     }

@@ -52,6 +52,10 @@ struct RuleSchedules {
         case .settlesWhileRecovering: threeVotersWhileRecovering()
         case .heedsOldGenerations: messageOfALostGeneration()
         case .grantsWhileRecovering: claimRightAfterRecovery()
+        case .dropsAfterReturn: lateDrop()
+        case .dropsForCopies: dropBesideACopy()
+        case .dropsWhileRecovering: dropRightAfterRecovery()
+        case .resumesWhileRecovering: recoveryOnAStaleTable()
         case .recoversWhileInTouch: recoveryBesideAMajority()
         }
     }

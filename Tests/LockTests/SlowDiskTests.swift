@@ -25,4 +25,20 @@ import Testing
         #expect(bench.record.lapses == 0)
         #expect(bench.record.violations.isEmpty)
     }
+
+    @Test(arguments: 1...5 as ClosedRange<UInt64>)
+    func `voters whose syncs take a second elect a new leader`(seed: UInt64) throws {
+        let bench = LockBench(seed: seed, configuration: LockConfiguration(profile: .lan))
+        bench.found(3, settle: .seconds(20))
+        let leader = try #require(bench.machines.values.first { $0.node?.isLeader == true })
+        bench.syncTime = .seconds(1)
+        bench.crash(leader.number)
+        let other = leader.number % 3 + 1
+        for _ in 0..<60 where bench.record.grants == 0 {
+            bench.acquire(other, [1])
+            bench.run(for: .seconds(1))
+        }
+        #expect(bench.record.grants == 1)
+        #expect(bench.record.violations.isEmpty)
+    }
 }

@@ -83,7 +83,7 @@ import Testing
             for index in 0..<3 { $0.drain(index) }
             $0.run(for: .seconds(5))
         },
-        Row(testDescription: "a full disk", codes: "disk_failing!") {
+        Row(testDescription: "a full disk", codes: "disk_failing!", margin: 0) {
             $0.tell(0, .pressure(MachinePressure(memoryAvailableBytes: 1 << 30, isDiskFull: true)))
             $0.tell(0, .housekeeping)
         },

@@ -61,8 +61,8 @@ struct GuardTests {
     @Test func `a container can be made as soon as the lease is known`() async throws {
         try await RunnerBench.run { bench in
             // The guard hears of it only later.
-            bench.part(Guard.self).arming.suspend()
-            defer { bench.part(Guard.self).arming.resume() }
+            bench.guards.killing.arming.suspend()
+            defer { bench.guards.killing.arming.resume() }
             let end = try await bench.finish(bench.newID(), TaskSpec(command: ["true"]))
             #expect(end == .exited(ExitStatus(code: 0)))
         }
@@ -113,7 +113,7 @@ struct GuardTests {
             let id = bench.newID()
             try await bench.start(id, TaskSpec(command: ["sleep", "1000"]))
             bench.arm(for: .seconds(2))
-            bench.part(Guard.self).arming.sync {}
+            bench.guards.killing.arming.sync {}
             kill(try #require(bench.guardProcess), signal)
             #expect(try await bench.end(of: id).isVanished)
             // Another guard takes its place.
@@ -180,7 +180,7 @@ struct GuardTests {
         try #require(send(other, ping, ping.count, Int32(MSG_NOSIGNAL)) == ping.count)
         try #require(recv(other, &answer, answer.count, 0) > 0)
         bench.arm(for: .seconds(60))
-        bench.part(Guard.self).arming.sync {}
+        bench.guards.killing.arming.sync {}
     }
 
     @Test func `a guard that did not answer once is armed on`() async throws {
@@ -225,11 +225,11 @@ struct GuardTests {
             let runner = bench.runner
             runner.shutdown()
             // As when a container ends, or is to be made, while the daemon does.
-            #expect(bench.part(Guard.self).current == nil)
+            #expect(bench.guards.killing.current == nil)
             #expect(throws: RunnerError.self) {
-                try bench.part(Guard.self).open(isLeaseBound: false)
+                try bench.guards.killing.open(isLeaseBound: false)
             }
-            bench.part(Guard.self).arm()
+            bench.guards.killing.arm()
             kill(program, SIGKILL)
             try await eventually("the guard ends") { !RunnerBench.isRunning(guardian) }
             try bench.restart()

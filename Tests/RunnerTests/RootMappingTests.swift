@@ -101,7 +101,7 @@ struct RootMappingTests {
             $0.rootfs = "/proc"
         } _: { bench in
             let (id, spec) = (bench.newID(), Self.spec("true"))
-            let mapping = RootMapping(bench.runner.configuration, guardian: bench.part(Guard.self))
+            let mapping = RootMapping(bench.runner.configuration, guardian: bench.guards.killing)
             var notes: [String] = []
             let applied = try mapping.apply(to: spec, bench.paths(id), &notes)
             #expect(applied == spec)

@@ -10,6 +10,7 @@ extension RunnerBench {
         preconditionFailure("the runner has no \(type)")
     }
 
+    var guards: Guards { part(Guards.self) }
     var table: ContainerTable { part(ContainerTable.self) }
     var runtime: ContainerRuntime { part(ContainerRuntime.self) }
     var resources: ContainerResources { part(ContainerResources.self) }

@@ -115,8 +115,10 @@ final class RunnerBench: @unchecked Sendable {
     static let hasGroups = RootlessUser.current == nil
 
     /// The guard that listens on this runner's socket, if one does.
-    var guardProcess: pid_t? {
-        let socket = Array("\(runner.configuration.runDirectory)/guard.sock".utf8)
+    var guardProcess: pid_t? { guardProcess(on: "guard.sock") }
+
+    func guardProcess(on name: String) -> pid_t? {
+        let socket = Array("\(runner.configuration.runDirectory)/\(name)".utf8)
         return Files.names(in: "/proc").compactMap { pid_t($0) }.first { process in
             let words = Files.read("/proc/\(process)/cmdline")?.split(separator: 0) ?? []
             // Not the first processes of namespaces, which are copies of the guard.
@@ -177,6 +179,16 @@ final class RunnerBench: @unchecked Sendable {
         return nil
     }
 
+    /// What was told of a container's pauses since the last call.
+    func takePauseNews(of id: ContainerID) -> [PauseNews] {
+        lock.withLock {
+            defer { seen[id]?.removeAll { if case .pause = $0 { true } else { false } } }
+            return seen[id, default: []].compactMap {
+                if case .pause(let news) = $0 { news } else { nil }
+            }
+        }
+    }
+
     /// What was to be noted about a container.
     func notes(of id: ContainerID) -> [String] {
         lock.withLock { seen[id] ?? [] }.compactMap {
@@ -222,7 +234,7 @@ extension ContainerEvent {
 
     var isEnd: Bool {
         switch self {
-        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop: false
+        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop, .pause: false
         case .exited, .failed, .vanished, .declined: true
         }
     }

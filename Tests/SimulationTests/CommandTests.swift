@@ -54,7 +54,9 @@ import Testing
     /// In 256 a member that has resumed from a checkpoint keeps its row.
     @Test(arguments: ["1861", "1203", "126", "256"])
     func `a seed that has shown a fault is clean`(seed: String) async throws {
-        let options = ["--nodes", "3-5", "--tasks", "40", "--faults", "all", "--ranks"]
+        let options = [
+            "--nodes", "3-5", "--tasks", "40", "--faults", "all", "--ranks", "--unpaused",
+        ]
         #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
     }
 
@@ -65,7 +67,7 @@ import Testing
     /// In 641230535 a full disk keeps a collected record until the next start.
     @Test(arguments: ["812300011", "930120057", "930120177", "641230535"])
     func `a larger seed that has shown a fault is clean`(seed: String) async throws {
-        let options = ["--nodes", "5", "--tasks", "200", "--faults", "all"]
+        let options = ["--nodes", "5", "--tasks", "200", "--faults", "all", "--unpaused"]
         #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
     }
 
@@ -73,7 +75,7 @@ import Testing
         let options = [
             "--nodes", "4", "--tasks", "25", "--faults", "crash,drift", "--span", "20",
             "--long-tasks", "0.25", "--profile", "lan", "--signatures", "ed25519", "--mutation",
-            "repeatsToken", "--unguarded", "--untimed", "--ranks",
+            "repeatsToken", "--unguarded", "--untimed", "--unpaused", "--ranks",
         ]
         let help = try await simulate(["run", "--help"]).output
         let isOfWord = { (letter: Character) in letter.isLetter || letter == "-" }

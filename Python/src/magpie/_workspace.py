@@ -80,7 +80,10 @@ class Workspace:
         """Writes a standing worker's inputs. Its port must follow the arguments."""
         inputs.mkdir()
         (inputs / "secret").write_bytes(pickle.dumps(secret))
-        options = {"at": None} if self._has_started else {}
+        # A worker holds no work worth waiting for: its calls go to another one.
+        options: dict[str, Option] = {"on_partition": "rerun"}
+        if self._has_started:
+            options["at"] = None
         outputs = [f"{CALLS}/{RESULTS}", f"{CALLS}/{BATCHES}"]
         return [*self._arguments(inputs, name, objects, outputs, options), "serve"]
 

@@ -30,7 +30,8 @@ _ENFORCED = ("cpus", "memory", "pids", "disk", "image")
 _RESERVED = ("array", "chunk", "detach", "each_line", "id_file", "max_parallel", "stdin", "tty")
 # Options that mean one call, or that need an attached task or an array.
 _PER_CALL = (
-    *("checkpoint", "timeout", "restart", "max_attempts", "on_partition", "stop_signal"),
+    *("checkpoint", "timeout", "restart", "max_attempts", "on_partition", "patience"),
+    "stop_signal",
     *("delete", "publish", "dry_run", "after_member", "keep_order", "max_failures", "tag"),
 )
 

@@ -147,6 +147,7 @@ enum Description {
         case .exitedBeforeStop: "exited before its stop"
         case .killed(let cause): "killed: \(cause)"
         case .stopped(let time): "stopped at \(time)"
+        case .pause(let news): "\(news)"
         case .vanished: "vanished"
         case .declined: "declined"
         }

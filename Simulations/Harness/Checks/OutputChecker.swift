@@ -115,9 +115,9 @@ package struct OutputChecker: Sendable {
             || outputs.trees.isEmpty && (attempt.answers.isEmpty || attempt.wasLate)
     }
 
-    /// Only a canceled task shows other outputs than its close, and only what an attempt has stored.
+    /// Only a canceled or lost task shows other outputs than its close, and only what an attempt has stored.
     private func problem(withOutputsFromRowIn status: TaskStatus) -> String? {
-        guard status.state == .canceled || status.isCanceledMember else {
+        guard status.state == .canceled || status.state == .lost || status.isCanceledMember else {
             return "its outputs are not those of its close"
         }
         let shown = status.outputs

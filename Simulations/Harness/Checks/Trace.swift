@@ -141,6 +141,9 @@ package struct Trace {
         case .noted: 26
         case .killed: 20
         case .exitedBeforeStop: 30
+        case .pause(.frozen(let since)): UInt64(bitPattern: since.nanoseconds) << 8 | 101
+        case .pause(.resumed): 102
+        case .pause(.refused): 103
         case .used(let usage): usage.cpuMicroseconds << 8 | 27
         case .stopped(let time): UInt64(bitPattern: time.milliseconds) << 8 | 28
         }
@@ -157,6 +160,9 @@ package struct Trace {
         case .removeLog: 36
         case .removeLayer: 38
         case .noteEnd: 39
+        case .pause: 104
+        case .resume: 105
+        case .holdSessions: 106
         }
     }
 
@@ -224,6 +230,7 @@ package struct Trace {
         case .claimsRequested(let count): UInt64(count) << 8 | 54
         case .claimGranted(let id, let token): id.value.low ^ token.index << 8 ^ 55
         case .claimDenied(let id): id.value.low ^ 56
+        case .claimDropped(let id): id.task.value.low ^ id.token.index << 8 ^ 107
         case .preempted(let stop): stop.victim.task.value.low ^ stop.task.value.low << 8 ^ 63
         case .leaseLapsed(let session): session.value ^ 57
         case .leaseExtended(let session, let until):

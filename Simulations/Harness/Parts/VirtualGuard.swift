@@ -48,6 +48,9 @@ package struct VirtualGuard: Hashable, Sendable {
     /// Whether the timer has come.
     package func isDue(local: Instant) -> Bool { deadline.map { $0 <= local } ?? false }
 
+    /// It has frozen its containers, and stops its timer.
+    package mutating func disarm() { deadline = nil }
+
     /// The process ends.
     package mutating func die() {
         deadline = nil

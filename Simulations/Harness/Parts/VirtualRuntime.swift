@@ -45,8 +45,8 @@ package struct VirtualRuntime: Sendable {
         package var phase: Phase
         /// What its program does.
         package let behaviour: Behaviour
-        /// Whether it must end with the node's lease.
-        package let isLeaseBound: Bool
+        /// What must become of it when the node's lease ends.
+        package let onPartition: PartitionPolicy
         /// The named resources that its task asked for.
         package let counts: ResourceCounts
         /// The devices that it was created with.
@@ -57,6 +57,12 @@ package struct VirtualRuntime: Sendable {
         package fileprivate(set) var hasExitedBeforeStop = false
         /// Whether what its program wrote is still there.
         package fileprivate(set) var hasLayer = true
+        /// Since when it is frozen, in virtual time.
+        package fileprivate(set) var frozenSince: Int64?
+        /// The `pause` or `resume` that is on its way to the guard.
+        fileprivate var control: ContainerCommand?
+        /// What its program would have done meanwhile.
+        fileprivate var heldSteps: [Step] = []
         fileprivate var commands: [ContainerCommand] = []
         fileprivate var isBusy = true
         fileprivate var generation: UInt64
@@ -111,7 +117,7 @@ package struct VirtualRuntime: Sendable {
             lastGeneration += 1
             containers[id] = Container(
                 phase: .creating, behaviour: Behaviour(of: spec),
-                isLeaseBound: spec.onPartition == .rerun, counts: spec.resources.counts,
+                onPartition: spec.onPartition, counts: spec.resources.counts,
                 devices: devices, generation: lastGeneration)
             return [step(id, refusal ?? .created, draw(latency.create))]
         case .kill:
@@ -119,7 +125,8 @@ package struct VirtualRuntime: Sendable {
             return [
                 Step(id: id, event: .failed(nothing), generation: 0, delay: draw(latency.kill))
             ]
-        case .start, .signal, .stop, .noteEnd, .remove, .removeLayer, .removeLog:
+        case .start, .signal, .stop, .noteEnd, .remove, .removeLayer, .removeLog, .pause, .resume,
+            .holdSessions:
             return []
         }
     }
@@ -154,6 +161,10 @@ package struct VirtualRuntime: Sendable {
         case (.stop(let signal), .running) where !container.behaviour.ignoresSignals:
             let code = container.behaviour.handlesStop ? 0 : 128 + (signal ?? 15)
             return [step(id, .exited(ExitStatus(code: code)), draw(latency.kill))]
+        case (.pause, .running), (.resume, .running):
+            containers[id]?.control = command
+            containers[id]?.isBusy = true
+            return [step(id, .pause(.refused), draw(latency.start))]
         case (.kill, .running):
             containers[id]?.isBusy = true
             return [step(id, .exited(ExitStatus(code: 137)), draw(latency.kill))]
@@ -189,6 +200,10 @@ package struct VirtualRuntime: Sendable {
             return Outcome(event: step.generation == 0 ? step.event : nil)
         }
         guard container.generation == step.generation else { return Outcome() }
+        if container.frozenSince != nil, case .exited(let exit) = step.event, exit.code != 137 {
+            containers[step.id]?.heldSteps.append(step)
+            return Outcome()
+        }
         var outcome = Outcome(event: step.event)
         switch (step.event, container.phase) {
         case (.created, .creating):
@@ -205,6 +220,7 @@ package struct VirtualRuntime: Sendable {
             (.vanished, .creating), (.vanished, .created), (.vanished, .starting),
             (.vanished, .running), (.declined, .creating):
             containers[step.id]?.phase = .ended(step.event)
+            containers[step.id]?.control = nil
         default:
             return Outcome()
         }
@@ -257,16 +273,48 @@ package struct VirtualRuntime: Sendable {
         return Step(id: id, event: event, generation: container.generation, delay: 0)
     }
 
+    // MARK: Pauses
+
+    /// The `pause` or `resume` that a step stands for reaches the guard; `nil` if it was overtaken.
+    package mutating func takeControl(_ step: Step) -> ContainerCommand? {
+        guard containers[step.id]?.generation == step.generation else { return nil }
+        return containers[step.id]?.control.take()
+    }
+
+    /// The guard has answered that; returns the steps of the commands behind it.
+    package mutating func endControl(of id: ContainerID) -> [Step] {
+        containers[id]?.isBusy = false
+        return drain(id)
+    }
+
+    /// A running program stands still from now on.
+    package mutating func freeze(_ id: ContainerID, at now: Int64) {
+        containers[id]?.frozenSince = now
+    }
+
+    /// It goes on; its clock has not stood still.
+    package mutating func thaw(_ id: ContainerID) -> [Step] {
+        let held = containers[id]?.heldSteps ?? []
+        containers[id]?.frozenSince = nil
+        containers[id]?.heldSteps = []
+        return held.map { Step(id: id, event: $0.event, generation: $0.generation, delay: 1_000) }
+    }
+
     // MARK: Crashes
 
-    /// The guard dies: the kernel ends everything that hangs on it, within milliseconds.
+    /// A guard dies: the kernel ends everything that hangs on it, within milliseconds.
+    ///
+    /// The guard that pauses also kills what has not started, and then `sparesRunning`.
     ///
     /// - Returns: What happens next by itself.
-    package mutating func guardDied() -> [Step] {
+    package mutating func guardDied(
+        of policy: PartitionPolicy = .rerun, sparesRunning: Bool = false
+    ) -> [Step] {
         var steps: [Step] = []
-        for id in ids where containers[id]?.isLeaseBound == true {
+        for id in ids where containers[id]?.onPartition == policy {
             switch containers[id]?.phase {
-            case .creating, .created, .starting, .running: break
+            case .running where sparesRunning: continue
+            case .creating, .created, .starting, .running: containers[id]?.control = nil
             case .ended, nil: continue
             }
             // Whatever was under way comes to nothing.
@@ -283,6 +331,7 @@ package struct VirtualRuntime: Sendable {
     package mutating func daemonCrashed() {
         for id in ids {
             containers[id]?.commands = []
+            if containers[id]?.control.take() != nil { containers[id]?.isBusy = false }
             // The runtime may go on starting it; the next daemon does not wait for that.
             if containers[id]?.phase == .starting { containers[id]?.isBusy = false }
             guard containers[id]?.phase == .creating else { continue }

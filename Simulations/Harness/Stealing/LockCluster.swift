@@ -229,7 +229,8 @@ struct LockCluster {
                 by: PublicKey(bytes: seats[Int(signer)].secret))
             if isGood { handle(.floorChecked(floor), by: number) }
         case .leaseShortened(let limit, _): handle(.guardConfirmed(limit), by: number)
-        case .sessionLapsed, .gone, .logBehind, .logUnreadable, .generationBegan, .otherLock:
+        case .sessionLapsed, .gone, .logBehind, .logUnreadable, .generationBegan, .otherLock,
+            .absenceBegan, .dropped:
             problem = problem ?? "the lock of node \(number + 1) emitted an unexpected \(effect)"
         case .sessionOpened, .leaseExtended, .released, .votersChanged, .leaderChanged,
             .claimsElsewhere, .forgotten, .amended, .amendmentAnswered, .showAmendments,

@@ -62,6 +62,8 @@ package struct Counts: Sendable {
     package var sharing: [SharingActivity: Int] = [:]
     /// What happened to tasks on several nodes, by kind.
     package var ranks: [RankActivity: Int] = [:]
+    /// What happened to tasks that pause, by kind.
+    package var pauses: [PauseActivity: Int] = [:]
     /// What has happened with starts of parents, single members and excluded nodes.
     package var members: Set<MemberActivity> = []
     /// What happened with clocks, start times and schedules, by kind.

@@ -47,6 +47,9 @@ final class Machine {
     var guardian = VirtualGuard()
     /// When the guard's timer is looked at next, or 0.
     var guardWatchedUntil: Int64 = 0
+    /// The guard of the containers that pause, and when it is looked at next.
+    var pauser = VirtualGuard()
+    var pauserWatchedUntil: Int64 = 0
     /// How long syncs take at least; raised while the disk is slow.
     var syncMin: Duration = .microseconds(80)
     var syncMax: Duration = .microseconds(500)

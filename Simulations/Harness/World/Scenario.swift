@@ -87,6 +87,8 @@ package struct Scenario: Sendable {
     package var preemptionChance = 0.0
     /// How likely it is that some tasks run on several nodes, 0…1.
     package var rankChance = 0.0
+    /// How likely it is that many tasks pause in an outage, 0…1.
+    package var pauseChance = 0.0
     /// How likely it is that tasks wait for starts or single members, or exclude nodes, 0…1.
     package var memberChance = 0.0
     /// Whether some programs leave processes behind, and some outputs have marks.

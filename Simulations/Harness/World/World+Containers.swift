@@ -14,6 +14,7 @@ extension World {
         if machine.pausedUntil > now {
             return queue.insert(.step(machine.index, step), at: machine.pausedUntil)
         }
+        if case .pause = step.event { return control(step, on: machine) }
         let wasRunning = machine.runtime[step.id]?.phase == .running
         let outcome = machine.runtime.advance(step)
         if !wasRunning, machine.runtime[step.id]?.phase == .running {
@@ -36,6 +37,7 @@ extension World {
     func perform(_ command: ContainerCommand, on id: ContainerID, of machine: Machine) {
         var refusal: ContainerEvent?
         if case .start = command { checkStart(of: id, on: machine) }
+        if case .noteEnd(.forfeited) = command { checkForfeit(of: id, on: machine) }
         if case .noteEnd(.drained) = command { checkMove(of: id, on: machine) }
         if case .noteEnd(let cause) = command, cause != .forfeited, scenario.hasLeftovers,
             ranks.containers[id] == nil, id.token.index % 2 == 0,
@@ -48,7 +50,11 @@ extension World {
         }
         if case .create(let spec, _) = command {
             if lacksMemory(for: spec, on: machine) { refusal = .declined("memory is in use") }
-            if spec.onPartition == .rerun, !isGuarded(machine) { refusal = .vanished("no guard") }
+            if spec.onPartition == .rerun && !isGuarded(machine)
+                || spec.onPartition == .pause && !isPauserReady(on: machine)
+            {
+                refusal = .vanished("no guard")
+            }
         }
         followFolder(command, on: id, of: machine)
         let steps = machine.runtime.perform(command, on: id, refusal: refusal)
@@ -111,6 +117,7 @@ extension World {
 
     private func liveBegan(_ id: ContainerID, on machine: Machine) {
         counts.starts += 1
+        checkUndropped(id, on: machine)
         trace.note("\(machine.name) \(id) runs", at: now)
         if isStudy, let work = machine.runtime[id]?.behaviour.runTime {
             log.began(id, on: machine.index, work: work, at: now)

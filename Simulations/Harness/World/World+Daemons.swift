@@ -55,6 +55,7 @@ extension World {
             capacity: scenario.capacity(of: machine.index))
         devices.equip(&configuration)
         sharing.equip(&configuration)
+        configuration.canPause = pauses.hasFreezer(machine)
         configuration.allowsHostNetwork = ranks.isOn || scenario.allowsHostNetwork
         machine.offer = (configuration.capacity.counts, configuration.devices)
         configuration.architecture = software.architecture(of: machine.index)
@@ -118,6 +119,7 @@ extension World {
         if spec.notBefore != nil || spec.scheduleRole != nil || spec.software != nil {
             return isRollingUpgrade
         }
+        if spec.onPartition == .pause { return isRollingUpgrade }
         if spec.checkpoint != nil || spec.isPreemptible || spec.ranks != nil {
             return isRollingUpgrade
         }
@@ -191,7 +193,7 @@ extension World {
         crash(machine)
         for id in machine.runtime.machineCrashed() { liveEnded(id, nil, on: machine) }
         machine.boots += 1
-        machine.guardian = VirtualGuard()
+        (machine.guardian, machine.pauser) = (VirtualGuard(), VirtualGuard())
         machine.clock.offset = 1_000_000_000_000 + Int64(random.crashes.next() >> 30) - now
     }
 

@@ -8,11 +8,14 @@ extension World {
         if isSlowToShorten(machine), deadline < machine.guardian.deadline ?? deadline { return }
         machine.guardian.arm(until: deadline, at: now)
         watchGuard(of: machine)
+        if pauses.isOn { armPauser(of: machine, until: deadline) }
     }
 
     /// A guard that has its deadline says so.
     func confirmGuard(of machine: Machine, with answer: NodeEvent) {
-        guard machine.guardian.frozenUntil <= now, !isSlowToShorten(machine) else { return }
+        guard machine.guardian.frozenUntil <= now, machine.pauser.frozenUntil <= now,
+            !isSlowToShorten(machine)
+        else { return }
         queue.insert(.tell(machine.index, life: machine.life, answer), at: now + 1_000_000)
     }
 
@@ -58,14 +61,19 @@ extension World {
         schedule(machine.runtime.guardDied(), on: machine)
     }
 
+    /// Whether an incident of the guard also befalls the one that pauses, as half of them do.
+    var hitsPauser: Bool { pauses.isOn && now % 2 == 0 }
+
     /// A guard stands still; its timer does not.
     func freezeGuard(of machine: Machine, until end: Int64) {
         machine.guardian.freeze(until: end)
+        if hitsPauser { machine.pauser.freeze(until: end) }
         queue.insert(.relief(.thawGuard(machine.index)), at: end)
     }
 
     /// A guard that has not been killed meanwhile reads what it was sent.
     func thawGuard(of machine: Machine) {
+        thawPauser(of: machine)
         guard machine.guardian.frozenUntil <= now else { return }
         machine.guardian.thaw()
         watchGuard(of: machine)

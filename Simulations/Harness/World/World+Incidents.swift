@@ -33,6 +33,8 @@ extension World {
             * logarithm(1 - random.incidents.fraction())
         queue.insert(.incident, at: max(calmUntil, now + max(1_000_000, Int64(pause * 1e9))))
         guard calmUntil <= now, !isQuorumLost else { return }
+        if pauses.isOn, faults.has(.partition) || faults.has(.oneway) { causeOutage() }
+        if pauses.skipsIncident() { return }
         let kinds = faults.kinds.filter { World.weights[$0] != nil }
         let total = kinds.reduce(0) { $0 + (World.weights[$1] ?? 0) }
         guard total > 0 else { return }
@@ -66,7 +68,10 @@ extension World {
         case .pause: freeze(machine, wholly: true)
         case .slowdisk, .fulldisk: troubleDisk(of: machine, isFull: kind == .fulldisk)
         case .vanish: vanishOne(on: machine)
-        case .guardkill: if machine.pausedUntil <= now { killGuard(of: machine) }
+        case .guardkill where machine.pausedUntil <= now:
+            killGuard(of: machine)
+            if hitsPauser { killPauser(of: machine) }
+        case .guardkill: break
         case .guardfreeze:
             freezeGuard(of: machine, until: now + span(.milliseconds(20), .seconds(12)))
         case .wipe: happens = wipe(machine)
@@ -223,11 +228,21 @@ extension World {
     private func resume(_ machine: Machine) {
         // A machine that was replaced meanwhile has been running for long.
         guard machine.pausedUntil == now else { return }
-        let isOver = machine.guardian.isDue(local: machine.clock.local(at: now))
+        let local = machine.clock.local(at: now)
+        let isOver = machine.guardian.isDue(local: local)
+        let isPauserOver = machine.pauser.isDue(local: local)
         for id in machine.runtime.ids where machine.runtime[id]?.phase == .running {
-            guard !isGivenUp(id, on: machine) else { continue }
-            checker.started(id, on: machine.name, at: now, isOver: isOver && machine.isBound(id))
+            guard !isGivenUp(id, on: machine), !machine.runtime.isFrozen(id) else { continue }
+            let policy = machine.runtime[id]?.onPartition
+            let isKilled = policy == .rerun && isOver || policy == .pause && isPauserOver
+            if !isKilled { checkUndropped(id, on: machine) }
+            checker.started(id, on: machine.name, at: now, isOver: isKilled)
         }
+        if isPauserOver, scenario.hasGuard {
+            machine.pauser.die()
+            for step in machine.runtime.guardDied(of: .pause) { advance(machine, step) }
+        }
+        pauserDue(machine)
         if isOver {
             // The kernel's timers come first, and nothing of the rest has run yet.
             machine.guardian.die()
@@ -286,8 +301,8 @@ extension World {
 }
 
 extension Machine {
-    /// Whether a container must end with the lease.
-    func isBound(_ id: ContainerID) -> Bool { runtime[id]?.isLeaseBound == true }
+    /// Whether a container must stop with the lease.
+    func isBound(_ id: ContainerID) -> Bool { runtime[id].map { $0.onPartition != .wait } ?? false }
 
     func relieveDisk() {
         disk.isFull = false

@@ -29,6 +29,7 @@ extension World {
             clients.claimed(task, at: now)
             if isStudy { log.claimAnswered(machine.index, at: now) }
             checker.granted(task, token, to: machine.name, at: now)
+        case .claimDropped(let id): checkDrop(of: id, by: machine)
         case .claimDenied:
             counts.denials += 1
             if isStudy { log.claimAnswered(machine.index, at: now) }

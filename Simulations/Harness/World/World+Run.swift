@@ -70,6 +70,7 @@ extension World {
         devices.draw(for: scenario)
         sharing.draw(for: scenario)
         ranks.draw(for: scenario)
+        pauses.draw(for: scenario)
         guard scenario.features >= .files else { return }
         files.draw(for: scenario)
         // Software would not fit into a tight budget.
@@ -147,6 +148,7 @@ extension World {
         var job = job
         sharing.equip(&job.spec, for: scenario)
         ranks.equip(&job, for: scenario)
+        pauses.equip(&job.spec, for: scenario)
         equipMembers(of: &job, at: due)
         let number = clients.add(job)
         queue.insert(.client(.submit(number)), at: due)

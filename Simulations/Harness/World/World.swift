@@ -37,6 +37,10 @@ package final class World {
         case join(Int, life: UInt64)
         /// What is outside of an absent daemon looks after its lease.
         case guardDue(Int)
+        /// So does the guard that pauses.
+        case pauserDue(Int)
+        /// A daemon's runner asks that guard what it has frozen.
+        case findFrozen(Int, life: UInt64)
         /// Something goes wrong.
         case incident
         /// Something that went wrong is over.
@@ -72,6 +76,7 @@ package final class World {
     var devices: DeviceWorkload
     var sharing: SharingWorkload
     var ranks: RankWorkload
+    var pauses: PauseWorkload
     var members: MemberWorkload
     var files: FileWorkload
     var arrays: ArrayWorkload
@@ -137,6 +142,7 @@ package final class World {
         devices = DeviceWorkload(seed: scenario.seed)
         sharing = SharingWorkload(seed: scenario.seed)
         ranks = RankWorkload(seed: scenario.seed)
+        pauses = PauseWorkload(seed: scenario.seed)
         members = MemberWorkload(scenario)
         files = FileWorkload(seed: scenario.seed)
         arrays = ArrayWorkload(seed: scenario.seed)
@@ -211,6 +217,9 @@ package final class World {
         case .join(let index, let life):
             if place(index).life == life { join(place(index)) }
         case .guardDue(let index): guardDue(place(index))
+        case .pauserDue(let index): pauserDue(place(index))
+        case .findFrozen(let index, let life):
+            if place(index).life == life { findFrozen(on: place(index)) }
         case .incident: incident()
         case .relief(let relief): self.relieve(relief)
         case .client(let step): perform(step)

@@ -28,6 +28,7 @@ final class AttachedArray {
         _ array: TaskView, _ submission: FileSubmission, _ interrupts: SignalForwarder,
         _ connection: Connection
     ) {
+        let connection = connection.following([array])
         (self.array, self.submission) = (array, submission)
         (self.interrupts, self.connection) = (interrupts, connection)
         feed = ChunkFeed(of: array.id, connection)

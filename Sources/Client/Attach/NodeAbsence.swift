@@ -15,7 +15,7 @@ struct NodeAbsence {
     {
         let absence = outage.noteFailure()
         let loss = "lost the connection to the node at \(connection.name); the task continues"
-        guard absence < Outage.lengthMax else {
+        guard absence < connection.patience else {
             if let failure = error as? Unreachable { Output.error("client: \(failure.message)") }
             throw ClientFailure("\(loss); see: client wait \(task)", code: 125)
         }

@@ -101,6 +101,7 @@ struct ListCommand: AsyncParsableCommand {
     /// that is out of reach.
     static func shownState(of task: TaskView) -> String {
         if task.unconfirmed { return "\(task.state) (unconfirmed)" }
+        if task.pause != nil, !task.cancelRequested { return "\(task.state) (paused)" }
         // An array also waits while it runs, for example at its --max-parallel.
         let isNodeAway = task.array == nil || task.waitsFor?.hasPrefix("member ") == true
         if task.waitsFor != nil, isNodeAway, task.state != "queued", !task.isTerminal {

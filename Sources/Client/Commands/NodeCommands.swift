@@ -109,8 +109,8 @@ struct ForgetCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "forget", abstract: "Declare a dead node permanently lost.",
         discussion: """
-            Tasks that wait for the node ('client run --on-partition wait') can then run \
-            elsewhere. Fails while the node is alive or its lease has not expired. If the node \
+            Tasks that are paused on the node or wait for it can then run elsewhere at \
+            once. Fails while the node is alive or its lease has not expired. If the node \
             returns, it stops its containers before it accepts new tasks.
             """)
 

@@ -65,11 +65,12 @@ struct LogsCommand: AsyncParsableCommand {
     func run() async throws {
         try await reporting {
             let selection = try selection()
-            let connection = try Connection(common.node)
+            var connection = try Connection(common.node)
             let isBoth = stdout == stderr
             // The whole ID: a part of it may fit more tasks by and by.
             let task = try await connection.findTask(id)
             try rank.check(task)
+            connection = connection.following([task])
             if task.array != nil { return try await printArray(task.id, selection, connection) }
             guard !tag || task.ranks != nil else {
                 throw ClientFailure("--tag needs an array or ranks, and \(id) has neither")
@@ -269,6 +270,7 @@ struct WhyCommand: AsyncParsableCommand {
             table.rows += reasons.map { [$0.node, $0.reason] }
             for line in table.lines { Output.line(line) }
             var summary = StatusPage.lines(of: reasons.first?.waiting.map(StatusPage.fields) ?? [])
+            summary += StatusPage.lines(of: [("Paused", task.pause?.text)])
             if let ahead = reasons.first?.ahead { summary.append("Ahead of this task: \(ahead).") }
             for section in [RankText.table(of: task), summary] where !section.isEmpty {
                 for line in [""] + section { Output.line(line) }

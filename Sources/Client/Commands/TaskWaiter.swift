@@ -21,7 +21,7 @@ struct TaskWaiter {
 
     /// Begins with the tasks as they were seen a moment ago.
     init(of tasks: [TaskView], _ connection: Connection) {
-        self.connection = connection
+        self.connection = connection.following(tasks)
         open = tasks
         for task in tasks { note(task, hasWaited: false) }
     }
@@ -39,7 +39,7 @@ struct TaskWaiter {
                 outage.end()
             } catch let error where Connection.isAway(error) {
                 // A daemon that is restarted comes back.
-                try outage.endure(error)
+                try outage.endure(error, upTo: connection.patience)
                 try await Task.sleep(for: .milliseconds(300))
             }
         }

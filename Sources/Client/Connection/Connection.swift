@@ -23,6 +23,8 @@ struct Connection: Sendable {
     static let answerWait: TimeAmount = .seconds(20)
     /// How long a node may be silent in an answer without end before it counts as gone.
     var silenceMax: Duration = .seconds(60)
+    /// How long a command that follows a task goes on asking when no node answers.
+    private(set) var patience = Outage.lengthMax
     /// The event after which event streams resume.
     var lastEventID: String?
 
@@ -250,6 +252,14 @@ struct Connection: Sendable {
         } catch let refused as ForwardUpgrade.Refused {
             throw refusal(refused.status, refused.body)
         }
+    }
+
+    /// The same connection for following these tasks, which may outlast an outage by pausing.
+    func following(_ tasks: [TaskView]) -> Connection {
+        var patient = self
+        patient.patience = tasks.compactMap(\.patienceSeconds).map { .seconds($0) }
+            .reduce(patience, max)
+        return patient
     }
 
     /// Whether an error is that of a node that may be back soon, for one that restarts.

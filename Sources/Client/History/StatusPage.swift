@@ -41,6 +41,7 @@ struct StatusPage {
         if !task.reason.isEmpty { lines.append(task.reason) }
         if let usage = task.usage { lines.append(UsageText.line(usage)) }
         if let wait = task.waiting?.text ?? task.waitsFor { lines.append(wait) }
+        if let pause = task.pause { lines.append("paused \(pause.text)") }
         lines += StatusPage.lines(
             of: queueFields + arrayFields + dependencyFields + files + checkpointFields)
         if !task.attempts.isEmpty { lines += [""] + TaskTable.lines(of: task.attempts) }
@@ -66,7 +67,7 @@ struct StatusPage {
         return [
             ("Task", task.id), ("Name", task.name),
             ("Labels", task.labels?.joined(separator: ", ")), ("State", state),
-            ("Reason", task.reason),
+            ("Reason", task.reason), ("Paused", task.pause?.text),
         ] + waitFields + [
             ("Command", task.command.map(RunLine.quoted).joined(separator: " ")),
             ("Image", task.spec?.image), ("Node", task.ranks == nil ? task.node : nil),
@@ -270,5 +271,18 @@ struct StatusPage {
     func command(_ name: String, _ arguments: [String]) -> String {
         (["client", name] + (nodeOption.map { ["--node", $0] } ?? []) + arguments)
             .map(RunLine.quoted).joined(separator: " ")
+    }
+}
+
+extension PauseView {
+    /// Since when the task is paused, and what ends that; in local time.
+    var text: String {
+        func local(_ time: String?) -> String? {
+            WallTime(api: time).map { ClockZone.local.text($0) }
+        }
+        let end = local(until).map {
+            "; \(startsOver ? "starts over elsewhere" : "is lost") at \($0)"
+        }
+        return "since \(local(since) ?? since)\(end ?? "")"
     }
 }

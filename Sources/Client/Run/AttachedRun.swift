@@ -31,7 +31,7 @@ struct AttachedRun {
         let ending: Attachment.Ending
         do {
             ending = try await Attachment(
-                connection: connection, task: task.id, lines: lines,
+                connection: connection.following([task]), task: task.id, lines: lines,
                 hasParents: submission.hasParents,
                 announcedWait: task.waiting, checkpoints: checkpoints
             ).follow()

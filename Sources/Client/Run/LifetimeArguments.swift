@@ -6,6 +6,7 @@ struct LifetimeArguments: ParsableArguments {
     @Option(for: \.restart) var restart: String?
     @Option(for: \.maxAttempts) var maxAttempts: String?
     @Option(for: \.onPartition) var onPartition: String?
+    @Option(for: \.patienceSeconds) var patience: String?
     @Option(for: \.timeoutSeconds) var timeout: String?
     @Option(for: \.graceSeconds) var grace: String?
     @Option(for: \.retainSeconds) var retain: String?
@@ -14,6 +15,7 @@ struct LifetimeArguments: ParsableArguments {
         try spec.set(\.restart, from: restart)
         try spec.set(\.maxAttempts, from: maxAttempts)
         try spec.set(\.onPartition, from: onPartition)
+        try spec.set(\.patienceSeconds, from: patience)
         try spec.set(\.timeoutSeconds, from: timeout)
         try spec.set(\.graceSeconds, from: grace)
         try spec.set(\.retainSeconds, from: retain)

@@ -116,6 +116,8 @@ struct RunLine {
         // `--here` and `--with` choose these again.
         let chosen = (spec.localVariables ?? []).compactMap { $0.keyAndValue?.key }
         spec.environment?.removeAll { chosen.contains($0.keyAndValue?.key ?? $0) }
+        // A task has `rerun` also if it is older than the policy `pause`.
+        if spec.onPartition == "pause" { spec.onPartition = defaults.onPartition }
         // `-i` implies `--restart never`.
         if spec.stdin == true { spec.restart = nil }
         return spec

@@ -15,7 +15,11 @@ extension Node {
             case .trees(let command): trees(command)
             case .end(let id, let cause): supervisor(.end(id, because: cause))
             case .endAllContainers(let cause):
-                for id in executor.supervisor.claims() { supervisor(.end(id, because: cause)) }
+                let unstarted = executor.supervisor.claims { $0.phase == .creating }
+                for id in executor.supervisor.claims() {
+                    let isWithdrawn = cause == .drained && unstarted.contains(id)
+                    supervisor(.end(id, because: isWithdrawn ? .withdrawn : cause))
+                }
             case .takeCheckpoint(let id): execute(.checkpoints(.takeNow(id)))
             case .wakeScheduler: dispatcher.scheduler.wake()
             case .drain(let command, let asker): perform(lifecycle.serve(command, for: asker))

@@ -31,6 +31,9 @@ extension Node {
             case .unleasedContainerEnded:
                 perform(executor.lease.armGuardIfSafe(executor.supervisor))
                 openSessionIfSafe()
+            case .resumeIfHeld(let id):
+                perform(executor.lease.resume(id, lock, mutation: configuration.mutation, at: now))
+            case .replaceSession: requireSession()
             case .capacity(let event):
                 troubleWatch.note(event, at: now)
                 perform(dispatcher.scheduler.handle(event, at: now))
@@ -56,12 +59,16 @@ extension Node {
 
     var executionContext: ExecutionContext {
         let isLeaseHeld = lock.holdsLease(at: now)
-        return ExecutionContext(
+        var context = ExecutionContext(
             node: id, now: now, clock: clock.wall, isLeaseHeld: isLeaseHeld,
             isQuorumLost: !isLeaseHeld && QuorumLoss(lock, membership) != nil,
             guardDeadline: executor.lease.guardDeadline,
             pressureReports: dispatcher.scheduler.stealer.reportCount,
             storesLogs: content.features.isOpen(.files),
             keepsMarks: content.features.isOpen(.release4), storedTrees: content.trees.stored)
+        (context.canPause, context.isPoweringOff) = (
+            configuration.canPause, lifecycle.isPoweringOff
+        )
+        return context
     }
 }

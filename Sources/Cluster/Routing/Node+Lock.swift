@@ -39,6 +39,8 @@ extension Node {
             perform(executor.lease.leaseShortened(limit, until: end, executor.supervisor))
         case .sessionLapsed(let session): leaseExpired(session)
         case .gone(let node, _, let claims): sessionExpired(of: node, claims)
+        case .absenceBegan: dropPausedClaims()
+        case .dropped(let claim): dropped(claim)
 
         // Voters and keys
         case .votersChanged(let voters):
@@ -164,9 +166,7 @@ extension Node {
         emit(.observe(.leaseLapsed(session)))
         executor.lease.leaseExpired()
         content.trees.setInTouch(false, at: now)
-        for claim in executor.supervisor.claims(where: \.isLeaseBound) {
-            supervisor(.forfeit(claim))
-        }
+        supervisor(.leaseEnded)
         dispatcher.scheduler.abandonClaims(at: now)
         requireSession()
     }
@@ -179,6 +179,19 @@ extension Node {
         perform(dispatcher.scheduler.sessionExpired(of: node, upTo: highest, membership))
         guard lock.isLeader else { return }
         broadcast([PeerMessage.gone(node, highest).encoded])
+    }
+
+    /// As the leader, gives up the paused attempts whose patience is over.
+    mutating func dropPausedClaims() {
+        guard lock.isLeader, content.features.floor >= .release5 else { return }
+        let drops = Patience(table, membership, lock, clock.wall)
+            .drops(lock, dispatcher.arrays, mutation: configuration.mutation, at: now)
+        perform(drops)
+    }
+
+    private mutating func dropped(_ claim: ContainerID) {
+        emit(.observe(.claimDropped(claim)))
+        perform(ReleasedClaims.dropped(claim, table, membership, lock))
     }
 
     /// The tasks that waited for a node are free; peers ask for those rarely, so they are told.

@@ -113,7 +113,7 @@ extension Node {
     var requiredFeatures: FeatureLevel {
         let needed = max(
             dispatcher.ledger.limits.isInForce ? .release3 : .initial,
-            content.trees.index.requiredFeatures)
+            content.trees.index.requiredFeatures, content.features.floor)
         return min(needed, configuration.features)
     }
 

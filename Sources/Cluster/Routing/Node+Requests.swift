@@ -57,8 +57,8 @@ extension Node {
                     of: task, path: path, for: id, table, membership, &queryCounter, at: now))
         case .signal, .stats, .nodeUse, .useHistory, .openCall, .call, .readLog, .readChunkLog:
             perform(try query(request, id))
-        case .drain, .shutDown, .leave, .join, .issueToken, .revokeToken, .evict, .rotateKey,
-            .forget, .recoverLock:
+        case .drain, .shutDown, .powerOff, .leave, .join, .issueToken, .revokeToken, .evict,
+            .rotateKey, .forget, .recoverLock:
             perform(try administer(request, id))
         }
     }
@@ -103,6 +103,7 @@ extension Node {
         case .drain(let node, let command):
             try admin.drains.start(command, at: node, for: id, membership, &queryCounter, at: now)
         case .shutDown: lifecycle.shutDown(for: id)
+        case .powerOff: lifecycle.powerOff(for: id)
         case .leave:
             try lifecycle.leave(
                 for: id, hasSession: !executor.lease.needsSession && lock.mayAcquire, replica,

@@ -55,7 +55,7 @@ extension Node {
                 supervisor(.end(claim, because: .canceled))
             }
             // Even if it looks queued: a copy of this node may have reported the attempt as lost.
-            if executor.supervisor.holds(claim) { return dispatcher.scheduler.withdraw(task) }
+            if executor.supervisor.answersFor(claim) { return dispatcher.scheduler.withdraw(task) }
             if let row = executor.lease.lostAttempt(of: record) {
                 return table(.writeAttempt(task, row))
             }

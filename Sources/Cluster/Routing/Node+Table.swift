@@ -61,7 +61,10 @@ extension Node {
     private mutating func index(_ task: TaskID) {
         perform(content.trees.taskChanged(task, replica.table, at: now))
         let record = table.record(task)
-        if let record { executor.logs.taskChanged(record) }
+        if let record {
+            executor.logs.taskChanged(record)
+            perform(content.features.note(record.spec))
+        }
         executor.supervisor.taskChanged(task, record, at: now)
         membership.requiredFeatures = requiredFeatures
         perform(dispatcher.index(task, replica.table, at: now))

@@ -100,6 +100,10 @@ package struct NodeConfiguration: ReportSettings {
     package var allowsOutboundNetwork: Bool = false
     /// The network of tasks that are submitted through this node and name none.
     package var defaultNetwork = NetworkMode.none
+    /// The policy of tasks that are submitted through this node and name none.
+    package var defaultOnPartition = PartitionPolicy.pause
+    /// Whether the node can freeze containers.
+    package var canPause = true
     /// What `health` compares with other nodes; `nil` without a daemon.
     package var options: NodeOptions?
     /// Whether the node can limit what tasks write to disk.

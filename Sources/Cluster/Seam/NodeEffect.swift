@@ -19,8 +19,8 @@ package enum NodeEffect: Sendable {
     case persist([DurableWrite], PersistTicket)
     /// Do something with a container.
     indirect case container(ContainerID, ContainerCommand)
-    /// Have every container whose task stops on a partition end at this instant, whatever becomes of
-    /// the daemon; until the first one is given, no such container may be made.
+    /// Have every container whose task stops on a partition be dead or frozen by this instant,
+    /// whatever becomes of the daemon; until the first one is given, no such container may be made.
     case armGuard(until: Instant)
     /// Answer `guardConfirmed` once the guard has the deadline that it was given last, or if there is
     /// no guard; do not answer if that is uncertain.

@@ -75,11 +75,13 @@ package enum NodeRequest: Sendable {
     case changeLimits(LimitChange)
     /// The daemon is about to stop: take no more work; running tasks go on. Answered by `accepted`.
     case shutDown
+    /// The machine is about to stop: the same, but stop the tasks too. Answered by `accepted`.
+    case powerOff
 
     /// Whether an evicted node still serves it: shutting down needs no cluster.
     var isServedAfterEviction: Bool {
         switch self {
-        case .shutDown, .readLog, .readChunkLog: true
+        case .shutDown, .powerOff, .readLog, .readChunkLog: true
         default: false
         }
     }

@@ -14,11 +14,13 @@ package enum Observation: Sendable {
     case claimGranted(TaskID, FencingToken)
     /// The lock did not grant a claim; somebody else was faster, or the task has ended.
     case claimDenied(TaskID)
+    /// The node leads the lock, and has given up a paused attempt of an absent node.
+    case claimDropped(ContainerID)
     /// The node stops one of its containers for another task.
     case preempted(Preemption)
     /// An attempt of this node has passed a stage, which took this long.
     case stageEnded(AttemptStage, ContainerID, Duration)
-    /// The node's lease ended before it was renewed: its containers are being killed.
+    /// The node's lease ended before it was renewed: its containers are paused or killed.
     case leaseLapsed(SessionID)
     /// The node holds a lease until then.
     case leaseExtended(SessionID, until: Instant)

@@ -20,6 +20,7 @@ extension SpecView {
         var spec = TaskSpec(command: command)
         let view = withoutDefaultLimits()
         for option in TaskOption.all { try option.read(view, &spec) }
+        if patienceSeconds != nil, onPartition == nil { spec.onPartition = .pause }
         try checkRanks(in: spec)
         if spec.ranks != nil { spec.options.network = .host }
         try checkCombinations(in: spec)
@@ -55,6 +56,11 @@ extension SpecView {
 
     /// Checks the rules that involve more than one option.
     private func checkCombinations(in spec: TaskSpec) throws(InvalidInput) {
+        if spec.patience != nil, spec.onPartition != .pause {
+            throw InvalidInput(
+                field: "patience_seconds",
+                "only a task that pauses has a patience; omit it, or use --on-partition pause")
+        }
         if image != nil, rootfs != nil {
             throw InvalidInput(field: "image", "use either an image or a rootfs, not both")
         }

@@ -36,8 +36,10 @@ package struct SpecView: Hashable, Sendable {
     package var restart: String?
     /// The limit on attempts, however they end.
     package var maxAttempts: UInt32?
-    /// `rerun` or `wait`.
+    /// `pause`, `rerun` or `wait`.
     package var onPartition: String?
+    /// Seconds for which the cluster waits at most for a paused attempt.
+    package var patienceSeconds: Double?
     /// Seconds for which the finished task is kept.
     package var retainSeconds: Double?
     /// Seconds for which an attempt may run.
@@ -170,10 +172,19 @@ package struct SpecView: Hashable, Sendable {
         TaskOption(
             "on_partition", .init("on-partition", value: "policy"),
             view: \.onPartition, spec: \.onPartition,
-            type: .choice([("rerun", .rerun), ("wait", .wait)]),
-            help: "Action when the task's node is cut off from the cluster: rerun stops the task "
-                + "and runs it elsewhere; wait keeps it running, and starts no other attempt until "
-                + "the node returns or is forgotten (default: rerun)."),
+            type: .choice([("pause", .pause), ("rerun", .rerun), ("wait", .wait)]),
+            help: "Action when the task's node is cut off from the cluster: pause freezes the task "
+                + "until the node returns or its patience is over; rerun stops the task and runs it "
+                + "elsewhere; wait keeps it running, and starts no other attempt until the node "
+                + "returns or is forgotten (default: pause, or the value of 'daemon start "
+                + "--default-on-partition')."),
+        TaskOption(
+            "patience_seconds", .init("patience", value: "duration"),
+            view: \.patienceSeconds, spec: \.patience,
+            type: .duration(in: 0...TaskSpec.patienceMax.seconds, "0 to 30 days"),
+            help: "Wait at most this long for a paused attempt. One that would lose less work "
+                + "than that, and may run again, waits only as long as that work took (default: "
+                + "30 minutes)."),
         TaskOption(
             "retain_seconds", .init("retain", value: "duration"),
             view: \.retainSeconds, spec: \.retention,

@@ -41,6 +41,10 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var waitsFor: String?
     /// Why it waits, with remedy and time left; only where one task is looked at.
     package var waiting: WaitView?
+    /// Present while it is paused; its state is then still `running`.
+    package var pause: PauseView?
+    /// How long the cluster waits at most for a paused attempt; absent unless the task pauses.
+    package var patienceSeconds: Double?
     /// When it is run again: `never`, `on-node-loss`, `on-failure[:N]` or `always`.
     package var restart: String
     /// How many attempts it has at most, if that is limited.
@@ -89,7 +93,8 @@ package struct TaskView: Codable, Hashable, Sendable {
         case id, state, command, node, attempt, token, submitted, started, ended, reason
         case unconfirmed, usage, name, labels, spec, outputs, array, dependencies, member
         case submitter, priority, schedule, waiting
-        case checkpoint, ranks
+        case checkpoint, ranks, pause
+        case patienceSeconds = "patience_seconds"
         case headTask = "head_task"
         case checkpointWarning = "checkpoint_warning"
         case previousCheckpoint = "previous_checkpoint"
@@ -161,6 +166,8 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encodeIfPresent(dependencies, forKey: .dependencies)
         try fields.encodeIfPresent(member, forKey: .member)
         try fields.encodeIfPresent(waiting, forKey: .waiting)
+        try fields.encodeIfPresent(pause, forKey: .pause)
+        try fields.encodeIfPresent(patienceSeconds, forKey: .patienceSeconds)
     }
 }
 

@@ -23,6 +23,12 @@ extension TaskView {
         cancelRequested = task.isCancelRequested
         attempts = task.attempts.map(AttemptView.init)
         waitsFor = task.waitsFor
+        pause = task.pause.map {
+            PauseView(
+                node: $0.node, since: Quantities.text($0.since),
+                until: $0.until.map(Quantities.text), startsOver: $0.startsOver)
+        }
+        patienceSeconds = task.spec.patienceLimit?.seconds
         restart = Quantities.text(task.spec.restart)
         maxAttempts = task.spec.attemptsMax
         retainSeconds = task.spec.retention?.seconds

@@ -15,23 +15,47 @@ struct SubmissionRules: Sendable {
         (self.driver, self.finder, self.files) = (driver, finder, files)
     }
 
-    /// Reads a new task or schedule; one that names no network gets this node's default.
+    /// Reads a new task or schedule; one that names no network or policy gets this node's default.
     ///
-    /// While a member is too old for that, it gets none and a notice: an upgrade must not stop all work.
-    func spec(of view: SpecView) async throws -> (spec: TaskSpec, notices: [String]) {
-        var spec = try view.spec()
-        guard view.container.network == nil, spec.ranks == nil else { return (spec, []) }
-        let (network, isKnown) = try await driver.read {
-            ($0.configuration.defaultNetwork, $0.isOpen(.release3))
+    /// While a member is too old for a default, it gets a notice instead: an upgrade must not stop all
+    /// work. A repeat, which has the `id` of a stored task, keeps that task's policy.
+    func spec(of view: SpecView, id: String?) async throws -> (spec: TaskSpec, notices: [String]) {
+        let requested = try view.spec()
+        return try await driver.read { node in
+            var (spec, notices) = (requested, [String]())
+            if view.container.network == nil, spec.ranks == nil {
+                notices += Self.setNetwork(of: &spec, on: node)
+            }
+            guard view.onPartition == nil, spec.patience == nil else { return (spec, notices) }
+            if let stored = id.flatMap({ TaskID($0) }).flatMap(node.spec) {
+                spec.onPartition = stored.onPartition
+            } else {
+                notices += Self.setPolicy(of: &spec, on: node)
+            }
+            return (spec, notices)
         }
-        guard network == .none || isKnown else {
-            let notice =
+    }
+
+    private static func setNetwork(of spec: inout TaskSpec, on node: Node) -> [String] {
+        let network = node.configuration.defaultNetwork
+        guard network == .none || node.isOpen(.release3) else {
+            return [
                 "the task has no network: --default-network outbound takes effect once every node "
-                + "is upgraded"
-            return (spec, [notice])
+                    + "is upgraded"
+            ]
         }
         spec.options.network = network
-        return (spec, [])
+        return []
+    }
+
+    private static func setPolicy(of spec: inout TaskSpec, on node: Node) -> [String] {
+        var policy = node.configuration.defaultOnPartition
+        if policy == .wait, spec.ranks != nil { policy = .pause }
+        guard policy != .pause || node.isOpen(.release5) else {
+            return ["an outage would restart the task: tasks pause once every node is upgraded"]
+        }
+        spec.onPartition = policy
+        return []
     }
 
     /// Applies the rules for every submission, retry and schedule, and returns the spec to store.

@@ -45,6 +45,10 @@ struct NodeJournal {
                     "seconds": "\(time.seconds)",
                 ])
         case .claimDenied: count(.claimsDenied)
+        case .claimDropped(let id):
+            logger.warning(
+                "gave up a paused attempt, whose node is away",
+                metadata: ["task": "\(id.task)", "token": "\(id.token)"])
         case .preempted(let preemption):
             count(.preemptions(preemption.ground))
             // Users know a chunk by its first member.

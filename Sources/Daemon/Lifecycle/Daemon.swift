@@ -48,6 +48,7 @@ enum Daemon {
         JoinTokenSource.hideArgument()
         let path = "\(settings.dataDirectory)/state.sqlite"
         if !FileManager.default.fileExists(atPath: path) { try directory.checkRoom() }
+        try directory.checkState(at: path)
         let logger = settings.logOutput.logger(level: settings.logLevel)
         if let warning = DataMarks(directory: settings.dataDirectory).leave() {
             logger.warning("\(warning)")
@@ -57,6 +58,10 @@ enum Daemon {
         for warning in settings.service?.warnings ?? [] { logger.warning("\(warning)") }
         let devices = settings.takesTasks ? DeviceWatch(settings.resources, logger: logger) : nil
         let runner = try devices.map { try makeRunner(settings, images, $0.inventory) }
+        if runner?.canPause == false {
+            let text = "tasks are killed when this node's lease ends"
+            logger.info("\(text): pausing them needs root and the cgroup freezer")
+        }
         if let notice = runner?.runtimeNotice, settings.runtime == nil {
             logger.warning("\(notice)")
         }
@@ -306,6 +311,8 @@ enum Daemon {
         configuration.allowsHostNetwork = settings.allowsHostNetwork
         configuration.allowsOutboundNetwork = settings.allowsOutboundNetwork
         configuration.defaultNetwork = settings.defaultNetwork
+        configuration.defaultOnPartition = settings.defaultOnPartition
+        configuration.canPause = runner?.canPause ?? false
         configuration.options = NodeOptions(settings)
         configuration.limitsDisk = runner?.limitsDisk ?? false
         configuration.limitsResources = runner?.limitsResources ?? true
@@ -352,6 +359,7 @@ enum Daemon {
         _ driver: NodeDriver, _ transport: Transport, _ store: DurableStore,
         _ runner: ContainerRunner?
     ) async {
+        if runner != nil { await MachineShutdown(driver: driver).stopTasksIfUnderWay() }
         _ = try? await driver.request(.shutDown)
         await driver.stop()
         await transport.close()

@@ -96,8 +96,9 @@ struct RemoteShell: Sendable {
     }
 
     private func passOutput(of call: Call, to channel: any NIOCore.Channel) async {
+        // The other rank may be paused; if it is given up, the attempt ends.
         try? await ExecController.passOutput(
-            as: RemoteShellFrames.frames, ask: { try await ask($0, in: call) },
+            as: RemoteShellFrames.frames, ask: { try await insist($0, in: call, for: channel) },
             write: { try await channel.writeAndFlush($0) })
         channel.close(promise: nil)
         _ = try? await ask(.close, in: call)
@@ -136,7 +137,7 @@ struct RemoteShell: Sendable {
                 guard case .refused(.overloaded, _) = answer else { return answer }
             } catch let refusal as Refusal where [.unavailable, .overloaded].contains(refusal.code)
             {
-                // A node that stays silent loses its lease, which ends the attempt.
+                // A node that stays silent is given up, which ends the attempt.
             }
             try await channel.writeAndFlush(RemoteShellFrames.probe)
             try await Task.sleep(for: Self.retryInterval)

@@ -88,7 +88,7 @@ struct ScheduleController: Sendable {
         let body: AddScheduleRequest = try await context.decode()
         let times = try body.schedule()
         let (expression, zone) = try read(times)
-        let (requested, defaults) = try await rules.spec(of: body.spec)
+        let (requested, defaults) = try await rules.spec(of: body.spec, id: body.id)
         var spec = try await rules.authorized(requested, for: context.caller)
         spec.schedule = times
         let add = ScheduleRequest.add(

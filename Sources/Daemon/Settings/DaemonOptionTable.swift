@@ -186,6 +186,15 @@ struct DaemonOptionTable {
         toggle: "allow-outbound-network",
         help: "Allow tasks to use --network outbound. Needs slirp4netns.")
 
+    let defaultOnPartition = DaemonOption<PartitionPolicy>(
+        "default-on-partition", value: "policy",
+        completion: .list(PartitionPolicy.allCases.map(\.rawValue)), default: .pause,
+        help: """
+            What an outage does to tasks that are submitted through this node without \
+            --on-partition: pause, rerun or wait (default: pause). Use the same on all nodes.
+            """
+    ) { try valid(PartitionPolicy(rawValue: $0), else: "expected pause, rerun or wait") }
+
     let defaultNetwork = DaemonOption<NetworkMode>(
         "default-network", value: "mode", completion: .list(["none", "outbound"]), default: .none,
         help: """

@@ -33,6 +33,7 @@ struct DaemonSettings {
     var allowsHostNetwork: Bool
     var allowsOutboundNetwork: Bool
     var defaultNetwork: NetworkMode
+    var defaultOnPartition: PartitionPolicy
     var runtime: String?
     /// How long finished tasks are kept, however many there are; `nil` for the default limits.
     var retention: Duration?
@@ -103,6 +104,7 @@ struct DaemonSettings {
         logOutput = LogOutput(format: try read(\.logFormat), node: name)
         takesTasks = try !read(\.takesNoTasks)
         allowsOutboundNetwork = try read(\.allowsOutboundNetwork)
+        defaultOnPartition = try read(\.defaultOnPartition)
         defaultNetwork = try read(\.defaultNetwork)
         guard defaultNetwork == .none || allowsOutboundNetwork || !takesTasks else {
             throw StartFailure(

@@ -18,6 +18,9 @@ extension NodeOptions {
         self[.rootfs] = settings.rootfs.map(SharedFolder.normalized)
         if settings.allowsOutboundNetwork { self[.allowOutboundNetwork] = "set" }
         if settings.defaultNetwork == .outbound { self[.defaultNetwork] = "outbound" }
+        if settings.defaultOnPartition != .pause {
+            self[.defaultOnPartition] = settings.defaultOnPartition.rawValue
+        }
         if settings.defaultRegistry != .dockerHub {
             self[.defaultRegistry] = settings.defaultRegistry.description
         }

@@ -143,6 +143,14 @@ struct DataDirectory: ~Copyable {
         }
     }
 
+    /// Refuses a node's database that has lost its content, which SQLite would take for a new one.
+    func checkState(at file: String) throws {
+        guard !keys.areMissing, Files.size(file) == 0 else { return }
+        throw StartFailure(
+            "\(file): the file is empty, so this node has lost its tasks and its membership; "
+                + DurableDamage.remedy)
+    }
+
     // MARK: Small files
 
     /// The node's secret keys.

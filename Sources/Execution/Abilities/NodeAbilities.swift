@@ -17,6 +17,7 @@ package struct NodeAbilities: Sendable {
         static let hasOtherUsers = Flags(rawValue: 1 << 4)
         static let hasUsersToGive = Flags(rawValue: 1 << 5)
         static let allowsOutboundNetwork = Flags(rawValue: 1 << 6)
+        static let canPause = Flags(rawValue: 1 << 7)
     }
 
     private enum Grants {
@@ -38,6 +39,7 @@ package struct NodeAbilities: Sendable {
             (.runsTasks, configuration.takesTasks),
             (.limitsResources, configuration.limitsResources),
             (.limitsDisk, configuration.limitsDisk),
+            (.canPause, configuration.canPause && configuration.features >= .release5),
             (.allowsHostNetwork, configuration.allowsHostNetwork),
             (.allowsOutboundNetwork, configuration.allowsOutboundNetwork),
             (.hasOtherUsers, configuration.hasOtherUsers),
@@ -67,6 +69,11 @@ package struct NodeAbilities: Sendable {
     /// Whether a member runs tasks, unless it is drained.
     package static func runsTasks(_ member: NodeMetadata) -> Bool {
         NodeAbilities(member, assuming: false).has(.runsTasks)
+    }
+
+    /// Whether a member may be able to freeze containers.
+    package static func mayPause(_ member: NodeMetadata) -> Bool {
+        NodeAbilities(member, assuming: true).has(.canPause)
     }
 
     /// Whether a member says that its tasks may have its network.

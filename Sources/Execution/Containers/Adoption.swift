@@ -36,7 +36,7 @@ enum Adoption {
         switch container.state {
         case .started where allocation.endCause != .forfeited:
             self = Adoption.resuming(allocation, age: container.age, row, record, context)
-        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop:
+        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop, .pause:
             // A container that was created and never started is no attempt.
             if container.state == .created { allocation.phase = .creating }
             let cause = allocation.endCause ?? .handedBack
@@ -61,6 +61,7 @@ enum Adoption {
             actions = AttemptReport(allocation, context).row(.running)
         }
         actions += allocation.checkpointing
+        if allocation.pauses, !context.isLeaseHeld { actions.append(.container(id, .pause)) }
         guard allocation.endCause == nil else { return .resume(allocation, actions) }
         if let timeout = allocation.spec.timeout {
             let due = context.now + timeout - min(runTime, timeout)

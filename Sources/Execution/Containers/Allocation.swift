@@ -75,6 +75,10 @@ package struct Allocation: Sendable {
     var resumption: Resumption?
     /// Where it began, once its container exists, if the task has checkpoints.
     var start: CheckpointStart?
+    /// Whether it is frozen.
+    package var pause = PauseState()
+    /// Whether it would pause on another node.
+    var lacksFreezer = false
 
     /// How many signals are queued for a program; more are dropped.
     static let signalsMax = 8
@@ -104,7 +108,7 @@ package struct Allocation: Sendable {
         case .exitedBeforeStop: if claim.rank == nil, endCause != .forfeited { endCause = nil }
         case .used(let used): usage = used
         case .stopped(let time): ended = time
-        case .created, .started, .exited, .failed, .vanished, .declined: break
+        case .created, .started, .pause, .exited, .failed, .vanished, .declined: break
         }
     }
 
@@ -178,6 +182,8 @@ extension Allocation {
             claim: Claim(id: container.id, session: row.session, spec: spec, count: row.count),
             claimed: row.claimed ?? context.wallTime, pressureReports: context.pressureReports,
             phase: .running)
+        if !context.canPause { killInsteadOfPausing() }
+        pause = PauseState(resumed: container.resumed)
         started = row.started
         start = row.reason.start
         usage = container.usage

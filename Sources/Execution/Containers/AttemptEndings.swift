@@ -12,6 +12,8 @@ struct AttemptEndings: Sendable {
     private enum Step: Sendable {
         /// The store is reading the container; with the attempt's last checkpoint, once that is known.
         case storing(Allocation, ExitStatus, Checkpoint?)
+        /// The store is reading a container that was killed; with the runner's reason, if it vanished.
+        case salvaging(Allocation, reason: String?)
         /// The row is written, and the lock is told once these trees are copied.
         case copying(Set<BlobDigest>, settlement: Action)
     }
@@ -34,8 +36,14 @@ struct AttemptEndings: Sendable {
 
     /// Whether the store may still read the container.
     func isStoring(_ id: ContainerID) -> Bool {
-        if case .storing = steps[id] { true } else { false }
+        switch steps[id] {
+        case .storing, .salvaging: true
+        case .copying, nil: false
+        }
     }
+
+    /// Whether nothing is being stored or copied.
+    var isIdle: Bool { steps.isEmpty }
 
     // MARK: Events
 
@@ -64,6 +72,22 @@ struct AttemptEndings: Sendable {
         return (needsMark ? markExit(of: id, table) : []) + storeOutputs(of: allocation, context)
     }
 
+    /// The task's last attempt is lost on a node that lives: its files are all that is left of it.
+    mutating func salvage(
+        _ allocation: Allocation, reason: String?, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        var allocation = allocation
+        allocation.ended = min(allocation.ended ?? context.wallTime, context.wallTime)
+        let id = allocation.id
+        steps[id] = .salvaging(allocation, reason: reason)
+        let unleased: [Action] = allocation.endCause == .forfeited ? [.unleasedContainerEnded] : []
+        // An earlier daemon may have reported them already.
+        let reported = table.attempt(id)?.outputs ?? AttemptOutputs()
+        return unleased
+            + (reported.isEmpty
+                ? storeOutputs(of: allocation, context) : stored(id, reported, context))
+    }
+
     /// The final checkpoint is recorded, or could not be taken.
     mutating func checkpointTaken(
         _ id: ContainerID, _ last: Checkpoint?, _ context: ExecutionContext
@@ -88,10 +112,15 @@ struct AttemptEndings: Sendable {
     mutating func stored(
         _ id: ContainerID, _ outputs: AttemptOutputs, _ context: ExecutionContext
     ) -> [Action] {
-        guard case .storing(var allocation, let exit, let checkpoint) = steps[id] else { return [] }
         var outputs = outputs
-        outputs.checkpoint = checkpoint
         if !context.keepsMarks { outputs.marks = nil }
+        if case .salvaging(let allocation, let reason) = steps[id] {
+            let ending = AttemptReport(allocation, context, outputs: outputs).vanished(
+                reason: reason)
+            return ending.row + settle(id, ending.settlement) + [.supervisor(.removeOnceStored(id))]
+        }
+        guard case .storing(var allocation, let exit, let checkpoint) = steps[id] else { return [] }
+        outputs.checkpoint = checkpoint
         // The note has shown the notice so far, and a reason has no room for it twice.
         if let notice = outputs.inputNotice, allocation.note.hasPrefix(notice) {
             allocation.note = String(allocation.note.dropFirst(notice.count + "; ".count))
@@ -101,7 +130,11 @@ struct AttemptEndings: Sendable {
 
     /// The store has not answered in time: the exit stands without outputs.
     mutating func storeOverdue(_ id: ContainerID, _ context: ExecutionContext) -> [Action] {
-        guard case .storing(let allocation, _, _) = steps[id] else { return [] }
+        let allocation: Allocation
+        switch steps[id] {
+        case .storing(let stored, _, _), .salvaging(let stored, _): allocation = stored
+        case .copying, nil: return []
+        }
         var outputs = AttemptOutputs()
         outputs.isLogUnstored = allocation.spec.kind.isFolded
         if allocation.filesToKeep != nil {
@@ -207,6 +240,9 @@ struct AttemptEndings: Sendable {
 }
 
 extension Allocation {
+    /// Whether its files are stored even if it is killed with its lease, its guard or its monitor.
+    var keepsFilesIfLost: Bool { phase == .running && filesToKeep != nil && !survivesLoss }
+
     /// A task that is handed back starts over elsewhere, and must not wait for its files.
     ///
     /// With checkpoints it goes on instead, so no later attempt writes those files again.

@@ -8,6 +8,9 @@ package enum AttemptReason {
     package static let nodeLost = "its node was lost"
     static let nodeLeft = "its node left the cluster"
     static let nodeDrained = "its node was drained"
+    static let nodeShutDown = "its node was shut down"
+    static let givenUp = "it was paused, and the cluster gave it up before its node was back"
+    static let noFreezer = "; that node cannot pause tasks"
     static let nodeRestarted = "its node restarted"
     static let devicesInUse = "the node's devices are still in use by other containers"
     static let endedBeforeCreation = "stopped before its container was created"
@@ -36,6 +39,16 @@ package enum AttemptReason {
     /// The reason of an attempt that let another task go first.
     package static func gaveWay(to task: TaskID) -> String {
         "gave way to task \(task) before it started"
+    }
+
+    /// A failure in words.
+    package static func failure(_ reason: String, _ exit: ExitStatus) -> String {
+        reason.isEmpty ? "exited with code \(exit.code)" : reason
+    }
+
+    /// The reason of an attempt that is lost, since a pause may be the cause of its failure.
+    package static func disturbed(_ failure: String) -> String {
+        "it ended during a pause or right after it (\(failure))"
     }
 
     static func creationTimedOut(after limit: Duration) -> String {

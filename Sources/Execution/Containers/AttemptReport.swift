@@ -44,10 +44,10 @@ struct AttemptReport {
         case .handedBack:
             ended(.loss, as: .lost, exit: exit, reason: AttemptReason.nodeLeft)
         case .withdrawn:
-            neverRan(reason: AttemptReason.nodeDrained, backoff: .zero)
+            neverRan(reason: drainReason, backoff: .zero)
         case .preempted(let task): preempted(for: task)
         case .drained:
-            ended(.loss, as: .lost, exit: exit, reason: AttemptReason.nodeDrained)
+            ended(.loss, as: .lost, exit: exit, reason: drainReason)
         case .canceled:
             close(.canceled, exit: exit, reason: reason)
         case .timedOut:
@@ -67,20 +67,20 @@ struct AttemptReport {
         }
     }
 
-    /// The container is gone, and its exit status with it.
-    func vanished(reason: String) -> Ending {
+    /// The container is gone, and its exit status with it; without a reason, for lack of a lease.
+    func vanished(reason: String?) -> Ending {
         if allocation.phase == .creating, let ending = endingByRanks(nil) { return ending }
         // The runner knows only that the guard has ended, and not that its deadline had come.
         let isGuardDue = context.guardDeadline.map { $0 <= context.now } ?? false
         let isFenced = allocation.isLeaseBound && allocation.started != nil && isGuardDue
-        let reason = isFenced ? leaseReason : reason
+        let reason = isFenced ? leaseReason : reason ?? leaseReason
         return switch allocation.endCause {
         case .forfeited:
             forfeited(reason: reason)
         case .handedBack where allocation.phase == .creating:
             neverRan(reason: AttemptReason.nodeLeft, backoff: .zero)
         case .withdrawn:
-            neverRan(reason: AttemptReason.nodeDrained, backoff: .zero)
+            neverRan(reason: drainReason, backoff: .zero)
         case .preempted(let task): preempted(for: task)
         case .canceled:
             close(.canceled, exit: nil, reason: reason)
@@ -126,6 +126,10 @@ struct AttemptReport {
     func failed(_ exit: ExitStatus, reason: String) -> Ending {
         let isOutOfMemory = exit.wasOutOfMemory && reason.isEmpty
         let reason = isOutOfMemory ? AttemptReason.outOfMemory(allocation.spec) : reason
+        guard !allocation.wasDisturbed(by: context.wallTime) else {
+            let text = AttemptReason.disturbed(AttemptReason.failure(reason, exit))
+            return ended(.loss, as: .lost, exit: exit, reason: text)
+        }
         return ended(.failure, as: .failed, exit: exit, reason: reason)
     }
 
@@ -196,7 +200,13 @@ struct AttemptReport {
     private var standsForItself: Bool { allocation.spec.kind.standsForItself }
 
     private var leaseReason: String {
-        context.isQuorumLost ? AttemptReason.quorumLost : AttemptReason.leaseExpired
+        guard !allocation.pauses else { return AttemptReason.givenUp }
+        return (context.isQuorumLost ? AttemptReason.quorumLost : AttemptReason.leaseExpired)
+            + (allocation.lacksFreezer ? AttemptReason.noFreezer : "")
+    }
+
+    private var drainReason: String {
+        context.isPoweringOff ? AttemptReason.nodeShutDown : AttemptReason.nodeDrained
     }
 
     private var backoff: Duration {

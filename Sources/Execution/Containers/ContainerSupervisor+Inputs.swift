@@ -11,6 +11,10 @@ extension ContainerSupervisor {
         case end(ContainerID, because: EndCause)
         /// Give up a claim that no session of this node holds any more.
         case forfeit(ContainerID)
+        /// The lease has ended: forfeit the claims that hang on it, and freeze those that pause.
+        case leaseEnded
+        /// Thaw a frozen container, whose claim the session holds.
+        case thaw(ContainerID)
         /// Pass a signal on, or queue it until the program has started.
         case signal(ContainerID, Int32)
         /// Start the task's container if it only waited for the disk.

@@ -15,11 +15,12 @@ package struct ContainerSupervisor: Sendable {
     static let abortTimeMax: Duration = .seconds(10)
 
     private let mutation: NodeMutation?
-    private var allocations: [ContainerID: Allocation] = [:]
+    private(set) var allocations: [ContainerID: Allocation] = [:]
     /// Allocations that were given up during creation.
     ///
     /// They keep their resources until the runner answers, so that nothing is claimed in their place.
     private var stuck: [ContainerID: Allocation] = [:]
+    private var pauses: PauseKeeper
     private var inherited: InheritedContainers
     private var preparer: ContainerPreparer
     private var endings: AttemptEndings
@@ -29,6 +30,7 @@ package struct ContainerSupervisor: Sendable {
         let timing = BlobTiming(profile: configuration.profile)
         inherited = InheritedContainers(containers)
         mutation = configuration.mutation
+        pauses = PauseKeeper(mutation: mutation)
         preparer = ContainerPreparer(inheriting: containers, configuration)
         endings = AttemptEndings(timing: timing, mutation: mutation)
     }
@@ -44,6 +46,8 @@ package struct ContainerSupervisor: Sendable {
         case .resume(let id, let hearing): prepare(id) { $0.resume(&$1, hearing, context, table) }
         case .end(let id, let cause): end(id, because: cause, context, table)
         case .forfeit(let id): endings.forfeit(id, table) ?? forfeit(id, context, table)
+        case .leaseEnded: pauses.leaseEnded(for: claims().compactMap { allocations[$0] })
+        case .thaw(let id): pause(id) { $0.thaw(&$1, table) }
         case .signal(let id, let signal): allocations[id]?.send(signal) ?? []
         case .startIfReady(let task): startIfReady(task, context, table)
         case .preempt(let preemption): preempt(preemption, context, table)
@@ -73,6 +77,7 @@ package struct ContainerSupervisor: Sendable {
             return [.capacity(.containerCreated)] + prepare(id) { $0.created(&$1, context) }
                 + [.supervisor(.startIfReady(id.task))]
         case .started: return started(allocation, context, table)
+        case .pause(let news): return pause(id) { $0.learn(news, &$1, context) }
         case .killed where mutation.isOn(.failsDisplacedTasks): break
         case .exitedBeforeStop where mutation.isOn(.ignoresExitBeforeStop): break
         case .noted, .killed, .used, .stopped, .exitedBeforeStop: allocations[id]?.learn(event)
@@ -81,8 +86,13 @@ package struct ContainerSupervisor: Sendable {
             let status = ExitStatus(code: failure.code)
             return exited(allocation, status, failure: failure.message, context, table)
         case .vanished(let reason):
+            guard !allocation.keepsFilesIfLost else {
+                return salvage(allocation, reason: reason, context, table)
+            }
+            // A container that an outage has interrupted says nothing about the runtime.
+            let isFault = !(allocation.pauses && context.isGuardDue)
             return [markEnded(allocation), .container(id, .remove)]
-                + vanished(allocation, reason, pausesNode: true, context, table, membership)
+                + vanished(allocation, reason, pausesNode: isFault, context, table, membership)
         case .declined(let reason):
             return [markEnded(allocation), .container(id, .remove)]
                 + vanished(allocation, reason, pausesNode: false, context, table, membership)
@@ -95,7 +105,7 @@ package struct ContainerSupervisor: Sendable {
         _ timer: Timer, _ context: ExecutionContext, _ table: TaskTable, _ membership: Membership
     ) -> [Action] {
         switch timer {
-        case .graceEnded(let id): live(id) == nil ? [] : [.container(id, .kill)]
+        case .graceEnded(let id): live(id).map { pauses.graceEnded($0, context) } ?? []
         case .creationOverdue(let id): creationOverdue(id, context, table, membership)
         case .roomOverdue(let id): prepare(id) { $0.roomOverdue(&$1, context, table, membership) }
         case .timedOut(let id): end(id, because: .timedOut, context, table)
@@ -159,35 +169,20 @@ package struct ContainerSupervisor: Sendable {
 
     // MARK: Queries
 
-    /// Whether the node holds no claim.
-    package var isEmpty: Bool { allocations.isEmpty }
+    /// Whether the node holds this claim, or has yet to report how it lost it.
+    package func answersFor(_ id: ContainerID) -> Bool { holds(id) || endings.isStoring(id) }
 
-    /// Whether any of its programs has not ended.
-    package var hasLiveContainers: Bool { allocations.values.contains { $0.phase != .ended } }
+    /// Whether every program has ended, and what it has left is stored and copied.
+    package var isAllSaved: Bool { !hasLiveContainers && endings.isIdle }
 
-    /// Whether the node holds this claim.
-    package func holds(_ id: ContainerID) -> Bool { allocations[id] != nil }
-
-    /// Whether the node holds this claim, and its program has not ended.
-    func isLive(_ id: ContainerID) -> Bool { live(id) != nil }
-
-    /// Whether the program has not ended, and its claim is not forfeited.
-    func runsUnderClaim(_ id: ContainerID) -> Bool {
-        live(id).map { $0.endCause != .forfeited && $0.claim.rank?.exit == nil } ?? false
-    }
-
-    /// The allocation of a claim that this node holds.
-    subscript(id: ContainerID) -> Allocation? { allocations[id] }
-
-    /// The claims whose allocation meets a condition, in order.
-    package func claims(where isIncluded: (Allocation) -> Bool = { _ in true }) -> [ContainerID] {
-        allocations.values.filter(isIncluded).map(\.id).sorted()
-    }
-
-    /// Whether a container may be alive on this machine that no session keeps.
+    /// Whether a container may run on this machine that no session keeps.
     var hasUnleasedContainers: Bool {
-        inherited.mayBeAlive || allocations.values.contains { $0.endCause == .forfeited }
+        inherited.mayBeAlive
+            || allocations.values.contains { $0.endCause == .forfeited && !pauses.isFrozen($0) }
     }
+
+    /// Since when each paused container is frozen.
+    package var frozen: [ContainerID: Instant] { pauses.frozen }
 
     /// Whether any container may be stopped for another task.
     package var hasPreemptible: Bool { !preparer.room.stoppable.isEmpty }
@@ -207,11 +202,6 @@ package struct ContainerSupervisor: Sendable {
     /// What those containers reserve.
     package var stuckResources: Resources { stuck.values.reduce(.zero) { $0 + $1.spec.resources } }
 
-    /// The allocation of a claim whose program has not ended.
-    func live(_ id: ContainerID) -> Allocation? {
-        allocations[id].flatMap { $0.phase == .ended ? nil : $0 }
-    }
-
     // MARK: Starting
 
     private mutating func run(
@@ -220,6 +210,7 @@ package struct ContainerSupervisor: Sendable {
         var allocation = Allocation(
             claim: claim, claimed: context.wallTime, pressureReports: context.pressureReports,
             phase: .creating)
+        if !context.canPause { allocation.killInsteadOfPausing() }
         allocation.claim.countRestarts(in: table)
         let graces = claim.preemptions.compactMap { live($0.victim)?.spec.grace }
         allocation.victimGrace = graces.max() ?? .zero
@@ -247,6 +238,14 @@ package struct ContainerSupervisor: Sendable {
         }
     }
 
+    private mutating func pause(
+        _ id: ContainerID, _ step: (inout PauseKeeper, inout Allocation) -> [Action]
+    ) -> [Action] {
+        guard var allocation = live(id) else { return [] }
+        defer { allocations[id] = allocation }
+        return step(&pauses, &allocation)
+    }
+
     /// Starts a created container once the disk has stored, or refused, its attempt.
     ///
     /// A restarted daemon takes a container without a row for an orphan, and the task would run
@@ -260,14 +259,14 @@ package struct ContainerSupervisor: Sendable {
         else { return [] }
         let id = allocation.id
         // A container that must end needs no row.
-        if let cause = allocation.endCause { return kill(id, because: cause) }
+        if let cause = allocation.endCause { return id.kill(because: cause) }
         guard !allocation.awaitsRanks else { return [] }
         guard !table.isStoring(task) || table.isRefused(task) else { return [] }
         guard context.isLeaseHeld || mutation.isOn(.startsUnchecked) else {
             // Nothing has run. Without a lease the claim is lost, or is handed back.
             let cause: EndCause = allocation.isLeaseBound ? .forfeited : .handedBack
             allocations[id]?.endCause = cause
-            return kill(id, because: cause)
+            return id.kill(because: cause)
         }
         allocations[id]?.phase = .starting
         return [.container(id, .start)]
@@ -319,26 +318,11 @@ package struct ContainerSupervisor: Sendable {
         _ allocation: Allocation, _ context: ExecutionContext, _ table: TaskTable
     ) -> [Action] {
         guard let cause = allocation.endCause else { return [] }
-        let id = allocation.id
-        guard allocation.claim.rank?.exit == nil else { return [.container(id, .noteEnd(cause))] }
-        let graceEnd = context.now + allocation.spec.grace
-        switch allocation.phase {
-        case .creating:
-            let due = context.now + Self.abortTimeMax
-            return [.timer(.supervisor(.creationOverdue(id)), due: due)]
-                + abortCreation(allocation, because: cause, context, table)
-        case .starting where cause != .forfeited:
-            // It may be running already. `.started` will find the cause, and stop it.
-            return [.timer(.supervisor(.graceEnded(id)), due: graceEnd + Self.abortTimeMax)]
-        case .running where cause != .forfeited:
-            return [
-                .container(id, .noteEnd(cause)),
-                .container(id, .stop(allocation.spec.options.stopSignal)),
-                .timer(.supervisor(.graceEnded(id)), due: graceEnd),
-            ]
-        case .starting, .running: return kill(id, because: cause)
-        case .ended: return []
+        let actions = allocation.stop(because: cause, at: context.now)
+        guard allocation.phase == .creating, allocation.claim.rank?.exit == nil else {
+            return actions
         }
+        return actions + abortCreation(allocation, because: cause, context, table)
     }
 
     private mutating func abortCreation(
@@ -351,12 +335,7 @@ package struct ContainerSupervisor: Sendable {
         }
         // Otherwise `.created` will find the cause. Only a kill stops the unpacking of inputs.
         let killsNow = allocation.isCreated || cause == .forfeited || allocation.spec.files != nil
-        return killsNow ? kill(allocation.id, because: cause) : []
-    }
-
-    /// Records the cause first: the next daemon would take the kill for the program's own exit.
-    private func kill(_ id: ContainerID, because cause: EndCause) -> [Action] {
-        [.container(id, .noteEnd(cause)), .container(id, .kill)]
+        return killsNow ? allocation.id.kill(because: cause) : []
     }
 
     private mutating func forfeit(
@@ -386,7 +365,7 @@ package struct ContainerSupervisor: Sendable {
         allocations[id]?.phase = .ended
         stuck[id] = allocation
         preparer.forget(id, keepsDevices: true)
-        var actions = allocation.spec.files == nil ? [] : kill(id, because: .forfeited)
+        var actions = allocation.spec.files == nil ? [] : id.kill(because: .forfeited)
         var reason = AttemptReason.endedDuringCreation
         if allocation.endCause == nil {
             reason = AttemptReason.creationTimedOut(after: allocation.creationTimeMax)
@@ -400,6 +379,7 @@ package struct ContainerSupervisor: Sendable {
 
     private mutating func markEnded(_ allocation: Allocation) -> Action {
         allocations[allocation.id]?.phase = .ended
+        pauses.forget(allocation.id)
         preparer.forget(allocation.id)
         return .capacity(.released(allocation))
     }
@@ -409,7 +389,11 @@ package struct ContainerSupervisor: Sendable {
         _ allocation: Allocation, _ exit: ExitStatus, failure: String?, _ context: ExecutionContext,
         _ table: TaskTable
     ) -> [Action] {
+        if allocation.endCause == .forfeited, allocation.keepsFilesIfLost {
+            return salvage(allocation, reason: nil, context, table)
+        }
         var allocation = allocation
+        if mutation.isOn(.blamesPausedTasks) { allocation.pause = PauseState() }
         let released = [markEnded(allocation)] + StageTimes.ended(allocation, context, table)
         if allocation.endCause == .forfeited {
             allocations[allocation.id] = nil
@@ -417,6 +401,14 @@ package struct ContainerSupervisor: Sendable {
             allocation.endCause = nil
         }
         return released + endings.begin(allocation, exit, failure: failure, context, table)
+    }
+
+    private mutating func salvage(
+        _ allocation: Allocation, reason: String?, _ context: ExecutionContext, _ table: TaskTable
+    ) -> [Action] {
+        let released = [markEnded(allocation)] + StageTimes.ended(allocation, context, table)
+        if allocation.endCause == .forfeited { allocations[allocation.id] = nil }
+        return released + endings.salvage(allocation, reason: reason, context, table)
     }
 
     private mutating func vanished(
@@ -446,8 +438,8 @@ package struct ContainerSupervisor: Sendable {
     /// Makes sure that nothing is left of a container without a live allocation.
     private mutating func cleanUp(_ id: ContainerID, after event: ContainerEvent) -> [Action] {
         switch event {
-        case .created, .started: return kill(id, because: .forfeited)
-        case .noted, .used, .stopped, .killed, .exitedBeforeStop: return []
+        case .created, .started: return id.kill(because: .forfeited)
+        case .noted, .used, .stopped, .killed, .exitedBeforeStop, .pause: return []
         case .exited, .failed, .vanished, .declined:
             preparer.forget(id)
             var actions: [Action] = [.container(id, .remove)]
@@ -489,7 +481,7 @@ package struct ContainerSupervisor: Sendable {
             // The earlier daemon may have died before it sent the stop signal.
             return [add(allocation)] + actions + stopIfDecided(allocation, context, table)
         case .kill(let allocation, let cause):
-            return [add(allocation)] + kill(allocation.id, because: cause)
+            return [add(allocation)] + allocation.id.kill(because: cause)
         case .ended(let allocation):
             return [add(allocation)]
                 + handle(container.state, of: allocation.id, context, table, membership)

@@ -16,7 +16,7 @@ struct DevicePool: Sendable {
         offered = Set(devices)
         for container in containers where !mutation.isOn(.forgetsInheritedDevices) {
             switch container.state {
-            case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop:
+            case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop, .pause:
                 held[container.id] = container.devices
             case .exited, .failed, .vanished, .declined: break
             }

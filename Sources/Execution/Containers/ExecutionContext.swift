@@ -20,6 +20,10 @@ package struct ExecutionContext {
     let keepsMarks: Bool
     /// The file trees on this node's disk.
     let storedTrees: TreeRetention
+    /// Whether the node can freeze containers.
+    package var canPause = true
+    /// Whether the machine is shutting down.
+    package var isPoweringOff = false
 
     /// Describes the node at one instant.
     package init(
@@ -34,4 +38,7 @@ package struct ExecutionContext {
     }
 
     var wallTime: WallTime { clock.time(at: now) }
+
+    /// Whether the guard may have ended the containers that had not started.
+    var isGuardDue: Bool { guardDeadline.map { $0 <= now + PauseNews.lead } ?? false }
 }

@@ -29,10 +29,10 @@ struct InheritedContainers: Sendable {
     mutating func discard(_ container: AdoptedContainer) -> [Action] {
         let id = container.id
         switch container.state {
-        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop:
+        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop, .pause:
             orphans.insert(id)
             // Peers may tell the table of the attempt before the next daemon looks.
-            return [.container(id, .noteEnd(.forfeited)), .container(id, .kill)]
+            return id.kill(because: .forfeited)
         case .exited, .failed, .vanished, .declined:
             return [.container(id, .remove)]
         }

@@ -8,7 +8,7 @@ package import Table
 /// claims that it does not name, so they must not be running. The guard ends all lease-bound
 /// containers or none: another node may get an earlier session's claims as soon as that lease is
 /// over, and a kill may hang until then, so the guard must not learn of a later lease before the
-/// kill is done.
+/// kill is done. A frozen container holds up neither: it is thawed only by name, or to die.
 package struct LeaseKeeper: Sendable {
     private let node: NodeID
     /// Whether the node wants a session, and opens one as soon as it may.
@@ -88,6 +88,14 @@ package struct LeaseKeeper: Sendable {
 
     /// The lease expired before it was renewed.
     package mutating func leaseExpired() { pendingDeadline = nil }
+
+    /// Thaws a frozen container, if the session holds its claim and the guard knows that lease.
+    package func resume(
+        _ id: ContainerID, _ lock: LockNode, mutation: NodeMutation?, at now: Instant
+    ) -> [Action] {
+        let isHeld = lock.mayResume(id, at: now) || mutation.isOn(.resumesUnclaimed)
+        return isHeld && pendingDeadline == nil ? [.supervisor(.thaw(id))] : []
+    }
 
     // MARK: Queries
 

@@ -16,9 +16,15 @@ extension AttemptReport {
             close(
                 .canceled, exit: allocation.started == nil ? nil : exit,
                 reason: allocation.phase == .creating
-                    ? AttemptFact.rankUnstarted.rawValue : AttemptReason.rankStopped)
+                    ? AttemptFact.rankUnstarted.rawValue : stopReason)
         default: nil
         }
+    }
+
+    /// Tells rank 0 that the others may have failed for want of this rank.
+    private var stopReason: String {
+        guard allocation.wasDisturbed(by: endTime) else { return AttemptReason.rankStopped }
+        return "\(AttemptReason.rankStopped); \(AttemptFact.rankPaused.rawValue)"
     }
 }
 

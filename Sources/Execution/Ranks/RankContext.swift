@@ -23,7 +23,18 @@ package struct RankContext {
         if row.token > token || row.phase.isTerminal { return true }
         // Its node reports the exit even without a lease.
         if row.isStoringOutputs, membership.isReachable(row.node) { return false }
-        return voids.isExpired(token, of: row.node)
+        // A paused rank is over once the leader has marked it as lost.
+        return record.spec.onPartition != .pause && voids.isExpired(token, of: row.node)
+    }
+
+    /// Keeps the commands that this node's ranks run for others, while an outage silences those.
+    package func holdSessions(_ supervisor: ContainerSupervisor) -> [Action] {
+        supervisor.liveRanks.filter { rank in
+            guard rank.pauses, rank.phase == .running else { return false }
+            let entries = table.record(rank.spec.owningTask ?? rank.id.task)?.roster?.entries ?? []
+            return rank.pause.since != nil
+                || entries.contains { membership.member($0.node)?.state != .alive }
+        }.map { .container($0.id, .holdSessions) }
     }
 
     /// For each rank from 0, the claim that a reachable node holds for an attempt.

@@ -146,7 +146,8 @@ extension Allocation {
         case .exited, .failed, .vanished:
             claim.rank?.step = .exited(rank.exit ?? event)
             return true
-        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop, .declined:
+        case .created, .started, .noted, .used, .stopped, .killed, .exitedBeforeStop, .pause,
+            .declined:
             return false
         }
     }

@@ -17,6 +17,7 @@ package struct NodeOptions: Hashable, Sendable {
         case rootfs
         case logMax = "log-max"
         case stealPolicy = "steal-policy"
+        case defaultOnPartition = "default-on-partition"
     }
 
     private var values: [Name: String] = [:]

@@ -167,7 +167,7 @@ struct LeaseClient: Sendable {
             emit(.forgotten(node, isRefused: answer.result == .alive))
         case .amend(let change):
             emit(.amendmentAnswered(change, LockAmendmentAnswer(answer.result)))
-        case .collect, .setLeaseLength, .settleLeaseLength, .expireSession, .endRecovery:
+        case .collect, .setLeaseLength, .settleLeaseLength, .expireSession, .drop, .endRecovery:
             break
         }
         return .none
@@ -272,6 +272,9 @@ struct LeaseClient: Sendable {
     var usableSession: LockSession? { opening == nil && !isHalted ? session : nil }
 
     var hasClaims: Bool { !claims.isEmpty }
+
+    /// Whether the usable session holds this claim.
+    func holds(_ claim: ContainerID) -> Bool { usableSession != nil && claims.contains(claim) }
 
     /// The earliest of the lease's end, the next renewal and the next retry.
     var nextDeadline: Instant? {

@@ -54,6 +54,7 @@ struct LeaseService: Sendable {
     /// At most one of each is in the log unapplied.
     private enum Maintenance: Hashable, Sendable {
         case expiry(SessionID)
+        case drop(ContainerID)
         case leaseLength
         case collection
         case endOfRecovery
@@ -61,6 +62,7 @@ struct LeaseService: Sendable {
         init?(_ operation: LockOperation) {
             switch operation {
             case .expireSession(let session): self = .expiry(session)
+            case .drop(let claim, _): self = .drop(claim)
             case .setLeaseLength, .settleLeaseLength: self = .leaseLength
             case .collect: self = .collection
             case .endRecovery: self = .endOfRecovery

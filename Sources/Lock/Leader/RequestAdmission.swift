@@ -64,7 +64,8 @@ extension LockOperation {
     fileprivate var isForClients: Bool {
         switch self {
         case .openSession, .acquire, .release, .close, .forget, .amend: true
-        case .expireSession, .collect, .setLeaseLength, .settleLeaseLength, .endRecovery: false
+        case .expireSession, .drop, .collect, .setLeaseLength, .settleLeaseLength, .endRecovery:
+            false
         }
     }
 }

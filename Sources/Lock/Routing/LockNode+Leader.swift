@@ -74,6 +74,7 @@ extension LockNode {
         guard let verdict = leadership?.leases.readConfirmed(context, table: log.table, at: now)
         else { return }
         let (renewal, length) = (verdict.renewal, log.table.leaseLength)
+        if verdict.isGranted { confirmRecovery(to: renewal, emit: emit) }
         guard renewal.node != id else {
             guard verdict.isGranted else {
                 return client.sessionRefused(renewal.session, writes: &writes, emit: emit)
@@ -108,6 +109,7 @@ extension LockNode {
         shortenLeases(at: now, emit: emit)
         proposeLeaseLength(at: now, emit: emit)
         announceCountdowns(at: now, emit: emit)
+        countAbsences(at: now, emit: emit)
         if leadership?.leases.mayEndRecovery(of: log.table, at: now) == true {
             proposeOwn(.endRecovery, at: now, emit: emit)
         }
@@ -128,7 +130,7 @@ extension LockNode {
         if let change { proposeOwn(change, at: now, emit: emit) }
     }
 
-    private mutating func proposeOwn(
+    mutating func proposeOwn(
         _ operation: LockOperation, at now: Instant, emit: (LockEffect) -> Void
     ) {
         let proposal = leadership?.leases.proposeOwn(operation, log: log, at: now)

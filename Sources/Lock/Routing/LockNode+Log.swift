@@ -112,6 +112,7 @@ extension LockNode {
                 emit(.gone(node, session, tokens: claims.map { ($0.task, $0.token) }))
             case .closedAsLost(let task, let token, let outcome):
                 if isLeader { emit(.closed(task, token, outcome)) }
+            case .dropped(let claim): if isLeader { emit(.dropped(claim)) }
             case .amended(let change): emit(.amended(change))
             }
         }
@@ -130,6 +131,7 @@ extension LockNode {
             log.engine.role == .leader
             ? Leadership(identity: identity, configuration: configuration, since: now) : nil
         if isLeader { log.didBecomeLeader(at: now) }
+        absences.reset()
         emit(.leaderChanged(leader))
         guard leader != nil else { return }
         if isLeader {

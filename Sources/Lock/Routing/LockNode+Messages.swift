@@ -89,6 +89,10 @@ extension LockNode {
         case .countdowns(let announcement):
             guard !isLeader, sender == leader || voters.contains(sender) else { break }
             countdowns.receive(announcement, at: now)
+        case .absences(let counts):
+            if !isLeader, sender == leader { absences.receive(counts, at: now) }
+        case .recovered:
+            if sender == leader { recoveredGeneration = generation }
         case .leaving:
             serveDeparture(of: sender, at: now, emit: emit)
         case .departed:

@@ -43,6 +43,10 @@ extension LockOperation: WireCodable {
         case .amend(let change):
             writer.byte(11)
             change.encode(into: &writer)
+        case .drop(let claim, let last):
+            writer.byte(12)
+            claim.encode(into: &writer)
+            last.encode(into: &writer)
         }
     }
 
@@ -92,6 +96,7 @@ extension LockOperation: WireCodable {
         case 9: self = .settleLeaseLength
         case 10: self = .endRecovery
         case 11: self = .amend(try Amendment.Change(from: &reader))
+        case 12: self = .drop(try ContainerID(from: &reader), after: try SessionID(from: &reader))
         default: throw .malformed
         }
     }

@@ -17,6 +17,9 @@ enum LockOperation: Hashable, Sendable {
     case close(TaskID, FencingToken?, TaskOutcome, birth: BirthDot?)
     /// Declare a node gone for good.
     case forget(NodeID)
+    /// Give up one claim that waits for its node, unless that has opened a session `after` this one;
+    /// only from `FeatureLevel.release5`.
+    case drop(ContainerID, after: SessionID)
     /// Shrink the entries of collected tasks.
     case collect([BirthDot])
     /// Set the length of leases; longer ones that were granted before are respected.

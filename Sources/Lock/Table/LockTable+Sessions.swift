@@ -129,6 +129,22 @@ extension LockTable {
         return .done
     }
 
+    /// Gives up a waiting claim, whose lease the leader knows to be over if no session has come since.
+    mutating func dropWaiting(_ id: ContainerID, after last: SessionID, notice: (Notice) -> Void)
+        -> LockResult
+    {
+        guard case .held(let claim) = entries[id.task], claim.token == id.token else {
+            return .done
+        }
+        guard let node = claim.formerHolder, !isRecovering || mutation.isOn(.dropsWhileRecovering),
+            lastSessions[node] ?? .none == last || mutation.isOn(.dropsAfterReturn)
+        else { return .alive }
+        endWait(of: id.task, for: node)
+        lose(id.task, notice: notice)
+        notice(.dropped(id))
+        return .done
+    }
+
     mutating func set(leaseLength length: Duration) -> LockResult {
         guard length > .zero else { return .done }
         leaseLength = length

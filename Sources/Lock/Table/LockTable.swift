@@ -44,6 +44,7 @@ struct LockTable: Hashable, Sendable {
     enum Notice: Hashable, Sendable {
         case expired(NodeID, SessionID, [ContainerID])
         case closedAsLost(TaskID, FencingToken, TaskOutcome)
+        case dropped(ContainerID)
         case amended(Amendment)
     }
 
@@ -141,6 +142,8 @@ struct LockTable: Hashable, Sendable {
             closeUnclaimed(task, outcome, birth: birth)
         case .forget(let node):
             forget(node, notice: notice)
+        case .drop(let claim, let last):
+            dropWaiting(claim, after: last, notice: notice)
         case .collect(let dots):
             collect(dots)
         case .setLeaseLength(let length):

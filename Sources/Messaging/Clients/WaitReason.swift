@@ -14,6 +14,8 @@ package struct WaitReason: Hashable, Sendable {
         case lease
         /// The task waits for its unreachable node for any length of time.
         case absentNode = "absent_node"
+        /// The task is frozen until its node has a lease again, or its patience is over.
+        case paused
         /// No reachable node can run the task, however much room it has.
         case noEligibleNode = "no_eligible_node"
         /// Only nodes that do not advertise what they allow might run the task.

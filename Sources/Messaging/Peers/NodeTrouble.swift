@@ -35,6 +35,9 @@ package enum NodeTrouble: UInt16, CaseIterable, Sendable {
         ![.runtimeUnproven, .blobStoreFull, .voteLost, .duplicateKey].contains(self)
     }
 
+    /// Whether the node helps the lock to commit nothing, although it may answer as a voter.
+    package var voidsVote: Bool { [.diskFailing, .diskHanging, .voteLost].contains(self) }
+
     /// Whether it only leaves the node without room, so that a smaller task may still fit.
     package var isShortage: Bool { self == .containersStuck || self == .memoryLow }
 

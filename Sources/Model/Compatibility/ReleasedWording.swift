@@ -102,6 +102,8 @@ package enum AttemptFact: String, Sendable {
     case rankUnstarted = "stopped with the other ranks, before its program had started"
     /// Its standard input ended with its daemon.
     case inputClosed = "the task's input was closed when the daemon on its node restarted"
+    /// This rank was paused when it ended, or shortly before.
+    case rankPaused = "it had been paused"
 
     /// Whether a reason says this.
     package func isSaid(by reason: String) -> Bool { reason.contains(rawValue) }

@@ -16,6 +16,12 @@ package enum ContainerCommand: Hashable, Sendable {
     /// End every process of the container with SIGKILL, a created one's too. Answered by
     /// `exited`, or `failed` when it never ran.
     case kill
+    /// Freeze a running container that pauses. Answered by `frozen`, unless it has ended.
+    case pause
+    /// Thaw it, if the guard's deadline is far enough away. Answered by `resumed` or `refused`.
+    case resume
+    /// Keep its exec sessions open: their clients are silent because of an outage.
+    case holdSessions
     /// Remove what an ended program wrote into its root file system; how it ended can still be told
     /// after a restart. Repeating it is harmless.
     case removeLayer
@@ -109,6 +115,8 @@ package enum ContainerEvent: Hashable, Sendable {
     /// Its program had exited by itself when the stop came, which ended only the wait for the processes
     /// that it left behind; comes before its end.
     case exitedBeforeStop
+    /// It was frozen or thawed.
+    case pause(PauseNews)
     /// The program has ended, and no process of the container is left.
     case exited(ExitStatus)
     /// The container could not be made or started, and nothing of it runs.
@@ -119,6 +127,19 @@ package enum ContainerEvent: Hashable, Sendable {
     /// The container was not made because the node has no room for it right now. Neither the task
     /// nor the node is at fault. Carries the reason.
     case declined(String)
+}
+
+/// What the container runtime tells about a container that pauses.
+package enum PauseNews: Hashable, Sendable {
+    /// It has run nothing since then; repeated after each new deadline of the guard.
+    case frozen(since: Instant)
+    /// It runs again, or may.
+    case resumed
+    /// It stays frozen, although it was to resume.
+    case refused
+
+    /// How long before its deadline the guard freezes containers; `Sources/Guard` has it too.
+    package static let lead: Duration = .seconds(1)
 }
 
 /// Why a container could not be made or started.
@@ -153,6 +174,8 @@ package struct AdoptedContainer: Hashable, Sendable {
     package var endCause: EndCause?
     /// The devices that it was created with.
     package var devices: [Device] = []
+    /// When it was last thawed, by this machine's clock.
+    package var resumed: WallTime?
 
     /// Makes a report on a found container.
     package init(

@@ -18,8 +18,10 @@ package struct FeatureLevel: Hashable, Comparable, Sendable {
     package static let release3 = FeatureLevel(4)
     /// The messages and fields that are new in release 0.4.0.
     package static let release4 = FeatureLevel(5)
+    /// The messages and fields that are new in release 0.5.0.
+    package static let release5 = FeatureLevel(6)
     /// The level of this software.
-    package static let current = release4
+    package static let current = release5
 
     /// Makes a level.
     package init(_ value: UInt32) {

@@ -12,11 +12,13 @@ package enum RestartPolicy: Hashable, Sendable {
 }
 
 /// What happens to a running task whose node is cut off from the lock.
-package enum PartitionPolicy: Hashable, Sendable {
+package enum PartitionPolicy: String, CaseIterable, Sendable {
     /// It is stopped when the lease ends, and may run again elsewhere.
     case rerun
     /// It goes on, and runs nowhere else until its node is back or forgotten.
     case wait
+    /// It is frozen when the lease ends, and goes on if its node is back within its patience.
+    case pause
 }
 
 /// How an attempt ended, as far as its task's policy asks.

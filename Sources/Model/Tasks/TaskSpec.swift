@@ -24,6 +24,8 @@ package struct TaskSpec: Hashable, Sendable {
     package var attemptsMax: UInt32?
     /// What happens when the task's node is cut off from the lock.
     package var onPartition: PartitionPolicy = .rerun
+    /// How long the cluster waits at most for a paused attempt; `nil` for `patienceUsual`.
+    package var patience: Duration?
     /// How long the task may run; `nil` for as long as it likes.
     package var timeout: Duration?
     /// How long a task may take to end after SIGTERM before it is killed.
@@ -128,7 +130,14 @@ package struct TaskSpec: Hashable, Sendable {
         .optional(101, \.submittingTask, .codable),
         .flag(105, \.hasTrustedSubmitter),
         .flag(112, \.hasIndexArgument),
+        .flag(114, \.onPartition, is: .pause),
+        .optional(115, \.patience, .nanoseconds),
     ]
+
+    /// The patience of a task that names none.
+    package static let patienceUsual: Duration = .seconds(1_800)
+    /// The most patience that a task can have.
+    package static let patienceMax: Duration = .seconds(30 * 86_400)
 
     /// The longest name of a submitter, in bytes.
     package static let submitterSizeBytesMax = 256
@@ -147,6 +156,11 @@ package struct TaskSpec: Hashable, Sendable {
         let usual = TaskSpec(command: [])
         return resources.cpuMillis != usual.resources.cpuMillis
             || resources.memoryBytes != usual.resources.memoryBytes || pidsMax != usual.pidsMax
+    }
+
+    /// How long the cluster waits at most for a paused attempt; `nil` if the task does not pause.
+    package var patienceLimit: Duration? {
+        onPartition == .pause ? min(patience ?? Self.patienceUsual, Self.patienceMax) : nil
     }
 
     /// Whether it is said what to run: by the task, or by its image.

@@ -87,7 +87,7 @@ package struct ClusterHealth: Hashable, Sendable {
     package let unconfirmedCount: Int
     /// How many nodes vote in the lock.
     package let voterCount: Int
-    /// How many of them are alive or suspect, and can still vote.
+    /// How many of them are alive or suspect, and can still vote and write.
     package let reachableVoterCount: Int
     /// Whether the lock can grant claims, and a node would ask for them.
     package let canStartWork: Bool
@@ -107,7 +107,7 @@ package struct ClusterHealth: Hashable, Sendable {
         voterCount = checks.lock.voters.count
         reachableVoterCount = checks.members.count {
             $0.state.isInReach && checks.lock.voters.contains($0.id)
-                && checks.troubles(of: $0)?.contains(.voteLost) != true
+                && checks.troubles(of: $0)?.contains(where: \.voidsVote) != true
         }
         let all = checks.findings
         findings = all.filter(\.isFailure) + all.filter { !$0.isFailure }

@@ -39,6 +39,11 @@ package struct NodeStatus: Hashable, Sendable {
     /// What it finds wrong with itself; `nil` when it is unreachable, or its version does not say.
     package var problems: [ClusterHealth.Finding.Code]?
 
+    /// Whether its vote would count, if it has one: its disk takes the lock's writes.
+    package var canVote: Bool {
+        !NodeTrouble.allCases.contains { $0.voidsVote && problems?.contains($0.code) == true }
+    }
+
     /// The largest reserved share of any of its resources, 0 for an idle node.
     package var load: Double { reserved.dominantShare(of: capacity) }
 }
@@ -112,6 +117,8 @@ package struct TaskStatus: Hashable, Sendable {
     package var attempts: [AttemptStatus] = []
     /// The reason of the task's standing wait, if it has one; `WaitReport.wait` has every wait in full.
     package var waitsFor: String?
+    /// Since when it is paused, and when it is given up; for an array, one of its members.
+    package var pause: PauseStatus?
     /// What the attempt that ended it has left in the blob store.
     package var outputs = AttemptOutputs()
     /// Its newest checkpoint, also after its end; a retry has that of its original at first.

@@ -61,7 +61,9 @@ struct OptionComparison {
 extension NodeOptions.Name {
     fileprivate var concernsOnlyWorkers: Bool {
         switch self {
-        case .retain, .defaultNetwork, .defaultRegistry, .sharedDir, .userGroup: false
+        case .retain, .defaultNetwork, .defaultRegistry, .sharedDir, .userGroup,
+            .defaultOnPartition:
+            false
         case .allowVolume, .allowCap, .allowOutboundNetwork, .rootfs, .logMax, .stealPolicy: true
         }
     }

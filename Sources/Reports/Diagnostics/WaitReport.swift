@@ -23,6 +23,8 @@ package final class WaitReport {
     let takesWork: Bool
     let ownTroubles: [NodeTrouble]
     let stuckCount: Int
+    /// Since when each of this node's containers is frozen.
+    let frozen: [ContainerID: Instant]
     /// `nil` where no time left is wanted.
     let now: Instant?
     /// Why the lock grants nothing to anybody.
@@ -32,17 +34,22 @@ package final class WaitReport {
     package init(
         _ configuration: any ReportSettings, _ membership: Membership, _ lock: LockNode,
         _ table: TaskTable, _ images: ImageReplica, _ dispatcher: Dispatcher, _ clock: NodeClock,
-        takesWork: Bool, ownTroubles: [NodeTrouble], stuckCount: Int, at now: Instant?
+        takesWork: Bool, ownTroubles: [NodeTrouble], stuckCount: Int,
+        frozen: [ContainerID: Instant], at now: Instant?
     ) {
         outage = QuorumLoss(diagnosing: lock, membership)?.wait ?? lock.recoveryWait(at: now)
         (self.configuration, self.membership, self.lock) = (configuration, membership, lock)
         (self.table, self.images, self.dispatcher) = (table, images, dispatcher)
         (self.clock, self.now, self.takesWork) = (clock, now, takesWork)
-        (self.ownTroubles, self.stuckCount) = (ownTroubles, stuckCount)
+        (self.ownTroubles, self.stuckCount, self.frozen) = (ownTroubles, stuckCount, frozen)
     }
 
     private var limits: LimitReport { LimitReport(dispatcher, table) }
     private var ranks: RankReport { RankReport(dispatcher, table, membership) }
+    private var pauses: PauseReport {
+        PauseReport(
+            membership: membership, lock: lock, table: table, clock: clock.wall, frozen: frozen)
+    }
     private var outlook: OutlookReport {
         OutlookReport(
             plan: dispatcher.scheduler.rankPlan, membership: membership,
@@ -124,6 +131,10 @@ package final class WaitReport {
     package func status(of record: TaskRecord) -> TaskStatus {
         var status = StatusReport.task(record, membership)
         status.waitsFor = standingWait(of: record)?.reason
+        if record.spec.onPartition == .pause, record.outcome == nil {
+            let chunk = dispatcher.arrays.report(record.id)?.lowestOpenChunk.flatMap(table.chunkRow)
+            status.pause = pauses.status(of: chunk ?? record)
+        }
         if !record.kind.startsAlone { ranks.complete(&status, of: record) }
         if !record.spec.dependencies.isEmpty {
             status.dependencies = dependencies(of: record).statuses
@@ -160,6 +171,11 @@ package final class WaitReport {
 
     /// What happens next to a task whose node is unreachable; `nil` for every other task.
     private func absentHolder(of record: TaskRecord) -> WaitReason? {
+        if record.spec.onPartition == .pause, !record.isCancelRequested,
+            let wait = pauses.wait(of: record, outage: outage, at: now)
+        {
+            return wait
+        }
         guard !record.state.isTerminal, record.state != .queued, let attempt = record.latestAttempt,
             let holder = membership.member(attempt.node), !holder.state.isInReach
         else { return nil }
@@ -171,7 +187,9 @@ package final class WaitReport {
         let cause = "its node \(name) \(MemberState(holder.state).predicate); "
         // A forced quorum can't know whether a task that must run only once is still running.
         let isInherited = attempt.token.generation < lock.generation
-        let waits = record.spec.onPartition == .wait || record.spec.restart == .never && isInherited
+        let policy = record.spec.onPartition
+        let waits =
+            policy == .wait || policy == .rerun && record.spec.restart == .never && isInherited
         if waits, holder.state != .evicted {
             return WaitReason(
                 .absentNode, cause + "the task waits for it, or for 'client nodes forget \(name)'",
@@ -183,10 +201,15 @@ package final class WaitReport {
             return WaitReason(.turn, cause + "the task waits for another node")
         }
         let future =
-            record.isCancelRequested
-            ? "is canceled, and ends"
-            : record.spec.runsAgain(after: .loss, attempt.count)
-                ? "will run elsewhere" : "will be marked lost"
+            if record.isCancelRequested {
+                "is canceled, and ends"
+            } else if policy == .pause, NodeAbilities.mayPause(holder.metadata) {
+                "is paused"
+            } else if record.spec.runsAgain(after: .loss, attempt.count) {
+                "will run elsewhere"
+            } else {
+                "will be marked lost"
+            }
         return WaitReason(
             .lease, cause + "the task \(future) when that node's lease expires",
             timeLeft: leaseLeft(of: holder.id))
@@ -198,9 +221,11 @@ package final class WaitReport {
     private func cutOffHolder(of record: TaskRecord) -> WaitReason? {
         guard var wait = outage, wait.kind == .noQuorum,
             record.latestAttempt?.node == membership.id,
-            record.spec.onPartition == .rerun, let now, let session = lock.session
+            record.spec.onPartition != .wait, let now, let session = lock.session
         else { return nil }
-        wait.reason += "; without one, the task is stopped when this node's lease expires"
+        let fate =
+            record.spec.onPartition == .pause && configuration.canPause ? "paused" : "stopped"
+        wait.reason += "; without one, the task is \(fate) when this node's lease expires"
         wait.timeLeft = max(session.leaseUntil - now, .zero)
         return wait
     }

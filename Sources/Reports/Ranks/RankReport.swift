@@ -97,11 +97,12 @@ package struct RankReport {
                 }
                     == false
         }
+        let fate = task.spec.onPartition == .pause ? "that rank is paused" : "the attempt is lost"
         return absent.map {
             WaitReason(
                 .lease,
-                "node \($1.name), which has rank \($0), is unreachable; the attempt is lost when "
-                    + "that node's lease expires")
+                "node \($1.name), which has rank \($0), is unreachable; \(fate) when that node's "
+                    + "lease expires")
         }
     }
 

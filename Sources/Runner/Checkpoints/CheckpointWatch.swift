@@ -6,7 +6,7 @@ import Synchronization
 
 /// Takes the periodic checkpoints of one running container, each at a quiet moment.
 ///
-/// The program is never paused. Instead, what was read is discarded if the folder changed meanwhile.
+/// The program is not paused for that. Instead, what was read is discarded if the folder changed meanwhile.
 final class CheckpointWatch: @unchecked Sendable {
     typealias Answer = @Sendable (CheckpointResult) -> Void
 
@@ -123,13 +123,21 @@ final class CheckpointWatch: @unchecked Sendable {
             || paths.program == nil
     }
 
+    /// A frozen program is quiet even in the middle of a save.
+    private var isPaused: Bool {
+        let now = WallTime(milliseconds: Int64(time(nil)) * 1_000)
+        return paths.wasPaused(within: Self.quietTimeMax, of: now)
+    }
+
     private func tick() {
         nextTick.take()?.cancel()
         let start = ContinuousClock.now
         var pause = min(
             folder.interval / 20, desk == nil ? Self.pauses.upperBound : DeskWatch.pause)
         guard !isEnded.load(ordering: .relaxed) else { return }
-        if let request, !isStopping {
+        if isPaused {
+            if let due = request?.due, due <= start { request.take()?.answer(Self.abandoned) }
+        } else if let request, !isStopping {
             switch step(for: request) {
             case .wait where isStopping: break
             case .wait(_, let time) where start < request.due: pause = time
@@ -162,7 +170,7 @@ final class CheckpointWatch: @unchecked Sendable {
                 let result = try desk.store(
                     previous: request.previous, quietTime: quietTime,
                     isCanceled: { [self] in isEnded.load(ordering: .relaxed) },
-                    isStopping: { isStopping })
+                    isStopping: { isStopping || isPaused })
                 return result.map(Step.answer) ?? .wait(CheckpointFailure(.busy), atLeast: .zero)
             }
             let look = try activity.look()
@@ -213,6 +221,6 @@ final class CheckpointWatch: @unchecked Sendable {
     private func isAsAt(_ look: FolderActivity.Look) throws -> Bool {
         let after = try activity.look()
         return after.survey.fingerprint == look.survey.fingerprint && after.open == look.open
-            && !isStopping
+            && !isStopping && !isPaused
     }
 }

@@ -44,7 +44,10 @@ struct FolderEnd {
         let losses = [workers?.firstLoss(affecting: changed), workers?.unseenLoss]
         cut = (losses + [stop ?? exit]).compactMap { $0 }.min()
         // A launcher outlives its workers by seconds, in which the folder is quiet anyway.
-        let quietEnd = workers == nil ? exit : cut
+        var quietEnd = workers == nil ? exit : cut
+        if let exit, paths.wasPaused(within: CheckpointPacker.quietTimeMin, of: exit) {
+            quietEnd = nil
+        }
         doubtfulFile =
             isTrusted
             ? nil : abandoned ?? Self.interruptedFile(survey, open, cut: cut, quietEnd: quietEnd)

@@ -6,7 +6,7 @@ import Model
 /// Its functions run on the container's queue. They tell what comes before the end, and return the end.
 struct ContainerExits {
     let runtime: ContainerRuntime
-    let guardian: Guard
+    let guards: Guards
     let watch: ResourceWatch?
     let rotator: LogRotator
     let work: ContainerWork
@@ -37,9 +37,10 @@ struct ContainerExits {
         if paths.hasExitedBeforeStop { tell.yield((paths.id, .exitedBeforeStop)) }
         if let verdict { tell.yield((paths.id, .killed(because: verdict.cause))) }
         if let time = Files.written(paths.exitFile) { tell.yield((paths.id, .stopped(at: time))) }
-        if code == 137, !isOutOfMemory, verdict == nil, guardian.hasLost(made.guardLife) {
+        if code == 137, !isOutOfMemory, verdict == nil, guards.haveKilled(paths, made.guardLife) {
             return .guardDied
         }
+        if Files.exists(paths.inputCutMark) { return .inputCut }
         return .exited(ExitStatus(code: code, wasOutOfMemory: isOutOfMemory))
     }
 
@@ -53,7 +54,7 @@ struct ContainerExits {
         if Files.exists(paths.exitFile) { return collect(paths, made) }
         // Asked first: what the runtime then removes makes room for that much.
         let isUnwritten =
-            wasStarted && !guardian.hasLost(made.guardLife)
+            wasStarted && !guards.haveKilled(paths, made.guardLife)
             && DiskSpace.isMissing(beside: paths.exitFile)
         runtime.destroy(paths)
         guard isUnwritten else { return .monitorDied }
@@ -96,6 +97,8 @@ extension ContainerEvent {
     static let guardDied = vanished(
         "the container was killed when magpie-guard stopped (lease expired or guard killed); its "
             + "exit status is lost")
+    static let inputCut = vanished(
+        "its input was cut off while it was paused, and it would have taken a part for the whole")
     static let monitorDied = vanished(
         "the container's monitor (conmon) died; its exit status is lost")
     static let endUnwritten = failed(

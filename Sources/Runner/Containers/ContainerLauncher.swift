@@ -6,7 +6,7 @@ import Model
 struct ContainerLauncher {
     let bundles: BundleWriter
     let runtime: ContainerRuntime
-    let guardian: Guard
+    let guards: Guards
 
     private var configuration: RunnerConfiguration { runtime.configuration }
 
@@ -30,12 +30,18 @@ struct ContainerLauncher {
     func openSandbox(
         _ spec: TaskSpec, root: UnixAccount? = nil, _ paths: ContainerPaths
     ) throws(RunnerError) -> (sandbox: Sandbox, life: Guard.Life?, lossCount: Int) {
-        let isLeaseBound = spec.onPartition == .rerun
+        let binding = Guards.Binding(spec.onPartition)
+        let isLeaseBound = binding != .none
+        let guardian = binding == .pauses ? guards.pausing : guards.killing
         let (sandbox, life, lossCount) = try guardian.open(
             isLeaseBound: isLeaseBound, hasUsers: spec.options.hasUserNamespace, root: root,
             pids: FirstProcessID(of: paths.id.task, chunk: spec.chunk))
-        do {
-            try Files.write(text: "\(sandbox) \(isLeaseBound ? 1 : 0)", to: paths.sandboxFile)
+        do throws(RunnerError) {
+            try Files.write(text: "\(sandbox) \(binding.rawValue)", to: paths.sandboxFile)
+            if guardian.pauses, guardian.control("mark", sandbox, file: paths.killedMark) != "noted"
+            {
+                throw RunnerError("the node does not hold a valid lease")
+            }
         } catch {
             sandbox.end()
             throw error
@@ -118,7 +124,7 @@ struct ContainerLauncher {
         guard let process = paths.program, sandbox.contains(process),
             let monitor = paths.monitor
         else { throw RunnerError("the container exited while it was being created") }
-        try guardian.watch(sandbox, monitor: monitor)
+        try guards[paths].watch(sandbox, monitor: monitor)
     }
 
     private func checkReadOnlyMounts(of process: Int, _ plan: ContainerPlan) throws(RunnerError) {

@@ -116,6 +116,7 @@ struct ContainerLife {
         case .create: false
         case .start: made != nil && !isRunning
         case .kill: made != nil
+        case .pause, .resume, .holdSessions: isRunning
         case .signal, .stop, .noteEnd: !isOver
         case .remove, .removeLayer, .removeLog: true
         }

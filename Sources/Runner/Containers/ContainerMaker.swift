@@ -59,8 +59,10 @@ struct ContainerMaker {
             try planner.devices.checkHooks(after: failure, paths)
             if let end = hindrance(behind: failure, paths) { throw end }
             // A guard that is lost has ended what was being made: it may be made elsewhere.
-            let guardian = launcher.guardian
-            guard guardian.hasLost(life) || lossCount != guardian.lossCount else { throw failure }
+            let guards = launcher.guards
+            guard guards.haveKilled(paths, life) || lossCount != guards[paths].lossCount else {
+                throw failure
+            }
             throw EarlyEnd(.guardDied)
         }
     }

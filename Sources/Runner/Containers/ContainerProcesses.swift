@@ -80,11 +80,11 @@ struct ContainerProcesses {
     // MARK: Ending
 
     func signal(_ paths: ContainerPaths, _ signal: Int32) {
-        guard let sandbox = paths.sandbox, let process = paths.program else { return }
+        guard paths.sandbox != nil, let process = paths.program else { return }
         if [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGKILL].contains(signal) { endWait(paths) }
         kill(process, signal)
         // Who was killed is not to stay frozen: in a v1 group the kill would wait for the thaw.
-        if signal == SIGKILL { cgroups.endFrozen(paths.group, where: sandbox.contains) }
+        if signal == SIGKILL { cgroups.endFrozen(paths.group, before: paths.markThaw) }
     }
 
     /// Has the container end with its program, without a wait for the processes that are left.
@@ -97,7 +97,7 @@ struct ContainerProcesses {
     ///
     /// The stop signal may have ended the program a moment before, and that code stands.
     func endProgramFirst(_ paths: ContainerPaths) {
-        if paths.wasStarted, let parent = paths.parent {
+        if paths.wasStarted, !Cgroups.isFrozen(paths.group), let parent = paths.parent {
             if paths.program == parent { endWait(paths) } else { signal(paths, SIGKILL) }
             for _ in 0..<Self.parentRoundsMax {
                 guard ContainerProcess.lives(parent), !Files.exists(paths.heldExitFile) else {
@@ -114,7 +114,7 @@ struct ContainerProcesses {
     func endAll(_ paths: ContainerPaths) {
         guard let sandbox = paths.recordedSandbox else { return }
         sandbox.kill()
-        cgroups.endFrozen(paths.group, where: sandbox.contains)
+        cgroups.endFrozen(paths.group, before: paths.markThaw)
         sandbox.end()
     }
 

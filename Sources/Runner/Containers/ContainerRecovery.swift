@@ -4,7 +4,7 @@ import Model
 /// Finds out what has become of the containers of an earlier daemon, and ends those that cannot go on.
 struct ContainerRecovery {
     let runtime: ContainerRuntime
-    let guardian: Guard
+    let guards: Guards
     let rotator: LogRotator
 
     /// What the core is told, what the container's life is told, and the monitor to watch, if it lives.
@@ -36,7 +36,7 @@ struct ContainerRecovery {
             runtime.destroy(paths)
             return aborted(.vanished("the daemon stopped while the program was starting"))
         }
-        let life = isLeaseBound(paths) ? guardian.current ?? 0 : nil
+        let life = paths.binding == .none ? nil : guards[paths].current ?? 0
         let made = ContainerLife.Made(program: Files.number(paths.pidFile), guardLife: life)
         let found = AdoptedContainer(
             id: paths.id, state: wasStarted ? .started : .created,
@@ -69,11 +69,14 @@ struct ContainerRecovery {
             code == 137 && paths.endCause?.isLackOfMemory == true
             || runtime.processes.ranOutOfMemory(paths, code: code)
         let hasLostGuard =
-            code == 137 && !isOutOfMemory && isLeaseBound(paths) && guardian.wasKilled
+            code == 137 && !isOutOfMemory && paths.binding != .none
+            && (guards[paths].wasKilled || Files.exists(paths.killedMark))
         let status = ExitStatus(code: code, wasOutOfMemory: isOutOfMemory)
         let state: ContainerEvent =
             if hasLostGuard {
                 .guardDied
+            } else if Files.exists(paths.inputCutMark) {
+                .inputCut
             } else if code != 137 || paths.wasStarted {
                 .exited(status)
             } else {
@@ -84,9 +87,5 @@ struct ContainerRecovery {
             id: paths.id, state: state, usage: runtime.processes.usage(of: paths),
             ended: Files.written(paths.exitFile))
         return (found, .adoptedExit, nil)
-    }
-
-    private func isLeaseBound(_ paths: ContainerPaths) -> Bool {
-        Files.text(paths.sandboxFile)?.hasSuffix(" 1") == true
     }
 }

@@ -16,6 +16,8 @@ final class Guard: @unchecked Sendable {
 
     /// Where the guard is armed, asked to confirm and released, in order.
     let arming = DispatchQueue(label: "magpie.guard")
+    /// Whether it freezes its containers instead.
+    let pauses: Bool
     private let program: String
     private let socket: String
     /// One request at a time; held while the guard answers.
@@ -23,12 +25,15 @@ final class Guard: @unchecked Sendable {
     private var connection: Int32 = -1
     private var armed: Instant?
     private var lastLossCount = 0
+    /// How many containers were frozen when it was last armed.
+    private var frozenCount = 0
     /// Whether this side has let go for good: a guard that heard from it again would wait for more.
     private var isReleased = false
     /// Until when the node's lease is good; what the guard is to be armed with.
     private let wanted = Mutex<Instant?>(nil)
 
-    init(program: String, socket: String) {
+    init(program: String, socket: String, pauses: Bool = false) {
+        self.pauses = pauses
         self.program = program
         self.socket = socket
     }
@@ -110,6 +115,21 @@ final class Guard: @unchecked Sendable {
         }
     }
 
+    /// Sends one of the requests that only a guard that pauses knows; `nil` without an answer.
+    ///
+    /// The guard has the wanted deadline first, and none is started for this.
+    func control(_ verb: String, _ sandbox: Sandbox, file: String = "") -> String? {
+        lock.withLock {
+            guard connection >= 0 || reach(), (try? armAsWanted()) != nil else { return nil }
+            return try? request("\(verb) \(sandbox.process) \(file)")
+        }
+    }
+
+    /// The life of a guard that had no frozen container when it was last armed.
+    var lifeIfNoneIsFrozen: Life? {
+        lock.withLock { armed != nil && frozenCount == 0 ? life : nil }
+    }
+
     /// The present guard's life; one is found, but none is started.
     var current: Life? {
         lock.withLock {
@@ -150,17 +170,18 @@ final class Guard: @unchecked Sendable {
     private func armAsWanted() throws(RunnerError) {
         guard let deadline = wanted.withLock({ $0 }), deadline != armed else { return }
         let answer = try request("arm \(deadline.nanoseconds)")
-        guard answer == "armed" else {
+        let words = answer.split(separator: " ")
+        guard words.first == "armed" else {
             throw RunnerError("magpie-guard rejected a request: \(answer)")
         }
-        armed = deadline
+        (armed, frozenCount) = (deadline, words.last.flatMap { Int($0) } ?? 0)
     }
 
     private func connect() throws(RunnerError) {
         guard !isReleased else { throw RunnerError("the daemon is shutting down") }
         if connection >= 0, (try? request("ping")) != nil { return }
         if reach() { return }
-        let result = try Spawner.run(program, [socket])
+        let result = try Spawner.run(program, pauses ? ["--pause", socket] : [socket])
         guard result.code == 0, reach() else {
             throw RunnerError(
                 "could not start magpie-guard: \(result.output)\(String(cString: strerror(errno)))"

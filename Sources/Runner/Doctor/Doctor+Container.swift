@@ -114,7 +114,7 @@ extension Doctor {
         for await (_, event) in runner.events {
             switch event {
             case .created: runner.perform(id, .start)
-            case .started, .noted, .used, .exitedBeforeStop, .stopped, .killed: break
+            case .started, .noted, .used, .exitedBeforeStop, .stopped, .killed, .pause: break
             case .failed(let failure): throw RunnerError(failure.message)
             case .vanished(let reason), .declined(let reason): throw RunnerError(reason)
             case .exited(let status):

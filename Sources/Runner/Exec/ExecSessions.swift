@@ -59,6 +59,10 @@ final class ExecSessions: @unchecked Sendable {
             return .refused(.gone, "the task is no longer running on this node")
         }
         switch target {
+        case .program where Cgroups.isFrozen(ContainerPaths(id, configuration).group):
+            return .refused(
+                .overloaded,
+                "the task is paused until its node has a lease again; see 'client status'")
         case .program(let program): return open(id, key, program)
         case .input: return openInput(id, key)
         }
@@ -118,6 +122,20 @@ final class ExecSessions: @unchecked Sendable {
             silenceMax: configuration.callSilenceMax)
         lock.withLock { inputs[paths.id] = pump }
         pump.start {}
+    }
+
+    /// Gives the clients of a container's programs more time, since an outage has silenced them.
+    func hold(of id: ContainerID) {
+        let open = lock.withLock { calls.values.filter { $0.container == id && !$0.isInput } }
+        for session in open { session.pump.excuseSilence() }
+    }
+
+    /// Whether a container's piped input was ended for it, or may have been by a daemon's end.
+    func isInputCut(of paths: ContainerPaths) -> Bool {
+        guard Files.text(paths.inputMark) == AttachSession.Kind.stream.rawValue else {
+            return false
+        }
+        return lock.withLock { inputs[paths.id] }?.isAbandoned ?? true
     }
 
     /// Ends what clients run in a container, before it is removed.

@@ -136,6 +136,12 @@ final class SessionPump: @unchecked Sendable {
         return input.isAbandoned ? SessionPump.abandoned : nil
     }
 
+    /// Whether the input was ended because its client was silent.
+    var isAbandoned: Bool { lock.withLock { input.isAbandoned } }
+
+    /// The client's silence so far is not its fault.
+    func excuseSilence() { lock.withLock { lastHeard = .now } }
+
     /// Waits until nothing is left, for a bounded time.
     func waitForEnd() { _ = over.wait(timeout: .now() + SessionPump.endSecondsMax) }
 
@@ -227,7 +233,13 @@ final class SessionPump: @unchecked Sendable {
         } catch {
             lock.withLock { end = .failed(error) }
         }
-        while !isOver() { turn() }
+        var lastTurn = ContinuousClock.now
+        while !isOver() {
+            turn()
+            // A daemon that stood still has heard nobody.
+            if ContinuousClock.now - lastTurn > silenceMax / 2 { excuseSilence() }
+            lastTurn = .now
+        }
         endpoint.close()
         dropInput()
         while !ends.outputs.isEmpty { dropOutput(0) }

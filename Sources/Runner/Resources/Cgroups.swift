@@ -171,19 +171,40 @@ struct Cgroups: Sendable {
         return Set(names).sorted()
     }
 
+    /// Whether groups can be frozen.
+    var canFreeze: Bool { isUsable && (isUnified || Files.exists("\(Cgroups.root)/freezer/tasks")) }
+
+    /// The file that freezes a group; `nil` if that would freeze no process.
+    func freezer(ofOccupied group: String) -> String? {
+        let members = text(group, "freezer", v1: "cgroup.procs", v2: "cgroup.procs") ?? ""
+        return members.isEmpty ? nil : freezer(of: group)
+    }
+
+    private func freezer(of group: String) -> String {
+        file(group, "freezer", v1: "freezer.state", v2: "cgroup.freeze")
+    }
+
+    /// Whether a group is frozen, or is being frozen.
+    static func isFrozen(_ group: String) -> Bool {
+        Files.text("\(root)\(group)/cgroup.freeze") == "1"
+            || Files.text("\(root)/freezer\(group)/freezer.state")?.hasPrefix("FR") == true
+    }
+
     /// Ends a frozen group: what is in it runs not one instruction more.
     ///
     /// A group that runs is left alone. A frozen process of v1 does not even die before the thaw, and
     /// whoever kills it along with itself, such as the first process of its PID namespace, may do so
-    /// only after it: so each is killed here before.
-    func endFrozen(_ group: String, where belongs: (pid_t) -> Bool) {
-        let (path, word) =
-            isUnified
-            ? ("\(Cgroups.root)\(group)/cgroup.freeze", "0")
-            : ("\(Cgroups.root)/freezer\(group)/freezer.state", "THAWED")
-        guard let state = Files.text(path), state != word else { return }
-        for process in processes(in: group) where belongs(process) { Glibc.kill(process, SIGKILL) }
-        Files.send(word.utf8, to: path)
+    /// only after it: so each is killed here before. A fork that was under way may add one.
+    func endFrozen(_ group: String, before thaw: () -> Void) {
+        guard isUsable, Cgroups.isFrozen(group) else { return }
+        thaw()
+        var killed: Set<pid_t> = []
+        while case let new = processes(in: group).filter({ killed.insert($0).inserted }),
+            !new.isEmpty
+        {
+            for process in new { Glibc.kill(process, SIGKILL) }
+        }
+        Files.send((isUnified ? "0" : "THAWED").utf8, to: freezer(of: group))
     }
 
     /// Removes the empty directories of a group in every hierarchy, with groups that were made in it.

@@ -17,6 +17,8 @@ struct RankEnds {
     private var open: String?
     /// The first rank that was stopped.
     private var stopped: String?
+    /// The first rank that was paused when it was stopped, or shortly before.
+    private var paused: String?
     /// Whether a rank has failed whose node still stores its outputs.
     private var isFailing = false
 
@@ -52,8 +54,11 @@ struct RankEnds {
         if let reason = loss ?? open.map({ "\($0) had not ended when rank 0 lost its claim" }) {
             return .lost(reason: reason)
         }
-        guard zero.endCause != .timedOut, zero.endCause != .displaced else { return .own }
         let hasFailed = zero.claim.rank?.exit?.isSuccess == false && zero.endCause != .ranksEnded
+        if let paused, hasFailed || zero.endCause == .timedOut || !failures.isEmpty {
+            return .lost(reason: "it failed while \(paused) was paused, or right after that")
+        }
+        guard zero.endCause != .timedOut, zero.endCause != .displaced else { return .own }
         if let failure = failure(before: hasFailed ? zero.ended : nil) { return failure }
         // Ranks were stopped for a loss, and the lost node has reported a success since.
         let isCutShort =
@@ -72,7 +77,9 @@ struct RankEnds {
         let text = row.reason.text
         switch row.phase {
         case .lost: loss = loss ?? "\(name) was lost: \(row.reason.message)"
-        case .canceled: stopped = stopped ?? name
+        case .canceled:
+            stopped = stopped ?? name
+            if AttemptFact.rankPaused.isSaid(by: text) { paused = paused ?? name }
         case .failed:
             let exit = row.exit ?? ExitStatus(code: 125)
             // A cause must stay at the start of the text.

@@ -92,7 +92,11 @@ struct ClaimDelays {
         of record: TaskRecord, heldBy holder: NodeID, _ token: FencingToken,
         _ stealer: Stealer
     ) -> Duration {
-        guard record.spec.onPartition == .wait else { return .zero }
+        // The leader gives a paused attempt up as soon as its task only needs closing.
+        let isPaused =
+            record.spec.onPartition == .pause && !record.isCancelRequested
+            && !record.state.isTerminal && record.state != .queued
+        guard record.spec.onPartition == .wait || isPaused else { return .zero }
         let state = membership.member(holder)?.state
         guard state != .evicted, !voids.isForgotten(token, of: holder),
             voids.isExpired(token, of: holder) || state?.isInReach != true

@@ -2,7 +2,7 @@ import Execution
 package import Gossip
 package import Lock
 import Messaging
-import Model
+package import Model
 package import Table
 
 /// Marks an attempt as lost once the lock has released its claim and its node can't report that.
@@ -15,23 +15,49 @@ package enum ReleasedClaims {
     /// How many rows one call writes; the next call continues.
     static let rowsMax = 1_024
 
-    /// The rows that put released tasks of unreachable nodes back into the queue.
+    /// The rows that put released tasks of absent nodes back into the queue.
     package static func markLost(
         _ holders: HolderIndex, _ table: TaskTable, _ membership: Membership, _ lock: LockNode
     ) -> [Action] {
         guard lock.isLeader else { return [] }
-        let absent = holders.nodes.filter { $0 != membership.id && !membership.isReachable($0) }
-        var actions: [Action] = []
-        for task in absent.flatMap(holders.tasks) where actions.count < rowsMax {
-            // A task that does not run again is closed through the lock instead.
-            guard let record = table.record(task), !record.isCancelRequested,
-                var row = record.latestAttempt, record.spec.runsAgain(after: .loss, row.count),
-                lock.hasReleased(ContainerID(task: task, token: row.token))
-            else { continue }
-            (row.phase, row.exit) = (.lost, nil)
-            row.reason = row.reason.lost(AttemptReason.nodeLost)
-            actions.append(.table(.writeAttempt(task, row)))
+        let present = lock.nodesWithSessions
+        let absent = holders.nodes.filter {
+            $0 != membership.id && !(membership.isReachable($0) && present.contains($0))
         }
-        return actions
+        let rows = absent.flatMap(holders.tasks).lazy.compactMap {
+            markLost($0, table, membership, lock)
+        }
+        return Array(rows.prefix(rowsMax))
+    }
+
+    /// The leader has given up a paused attempt: others would take long to ask for its task.
+    package static func dropped(
+        _ claim: ContainerID, _ table: TaskTable, _ membership: Membership, _ lock: LockNode
+    ) -> [Action] {
+        var actions = markLost(claim.task, table, membership, lock).map { [$0] } ?? []
+        if let record = table.record(claim.task), record.isCancelRequested, record.outcome == nil,
+            !record.state.isTerminal
+        {
+            let outcome = TaskOutcome(kind: .canceled)
+            actions.append(.lock(.close(record.id, nil, outcome, birth: record.birth)))
+        }
+        return actions + [.scheduler(.withdrawn(claim.task)), .reconsider(claim.task)]
+    }
+
+    private static func markLost(
+        _ task: TaskID, _ table: TaskTable, _ membership: Membership, _ lock: LockNode
+    ) -> Action? {
+        // A task that does not run again is closed through the lock instead.
+        guard let record = table.record(task), !record.isCancelRequested,
+            var row = record.latestAttempt, !row.phase.isTerminal,
+            record.spec.runsAgain(after: .loss, row.count),
+            lock.hasReleased(ContainerID(task: task, token: row.token))
+        else { return nil }
+        // A reachable node reports a kill or an exit itself, but does not know of a drop.
+        let isPaused = record.spec.onPartition == .pause && !row.isStoringOutputs
+        guard isPaused || !membership.isReachable(row.node) else { return nil }
+        (row.phase, row.exit) = (.lost, nil)
+        row.reason = row.reason.lost(AttemptReason.nodeLost)
+        return .table(.writeAttempt(task, row))
     }
 }

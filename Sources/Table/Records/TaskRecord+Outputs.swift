@@ -1,13 +1,15 @@
 package import Model
 
 extension TaskRecord {
-    /// The committed outcome; that of a canceled task with the outputs of the last attempt that ran.
+    /// The committed outcome; if it is canceled or lost, with the outputs of the last attempt that ran.
     ///
     /// Any node may close a canceled task that nobody holds, and that close names no outputs: the
     /// task waited for a restart, or its holder's lease was over. The holder's row may even arrive
-    /// after the close, so no rule for the closing node could keep them.
+    /// after the close, so no rule for the closing node could keep them. The lock closes a lost task
+    /// in the same way.
     package var outcomeWithOutputs: TaskOutcome? {
-        guard var outcome, outcome.isCancel, outcome.reason.outputs.isEmpty,
+        guard var outcome, outcome.isCancel || outcome.kind == .lost,
+            outcome.reason.outputs.isEmpty,
             let row = attempts.last(where: { $0.started != nil })
         else { return outcome }
         var outputs = row.outputs

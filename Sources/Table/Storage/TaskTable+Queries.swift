@@ -60,7 +60,7 @@ extension TaskTable {
 
     /// Whether a task that has not ended keeps waiting for a node that is cut off.
     package var hasTaskThatWaits: Bool {
-        !ids { $0.content.close == nil && $0.spec.onPartition == .wait }.isEmpty
+        !ids { $0.content.close == nil && $0.spec.onPartition != .rerun }.isEmpty
     }
 
     /// Whether a change that this node has made to the task is not on its disk yet: `storedLocally`

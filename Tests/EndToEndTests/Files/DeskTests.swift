@@ -125,7 +125,7 @@ struct DeskTests {
             try await shell.run("echo 0 | tee notes unwanted")
             let script = """
                 cd "$0/work"; export XDG_CACHE_HOME="$0/cache" XDG_CONFIG_HOME="$0/config"
-                "$@" run --name desk --here -it sh; echo "code $?"; sleep 600
+                "$@" run --name desk --patience 3s --here -it sh; echo "code $?"; sleep 600
                 """
             let variables = shell.node.environment.map { "\($0)=\($1)" }
             let words =

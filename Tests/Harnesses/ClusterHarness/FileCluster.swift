@@ -31,6 +31,11 @@ final class FileCluster {
         var commands: [(id: ContainerID, command: ContainerCommand)] = []
         var blobCommands: [BlobCommand] = []
         var warnings: [String] = []
+        /// Since when each container is frozen, and when the guard would freeze the others.
+        var frozen: [ContainerID: Instant] = [:]
+        var guardDeadline = Instant.zero
+        /// Whether a `resume` is carried out and answered.
+        var answersResumes = true
         /// How far its wall clock is ahead of the time since 1970 that `now` stands for.
         var clockLead = Duration.zero
         var zones = ["UTC": ZoneRules.utc]
@@ -261,6 +266,14 @@ final class FileCluster {
             machine.commands.append((id, command))
             if case .create = command { events.append((index, .container(id, .created))) }
             if command == .start { events.append((index, .container(id, .started))) }
+            if let news = machine.control(id, command, at: now) {
+                events.append((index, .container(id, .pause(news))))
+            }
+        case .armGuard(let deadline):
+            machine.guardDeadline = deadline
+            for (id, since) in machine.frozen.sorted(by: { $0.key < $1.key }) {
+                events.append((index, .container(id, .pause(.frozen(since: since)))))
+            }
         case .blobs(let command):
             machine.blobCommands.append(command)
             events += perform(command, on: machine).map { (index, $0) }
@@ -303,6 +316,22 @@ final class FileCluster {
 }
 
 extension FileCluster.Machine {
+    /// Plays the guard that pauses.
+    fileprivate func control(_ id: ContainerID, _ command: ContainerCommand, at now: Instant)
+        -> PauseNews?
+    {
+        switch command {
+        case .pause:
+            frozen[id] = frozen[id] ?? now
+            return frozen[id].map { .frozen(since: $0) }
+        case .resume where answersResumes:
+            guard now + PauseNews.lead < guardDeadline else { return .refused }
+            frozen[id] = nil
+            return .resumed
+        default: return nil
+        }
+    }
+
     func wasTold(_ id: ContainerID, _ command: ContainerCommand) -> Bool {
         commands.contains { $0.id == id && $0.command == command }
     }

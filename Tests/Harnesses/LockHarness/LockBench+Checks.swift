@@ -13,6 +13,7 @@ struct BenchRecord {
     var lapses = 0
     var shortenings = 0
     var released: [ContainerID] = []
+    var dropped: [ContainerID] = []
     var gone: [SessionID: Int64] = [:]
     var leftVoters: Set<Int> = []
     var forgets: [(node: NodeID, isRefused: Bool)] = []
@@ -137,8 +138,28 @@ extension LockBench {
             record.otherLocks[machine.number] = isEntered
         case .logUnreadable:
             record.unreadable.insert(machine.number)
-        case .send, .persist, .votersChanged, .leaderChanged:
+        case .dropped(let claim):
+            record.dropped.append(claim)
+            for holder in machines.values
+            where holder.running[claim.task] == claim.token && isLive(claim.task, on: holder) {
+                record.fail("\(claim) was dropped while it ran", at: now)
+            }
+        case .send, .persist, .votersChanged, .leaderChanged, .absenceBegan:
             break
+        }
+    }
+
+    /// Thaws what the lock allows to go on.
+    func resume(on machine: Machine) {
+        for task in machine.paused.sorted() {
+            if let token = machine.running[task] {
+                let claim = ContainerID(task: task, token: token)
+                guard machine.node?.mayResume(claim, at: machine.local(now)) == true else {
+                    continue
+                }
+            }
+            machine.paused.remove(task)
+            checkCopies(of: task)
         }
     }
 

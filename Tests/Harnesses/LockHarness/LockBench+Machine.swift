@@ -55,6 +55,8 @@ final class Machine {
 
     /// Containers by task, and the lease that they hang on.
     var running: [TaskID: FencingToken] = [:]
+    /// Those of them that are frozen.
+    var paused: Set<TaskID> = []
     /// Tasks that the lock was asked for.
     var asked: Set<TaskID> = []
     var session: SessionID?

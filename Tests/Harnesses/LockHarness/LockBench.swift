@@ -208,13 +208,14 @@ final class LockBench {
         step(number, .close(task, token, outcome))
     }
 
-    /// Ends what hangs on the lease.
+    /// Ends or freezes what hangs on the lease.
     func kill(on machine: Machine) {
-        machine.running = machine.running.filter { partitionPolicies[$0.key] == .wait }
+        machine.running = machine.running.filter { partitionPolicies[$0.key] ?? .rerun != .rerun }
+        machine.paused = Set(machine.running.keys.filter { partitionPolicies[$0] == .pause })
     }
 
     func isLive(_ task: TaskID, on machine: Machine) -> Bool {
-        guard machine.running[task] != nil else { return false }
+        guard machine.running[task] != nil, !machine.paused.contains(task) else { return false }
         return partitionPolicies[task] == .wait || machine.local(now) < machine.leaseUntil
     }
 
@@ -343,6 +344,7 @@ final class LockBench {
         machine.node = node
         record.note(appliedBy: node, of: number, at: now)
         for effect in effects { perform(effect, machine) }
+        resume(on: machine)
     }
 
     private func perform(_ effect: LockEffect, _ machine: Machine) {

@@ -107,7 +107,7 @@ struct Job: Sendable {
         "parents": "Dependency", "start_time": "BeginTime", "backoff": "BeginTime",
         "array_limit": "JobArrayTaskLimit", "no_eligible_node": "BadConstraints",
         "drained": "ReqNodeNotAvail", "absent_node": "ReqNodeNotAvail",
-        "no_quorum": "SystemFailure",
+        "no_quorum": "SystemFailure", "paused": "NodeDown",
         "turn": "Priority", "kept_room": "Priority",
     ]
 

@@ -122,11 +122,11 @@ struct NodeController: Sendable {
         let others = nodes.filter { $0.id != target.id && [.alive, .suspect].contains($0.state) }
         let voterCount = nodes.count(where: \.isVoter)
         if target.isVoter, target.state != .dead, !others.isEmpty,
-            others.count(where: \.isVoter) <= voterCount / 2
+            others.count(where: { $0.isVoter && $0.canVote }) <= voterCount / 2
         {
             warnings.append(
                 "the lock has no quorum without node \(target.name): while it is down no task "
-                    + "starts, and running tasks stop when their node's lease ends; see 'client health'"
+                    + "starts, and running tasks pause when their node's lease ends; see 'client health'"
             )
         }
         if report.uncopiedCount > 0 {

@@ -23,7 +23,7 @@ struct SubmissionController: Sendable {
         let body: SubmitRequest = try await context.decode()
         var view = body.spec
         view.dependencies = try await resolvingParents(of: view.dependencies)
-        let (spec, notices) = try await rules.spec(of: view)
+        let (spec, notices) = try await rules.spec(of: view, id: body.id)
         let id = try await rules.chosenID(body.id, by: context.caller)
         return try await store(spec, id: id, ack: body.ack, notices: notices, context)
     }

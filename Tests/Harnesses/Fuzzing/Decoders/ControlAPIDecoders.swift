@@ -55,6 +55,7 @@ enum ControlAPIDecoders {
         json(OutputsView.self),
         json(OverviewView.self),
         json(RemarkView.self),
+        json(PauseView.self),
         json(PruneReply.self),
         json(PullFrame.self),
         json(PullRequest.self),

@@ -1,0 +1,129 @@
+import Cluster
+import Lock
+import Model
+
+/// Follows single jobs through outages and deaths of their nodes, under each policy.
+///
+/// It takes the lease and the rule for patience from the core, and no more: days of protocol would cost
+/// hours. A job that starts over finds a free node at once. All times are in seconds.
+package struct OutageStudy: Sendable {
+    /// What a cluster does when a node's lease ends.
+    package enum Policy: Hashable, Sendable {
+        case rerun
+        case wait
+        case pause(patience: Double)
+    }
+
+    /// One kind of event, with its rate and the median of its length.
+    package struct Hazard: Sendable {
+        /// How often it befalls one job's node in 30 days.
+        package var perMonth: Double
+        /// Lengths are lognormal: one in ten is more than 13 times as long as this.
+        package var median: Double
+
+        /// Describes a kind of event.
+        package init(perMonth: Double, median: Double) {
+            (self.perMonth, self.median) = (perMonth, median)
+        }
+    }
+
+    /// What came of many jobs of one length.
+    package struct Result: Sendable {
+        /// Core-hours of work that was thrown away, or spent paused, for each 1,000 of finished work.
+        package var lostPerThousand: Double
+        /// The mean time from the start to the result, over the job's length.
+        package var meanStretch: Double
+        /// The same for the job at the 99th percentile.
+        package var tailStretch: Double
+    }
+
+    private enum Event { case cut, outage, death }
+
+    /// The node is cut off, and the rest of the cluster works.
+    package var cuts = Hazard(perMonth: 2, median: 120)
+    /// The lock has no quorum, as when the switch is down.
+    package var outages = Hazard(perMonth: 2, median: 120)
+    /// The node crashes; its length is the time until it is back or forgotten.
+    package var deaths = Hazard(perMonth: 0.5, median: 3_600)
+    /// How often jobs take a checkpoint; `nil` for never.
+    package var checkpointInterval: Double?
+    /// How many jobs each result is about.
+    package var jobCount = 100_000
+
+    private static let month = 30.0 * 86_400
+    private static let sigma = 2.0
+    private let lease = LockConfiguration(profile: .lan).leaseLength.seconds
+
+    /// Makes a study with the usual rates.
+    package init() {}
+
+    /// Runs jobs of this length; with one seed, every policy meets the same events at first.
+    package func run(length: Double, under policy: Policy, seed: UInt64) -> Result {
+        var seeds = SeededGenerator(seed: seed)
+        var (lost, times) = (0.0, [Double]())
+        for _ in 0..<jobCount {
+            var random = seeds.split()
+            let job = follow(length: length, under: policy, using: &random)
+            lost += job.lost
+            times.append(job.time / length)
+        }
+        return Result(
+            lostPerThousand: 1_000 * lost / (length * Double(jobCount)),
+            meanStretch: Statistics.mean(times),
+            tailStretch: Statistics.quantile(0.99, of: times.sorted()))
+    }
+
+    private func follow(length: Double, under policy: Policy, using random: inout SeededGenerator)
+        -> (time: Double, lost: Double)
+    {
+        let rate = (cuts.perMonth + outages.perMonth + deaths.perMonth) / Self.month
+        var (done, time, lost) = (0.0, 0.0, 0.0)
+        while case let calm = -logarithm(1 - random.fraction()) / rate, done + calm < length {
+            (done, time) = (done + calm, time + calm)
+            let (event, span) = draw(using: &random)
+            let stake = checkpointInterval.map { done.truncatingRemainder(dividingBy: $0) } ?? done
+            let cost = cost(of: event, lasting: span, atStake: stake, under: policy)
+            if cost.isLoss { (done, lost) = (done - stake, lost + stake) }
+            (time, lost) = (time + cost.delay, lost + cost.idle)
+        }
+        return (time + length - done, lost)
+    }
+
+    private func draw(using random: inout SeededGenerator) -> (Event, Double) {
+        let draw = random.fraction() * (cuts.perMonth + outages.perMonth + deaths.perMonth)
+        let (event, hazard): (Event, Hazard) =
+            draw < cuts.perMonth
+            ? (.cut, cuts)
+            : draw < cuts.perMonth + outages.perMonth ? (.outage, outages) : (.death, deaths)
+        let mean = hazard.median * exponential(Self.sigma * Self.sigma / 2)
+        return (event, Distribution.lognormal(mean: mean, sigma: Self.sigma).draw(using: &random))
+    }
+
+    /// For how long an event stops the job, how much of that its core is held, and whether it starts over.
+    private func cost(
+        of event: Event, lasting span: Double, atStake work: Double, under policy: Policy
+    )
+        -> (delay: Double, idle: Double, isLoss: Bool)
+    {
+        if event != .death, span <= lease || policy == .wait { return (0, 0, false) }
+        var patience = 0.0
+        switch policy {
+        case .wait: return (span, 0, true)
+        case .rerun: break
+        case .pause(let limit):
+            patience =
+                Patience.length(
+                    atStake: .seconds(work), isLastAttempt: false, limit: .seconds(limit)
+                ).seconds
+        }
+        let paused = span - lease
+        switch event {
+        case .death: return (min(span, lease + patience), 0, true)
+        case .outage where policy == .rerun: return (span, 0, true)
+        case .outage: return (paused, paused, false)
+        case .cut where paused <= patience: return (paused, paused, false)
+        // A frozen container holds its room, but its node could start nothing else either.
+        case .cut: return (lease + patience, patience, true)
+        }
+    }
+}

@@ -1,0 +1,71 @@
+import Cluster
+import Model
+
+/// What can happen to tasks that pause; a run counts each.
+package enum PauseActivity: String, CaseIterable, Sendable {
+    /// A guard froze a running program.
+    case frozen = "paused attempts"
+    /// A program went on after a pause.
+    case resumed = "resumed attempts"
+    /// A rank did.
+    case rankThawed = "ranks resumed after a pause"
+    /// The leader gave up an attempt whose container was frozen.
+    case dropped = "dropped attempts"
+}
+
+/// Makes some tasks pause, and remembers what became of their attempts.
+///
+/// It has its own generator, so that a run without pauses is the same as ever.
+struct PauseWorkload {
+    /// The share of the tasks with `rerun` that pause instead.
+    private var share = 0.0
+    /// The machines that cannot freeze containers.
+    private var withoutFreezer: Set<Int> = []
+    /// The attempts that the leader has given up.
+    var dropped: Set<ContainerID> = []
+    /// When the next outage is due, in a run that has them in place of most other incidents.
+    private var nextOutage: Int64?
+    private var random: SeededGenerator
+
+    init(seed: UInt64) {
+        random = SeededGenerator(seed: seed ^ 0x7061_7573_6521_2121)
+    }
+
+    /// Whether any task pauses.
+    var isOn: Bool { share > 0 }
+
+    /// Decides whether the run has pauses.
+    mutating func draw(for scenario: Scenario) {
+        guard scenario.features >= .release5, random.happens(scenario.pauseChance) else { return }
+        share = [0.3, 0.7, 1][random.index(below: 3)]
+        withoutFreezer = Set((0..<scenario.nodeCount).filter { _ in random.happens(0.1) })
+        if random.happens(0.7) { nextOutage = scenario.leaseLength.nanoseconds }
+    }
+
+    /// Patiences lie around the lengths of outages.
+    mutating func equip(_ spec: inout TaskSpec, for scenario: Scenario) {
+        guard isOn, spec.onPartition == .rerun, random.happens(share) else { return }
+        spec.onPartition = .pause
+        spec.patience = .seconds([0, 3, 15, 40][random.index(below: 4)]) * scenario.absenceScale
+        // Only a program that outlasts a lease can be paused.
+        guard spec.array == nil, ["sleep", "mpi"].contains(spec.command.first), random.happens(0.6)
+        else { return }
+        spec.command[1] = "\((1.5 + 1.5 * random.fraction()) * scenario.leaseLength.seconds)"
+    }
+
+    /// Whether to leave an incident out: in a storm no program starts, so none is paused.
+    mutating func skipsIncident() -> Bool { nextOutage != nil && random.happens(0.8) }
+
+    /// If an outage is due: one of the `busy` machines or all, and until when they are cut off.
+    mutating func drawOutage(of busy: [Int], in scenario: Scenario, at now: Int64) -> (
+        machines: [Int], end: Int64
+    )? {
+        guard let due = nextOutage, due <= now, !busy.isEmpty else { return nil }
+        let (all, lease) = (Array(0..<scenario.nodeCount), scenario.leaseLength)
+        let end = now + (lease * (0.7 + 1.3 * random.fraction())).nanoseconds
+        nextOutage = end + random.duration(upTo: lease / 2).nanoseconds
+        return (random.happens(0.3) ? all : [busy[random.index(below: busy.count)]], end)
+    }
+
+    func hasFreezer(_ machine: Machine) -> Bool { !withoutFreezer.contains(machine.index) }
+}

@@ -1,0 +1,68 @@
+import Cluster
+import Lock
+import Model
+import NodeInspection
+
+/// The promises about paused attempts; `Checker` sees to it that no two copies run.
+extension World {
+    /// The incidents after which a node may lose a claim that was not dropped.
+    ///
+    /// They end or duplicate its identity, or make a disk or the lock forget the claim.
+    private static let claimLosses: [FaultKind] = [
+        .wipe, .rollback, .clone, .evict, .recover, .fulldisk,
+    ]
+
+    /// A dropped attempt never runs again.
+    func checkUndropped(_ id: ContainerID, on machine: Machine) {
+        guard pauses.dropped.contains(id) else { return }
+        checker.fail("\(id) runs on \(machine.name) after it was dropped", at: now)
+    }
+
+    /// The leader has given an attempt up: it does not run, and has had its patience.
+    func checkDrop(of id: ContainerID, by leader: Machine) {
+        guard pauses.dropped.insert(id).inserted else { return }
+        for machine in disks where machine.runtime[id]?.phase == .running {
+            guard let frozen = machine.runtime[id]?.frozenSince else {
+                if machine.pausedUntil <= now { checkUndropped(id, on: machine) }
+                continue
+            }
+            count(.dropped)
+            let length = Duration.nanoseconds(now - frozen)
+            guard let owed = patience(with: id, pausedFor: length, on: leader), length < owed
+            else { continue }
+            checker.fail(
+                "\(leader.name) dropped \(id) after \(length), within its patience of \(owed)",
+                at: now)
+        }
+    }
+
+    /// A node kills a program that pauses for the loss of its claim only if that was dropped.
+    func checkForfeit(of id: ContainerID, on machine: Machine) {
+        guard let container = machine.runtime[id], container.onPartition == .pause,
+            container.phase == .running, !pauses.dropped.contains(id),
+            Self.claimLosses.allSatisfy({ counts.incidents[$0] == nil })
+        else { return }
+        checker.fail("\(machine.name) gave up \(id), which was not dropped", at: now)
+    }
+
+    /// The least that an attempt is owed, by the clock and the table of the leader.
+    private func patience(with id: ContainerID, pausedFor length: Duration, on leader: Machine)
+        -> Duration?
+    {
+        let owner = ranks.owners[id.task] ?? id.task
+        guard let job = job(owning: id.task), !job.isCancelWished, job.spec.array == nil,
+            let limit = job.spec.patienceLimit, let task = leader.node?.task(owner),
+            let zero = task.attempts.last, !zero.phase.isTerminal || owner == id.task,
+            ranks.containers[id]?.attempt.token ?? id.token == zero.token,
+            let row = leader.node?.task(id.task)?.attempts.last(where: { $0.token == id.token }),
+            let started = row.started, !row.phase.isTerminal
+        else { return nil }
+        if job.spec.restart == .never { return limit / VirtualClock.rateMax }
+        // The leader's core may not have heard yet that its clock was set.
+        guard !scenario.hasTimedWork || !faults.has(.skew) else { return nil }
+        let lease = LockConfiguration(profile: scenario.profile).leaseLengthWithFewVoters
+        let saved = max(started, task.checkpoint?.time ?? started)
+        let work = leader.clock.wall(at: now) - saved - length - lease
+        return min(work, limit) / VirtualClock.rateMax
+    }
+}

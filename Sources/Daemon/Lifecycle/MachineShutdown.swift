@@ -1,0 +1,49 @@
+import Cluster
+import FileTrees
+import Logging
+import Runner
+
+/// Stops the node's tasks when its daemon is ended because the machine shuts down.
+///
+/// systemd would signal them only after the daemon and the network are gone, so that nobody could
+/// store what they save.
+struct MachineShutdown {
+    let driver: NodeDriver
+
+    /// How long tasks have to end and be stored; `TimeoutStopSec` of the unit is longer.
+    private static let saveTimeMax: Duration = .seconds(100)
+    /// How long the lock has to confirm that; the whole cluster may be shutting down.
+    private static let confirmationTimeMax: Duration = .seconds(5)
+    private static let lookInterval: Duration = .milliseconds(100)
+
+    /// Returns at once if only the daemon stops.
+    func stopTasksIfUnderWay() async {
+        guard (try? await driver.read { $0.holdsNothing }) == false, Self.isUnderWay else { return }
+        driver.logger.info("the machine is shutting down: stopping its tasks")
+        _ = try? await driver.request(.powerOff)
+        guard await wait(atMost: Self.saveTimeMax, until: { $0.hasSavedAll }) else {
+            let time = Self.saveTimeMax.secondsRoundedUp
+            return driver.logger.warning(
+                "some tasks have not ended and been stored within \(time) s, and are lost")
+        }
+        _ = await wait(atMost: Self.confirmationTimeMax) { $0.holdsNothing }
+    }
+
+    private static var isUnderWay: Bool {
+        guard Files.exists("/run/systemd/system"),
+            let program = try? HostTool.attempt(["systemctl", "is-system-running"])
+        else { return false }
+        return program.output.starts(with: "stopping".utf8)
+    }
+
+    private func wait(atMost time: Duration, until isDone: @escaping @Sendable (Node) -> Bool) async
+        -> Bool
+    {
+        let end = ContinuousClock.now + time
+        while (try? await driver.read(isDone)) == false {
+            guard ContinuousClock.now < end else { return false }
+            try? await Task.sleep(for: Self.lookInterval)
+        }
+        return true
+    }
+}

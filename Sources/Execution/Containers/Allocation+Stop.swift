@@ -1,0 +1,30 @@
+import Messaging
+import Model
+
+extension Allocation {
+    /// The commands and timers that end its container.
+    func stop(because cause: EndCause, at now: Instant) -> [Action] {
+        guard claim.rank?.exit == nil else { return [.container(id, .noteEnd(cause))] }
+        let (graceEnd, abortTime) = (now + spec.grace, ContainerSupervisor.abortTimeMax)
+        switch phase {
+        case .creating: return [.timer(.supervisor(.creationOverdue(id)), due: now + abortTime)]
+        case .starting where cause != .forfeited:
+            // It may be running already. `.started` will find the cause, and stop it.
+            return [.timer(.supervisor(.graceEnded(id)), due: graceEnd + abortTime)]
+        case .running where cause != .forfeited:
+            return [
+                .container(id, .noteEnd(cause)), .container(id, .stop(spec.options.stopSignal)),
+                .timer(.supervisor(.graceEnded(id)), due: graceEnd),
+            ]
+        case .starting, .running: return id.kill(because: cause)
+        case .ended: return []
+        }
+    }
+}
+
+extension ContainerID {
+    /// Records the cause first: the next daemon would take the kill for the program's own exit.
+    func kill(because cause: EndCause) -> [Action] {
+        [.container(self, .noteEnd(cause)), .container(self, .kill)]
+    }
+}

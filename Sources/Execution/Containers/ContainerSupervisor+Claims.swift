@@ -1,0 +1,34 @@
+package import Model
+
+/// Questions about the claims that the node holds.
+extension ContainerSupervisor {
+    /// Whether the node holds no claim.
+    package var isEmpty: Bool { allocations.isEmpty }
+
+    /// Whether any of its programs has not ended.
+    package var hasLiveContainers: Bool { allocations.values.contains { $0.phase != .ended } }
+
+    /// Whether the node holds this claim.
+    package func holds(_ id: ContainerID) -> Bool { allocations[id] != nil }
+
+    /// Whether the node holds this claim, and its program has not ended.
+    func isLive(_ id: ContainerID) -> Bool { live(id) != nil }
+
+    /// Whether the program has not ended, and its claim is not forfeited.
+    func runsUnderClaim(_ id: ContainerID) -> Bool {
+        live(id).map { $0.endCause != .forfeited && $0.claim.rank?.exit == nil } ?? false
+    }
+
+    /// The allocation of a claim that this node holds.
+    subscript(id: ContainerID) -> Allocation? { allocations[id] }
+
+    /// The claims whose allocation meets a condition, in order.
+    package func claims(where isIncluded: (Allocation) -> Bool = { _ in true }) -> [ContainerID] {
+        allocations.values.filter(isIncluded).map(\.id).sorted()
+    }
+
+    /// The allocation of a claim whose program has not ended.
+    func live(_ id: ContainerID) -> Allocation? {
+        allocations[id].flatMap { $0.phase == .ended ? nil : $0 }
+    }
+}

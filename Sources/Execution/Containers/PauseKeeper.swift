@@ -1,0 +1,68 @@
+import Messaging
+import Model
+import Table
+
+/// Has containers frozen when the lease ends, and thawed when the lock allows it.
+struct PauseKeeper: Sendable {
+    /// Since when each paused container is frozen.
+    private(set) var frozen: [ContainerID: Instant] = [:]
+    private let mutation: NodeMutation?
+
+    init(mutation: NodeMutation?) { self.mutation = mutation }
+
+    /// The guard may not have acted yet: a session can end before its lease.
+    func leaseEnded(for allocations: [Allocation]) -> [Action] {
+        allocations.filter(\.isLeaseBound).map { .supervisor(.forfeit($0.id)) }
+            + allocations.filter { $0.pauses && ($0.phase == .starting || $0.phase == .running) }
+            .map { .container($0.id, .pause) }
+    }
+
+    /// Takes in what the runner tells about a container.
+    mutating func learn(
+        _ news: PauseNews, _ allocation: inout Allocation, _ context: ExecutionContext
+    ) -> [Action] {
+        let (id, wasPaused) = (allocation.id, allocation.pause.since != nil)
+        allocation.pause.learn(news, at: context.wallTime)
+        frozen[id] = allocation.pause.since
+        if allocation.endCause == .forfeited { return [.unleasedContainerEnded] }
+        switch news {
+        case .frozen:
+            let text = "it is paused until this node has a lease again"
+            return (wasPaused ? [] : [.warning(about: id.task, text)]) + [.resumeIfHeld(id)]
+        case .resumed: return [.common(.notice(.info, "task \(id.task) goes on", task: id.task))]
+        case .refused: return []
+        }
+    }
+
+    /// A forced generation may have revived a claim, of which the table has heard better since.
+    func thaw(_ allocation: inout Allocation, _ table: TaskTable) -> [Action] {
+        let (id, isUnchecked) = (allocation.id, mutation.isOn(.resumesUnclaimed))
+        guard allocation.pause.isFrozen, allocation.endCause != .forfeited || isUnchecked else {
+            return []
+        }
+        if let row = table.record(id.task)?.latestAttempt, !isUnchecked,
+            row.token > id.token || row.token == id.token && row.phase.isTerminal
+        {
+            return [.supervisor(.end(id, because: .forfeited)), .replaceSession]
+        }
+        allocation.pause.resume()
+        return [.container(id, .resume)]
+    }
+
+    /// Kills a container whose grace period is over, unless a pause has taken some of it.
+    func graceEnded(_ allocation: Allocation, _ context: ExecutionContext) -> [Action] {
+        guard allocation.isOwedGrace(at: context.wallTime), !context.isPoweringOff else {
+            return [.container(allocation.id, .kill)]
+        }
+        return [.timer(.supervisor(.graceEnded(allocation.id)), due: context.now + .seconds(1))]
+    }
+
+    /// A container has ended.
+    mutating func forget(_ id: ContainerID) { frozen[id] = nil }
+
+    /// Whether a container runs nothing until the runner is told otherwise.
+    func isFrozen(_ allocation: Allocation) -> Bool {
+        allocation.pause.isFrozen
+            || allocation.pause.since != nil && mutation.isOn(.trustsThawingContainers)
+    }
+}

@@ -1,0 +1,71 @@
+package import Model
+import Raft
+
+/// What the lock does for paused tasks: it counts absences, drops claims, and allows resuming.
+extension LockNode {
+    /// Since when a node for which claims wait is absent, by the leader's count; `nil` if it is not.
+    package func absence(of node: NodeID) -> Instant? { absences.begun[node]?.start }
+
+    /// Since when a member is out of reach; `nil` if it is not.
+    package func silence(of node: NodeID) -> Instant? {
+        members[node].flatMap { $0.isInReach ? nil : $0.since }
+    }
+
+    /// As the leader, the claims that wait for absent nodes, in order.
+    package var absentClaims: [(claim: ContainerID, node: NodeID, since: Instant)] {
+        guard isLeader else { return [] }
+        return absences.begun.sorted { $0.key < $1.key }.flatMap { node, absence in
+            (log.table.waiting[node] ?? []).sorted().compactMap { task in
+                guard case .held(let claim)? = log.table.entries[task] else { return nil }
+                return (ContainerID(task: task, token: claim.token), node, absence.start)
+            }
+        }
+    }
+
+    /// The nodes that have a session; only members of the log know.
+    package var nodesWithSessions: Set<NodeID> { Set(log.table.sessions.values.map(\.node)) }
+
+    /// How long leases are, as far as this node knows.
+    package var leaseLength: Duration {
+        voters.count >= 3 ? configuration.leaseLength : configuration.leaseLengthWithFewVoters
+    }
+
+    /// Whether a paused container may run again under this claim.
+    ///
+    /// A forced generation may have taken the claim from a stale table, while another node runs the
+    /// task under a lease of the lost one. Its own tokens show that all those leases are over.
+    package func mayResume(_ claim: ContainerID, at now: Instant) -> Bool {
+        guard let session, now < session.leaseUntil, client.holds(claim) else { return false }
+        return claim.token.generation == generation || recoveredGeneration == generation
+            || configuration.mutation.isOn(.resumesWhileRecovering)
+    }
+
+    mutating func drop(_ claims: [ContainerID], at now: Instant, emit: (LockEffect) -> Void) {
+        for claim in claims where isLeader {
+            guard case .held(let held)? = log.table.entries[claim.task],
+                let absence = held.formerHolder.flatMap({ absences.begun[$0] })
+            else { continue }
+            proposeOwn(.drop(claim, after: absence.session), at: now, emit: emit)
+        }
+    }
+
+    /// Updates the leader's counts, and tells the members when that is due.
+    mutating func countAbsences(at now: Instant, emit: (LockEffect) -> Void) {
+        guard isLeader else { return }
+        let (isNew, counts) = absences.lead(log.table, at: now)
+        if isNew { emit(.absenceBegan) }
+        guard let counts else { return }
+        for node in members.reachablePeers {
+            send(.absences(counts), to: node, via: .datagram, emit: emit)
+        }
+    }
+
+    /// Tells a holder of claims, with each renewal, that a forced generation has ended its wait.
+    mutating func confirmRecovery(to renewal: LeaseService.Renewal, emit: (LockEffect) -> Void) {
+        guard generation > 1, !log.table.isRecovering,
+            log.table.sessions[renewal.session]?.claims.isEmpty == false
+        else { return }
+        guard renewal.node != id else { return recoveredGeneration = generation }
+        send(.recovered, to: renewal.node, via: renewal.channel, emit: emit)
+    }
+}

@@ -1,0 +1,92 @@
+import Execution
+import Gossip
+import Lock
+import Messaging
+package import Model
+import Scheduling
+import Table
+
+/// A paused attempt, as one node sees it; if its machine is off, nobody can tell the difference.
+package struct PauseStatus: Hashable, Sendable {
+    /// The name of its node.
+    package var node: String
+    /// When it was frozen; other nodes know that to a few seconds.
+    package var since: WallTime
+    /// When it is given up; `nil` if it waits for as long as it takes, or if no leader counts.
+    package var until: WallTime?
+    /// Whether the task starts over then, rather than being lost.
+    package var startsOver: Bool
+    /// Whether the node that reports this has the attempt.
+    var isHere = false
+    /// Whether no other member could run the task.
+    var isBound = false
+}
+
+/// Says which tasks are paused, and what becomes of them.
+struct PauseReport {
+    let membership: Membership
+    let lock: LockNode
+    let table: TaskTable
+    let clock: WallClock
+    /// Since when each of this node's containers is frozen.
+    let frozen: [ContainerID: Instant]
+
+    /// The pause of a task, or else that of its first paused rank.
+    func status(of task: TaskRecord) -> PauseStatus? {
+        guard task.spec.onPartition == .pause, task.state == .claimed || task.state == .running
+        else { return nil }
+        return ([task] + table.ranks(of: task)).lazy.compactMap { status(of: $0, in: task) }.first
+    }
+
+    /// The same in words; `outage` is why the lock grants nothing.
+    func wait(of task: TaskRecord, outage: WaitReason?, at now: Instant?) -> WaitReason? {
+        guard let pause = status(of: task) else { return nil }
+        let name = pause.node
+        let subject = task.spec.rankCount > 1 ? "its rank on \(name)" : "the task"
+        if let outage {
+            return WaitReason(
+                .paused, "\(subject) is paused, and goes on when the lock does; \(outage.reason)",
+                remedy: outage.remedy, timeLeft: outage.timeLeft)
+        }
+        guard !pause.isHere else {
+            return WaitReason(.paused, "\(subject) is paused until \(name) has a lease again")
+        }
+        let start = "node \(name) is unreachable: \(subject) is paused, and goes on "
+        let forget = "client nodes forget \(name)"
+        guard !pause.isBound else {
+            return WaitReason(
+                .paused, start + "when it returns; no other node could run it",
+                remedy: "start node \(name), or cancel the task")
+        }
+        return WaitReason(
+            .paused,
+            start + "if it returns in time; otherwise the task "
+                + (pause.startsOver ? "starts over elsewhere" : "is lost"),
+            remedy: "start node \(name); to stop waiting for it, run '\(forget)'",
+            timeLeft: now.flatMap { now in pause.until.map { max($0 - clock.time(at: now), .zero) }
+            })
+    }
+
+    private func status(of record: TaskRecord, in task: TaskRecord) -> PauseStatus? {
+        guard let row = record.latestAttempt, !row.phase.isTerminal,
+            let holder = membership.member(row.node), NodeAbilities.mayPause(holder.metadata)
+        else { return nil }
+        let count = task.latestAttempt?.count ?? .first
+        let own = frozen[ContainerID(task: record.id, token: row.token)]
+        let absence = row.node == membership.id ? nil : lock.absence(of: row.node)
+        guard let since = own ?? absence else { return nil }
+        var status = PauseStatus(
+            node: holder.name, since: clock.time(at: since),
+            startsOver: task.spec.runsAgain(after: .loss, count), isHere: own != nil)
+        guard let absence else { return status }
+        // A new leader counts from its election.
+        if let silence = lock.silence(of: row.node) {
+            status.since = clock.time(at: min(absence, silence + lock.leaseLength))
+        }
+        let length = Patience(table, membership, lock, clock)
+            .length(of: record, row.token, on: row.node, absentSince: absence)
+        status.until = length.map { clock.time(at: absence + $0) }
+        status.isBound = length == nil
+        return status
+    }
+}

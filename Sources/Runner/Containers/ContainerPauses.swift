@@ -1,0 +1,94 @@
+import Dispatch
+import Glibc
+import Model
+
+/// Has the guard freeze and thaw the containers that pause, and tells the core which it has frozen.
+///
+/// Only the guard thaws a container that is to live, so that this cannot cross its deadline. Functions
+/// about one container run on its queue.
+struct ContainerPauses: Sendable {
+    let guardian: Guard
+    let runtime: ContainerRuntime
+    let table: ContainerTable
+    let sessions: ExecSessions
+    let tell: AsyncStream<(ContainerID, ContainerEvent)>.Continuation
+
+    /// A program has started, so the guard freezes it from now on instead of killing it.
+    ///
+    /// The runtime's start would hang on a frozen container.
+    func begin(_ paths: ContainerPaths) {
+        guard paths.binding == .pauses, let sandbox = paths.sandbox,
+            let freezer = runtime.processes.cgroups.freezer(ofOccupied: paths.group)
+        else { return }
+        for _ in 0..<2 where guardian.control("freezer", sandbox, file: freezer) != nil { return }
+    }
+
+    /// Freezes a container before the guard's deadline does.
+    func pause(_ paths: ContainerPaths) { report(after: "pause", paths) }
+
+    /// Looks for frozen containers once the guard has its new deadline; returns at once.
+    func findFrozen() {
+        guardian.arming.async {
+            let calmLife = guardian.lifeIfNoneIsFrozen
+            for id in table.running() {
+                let paths = ContainerPaths(id, runtime.configuration)
+                guard let life = table.life(of: id).made?.guardLife, life != calmLife,
+                    paths.binding == .pauses
+                else { continue }
+                table.queuePastCreation(of: id)?.async { report(after: "state", paths) }
+            }
+        }
+    }
+
+    /// Thaws a container; a guard that has not answered may still do so.
+    func resume(_ paths: ContainerPaths) {
+        guard !sessions.isInputCut(of: paths) else {
+            try? Files.write([], to: paths.inputCutMark)
+            return runtime.processes.endAll(paths)
+        }
+        paths.markThaw()
+        tell.yield(
+            (paths.id, .pause(freezing(after: "resume", paths) == nil ? .resumed : .refused)))
+    }
+
+    private func report(after verb: String, _ paths: ContainerPaths) {
+        guard let time = freezing(after: verb, paths) else { return }
+        tell.yield((paths.id, .pause(.frozen(since: time))))
+    }
+
+    /// Sends the guard a request, and returns since when the container is frozen, if it says that it is.
+    private func freezing(after verb: String, _ paths: ContainerPaths) -> Instant? {
+        guard let made = table.life(of: paths.id).made, paths.binding == .pauses,
+            let sandbox = paths.recordedSandbox
+        else { return nil }
+        guard !guardian.hasLost(made.guardLife) else {
+            // On cgroup v1, frozen processes outlive their guard until they are thawed.
+            runtime.processes.endAll(paths)
+            return nil
+        }
+        let words = guardian.control(verb, sandbox)?.split(separator: " ") ?? []
+        guard words.first == "frozen" else { return nil }
+        return words.last.flatMap { Int64($0) }.map { Instant(nanoseconds: $0) }
+    }
+}
+
+extension ContainerPaths {
+    /// Written before each thaw, whether the container is to go on or to die.
+    var thawMark: String { "\(bundle)/thawed" }
+    /// Exists if the guard has killed it at a deadline, instead of freezing it.
+    var killedMark: String { "\(bundle)/killed" }
+    /// Exists if it was killed while it was paused, because its input had ended early.
+    var inputCutMark: String { "\(bundle)/input-cut" }
+
+    /// What it has to do with the lease.
+    var binding: Guards.Binding {
+        Files.text(sandboxFile)?.last.flatMap(Guards.Binding.init) ?? .none
+    }
+
+    func markThaw() { try? Files.write(text: "\n", to: thawMark) }
+
+    /// Whether it is frozen, or was until this long before a time: its silence then proves nothing.
+    func wasPaused(within span: Duration, of time: WallTime) -> Bool {
+        Cgroups.isFrozen(group) || Files.written(thawMark).map { time - $0 < span } ?? false
+    }
+}

@@ -1,0 +1,93 @@
+import Execution
+package import Gossip
+package import Lock
+import Messaging
+package import Model
+package import Table
+
+/// Says how long the cluster waits for a paused attempt, before the lock's leader gives it up.
+///
+/// Waiting as long as it would take to redo the work costs at most twice what the best choice would
+/// have, however long the outage turns out to be: the rule of the ski rental problem.
+package struct Patience {
+    /// How many claims the leader gives up at a time; the next look continues.
+    static let dropsMax = 1_024
+
+    private let table: TaskTable
+    private let membership: Membership
+    private let leaseLength: Duration
+    private let clock: WallClock
+
+    /// Looks at the cluster at one instant.
+    package init(_ table: TaskTable, _ membership: Membership, _ lock: LockNode, _ clock: WallClock)
+    {
+        (self.table, self.membership) = (table, membership)
+        (self.leaseLength, self.clock) = (lock.leaseLength, clock)
+    }
+
+    /// The patience with an attempt that would lose this much work.
+    package static func length(atStake work: Duration, isLastAttempt: Bool, limit: Duration)
+        -> Duration
+    {
+        isLastAttempt ? limit : min(max(work, .zero), limit)
+    }
+
+    /// As the leader, gives up the claims whose patience is over.
+    package func drops(
+        _ lock: LockNode, _ arrays: TaskArrays, mutation: NodeMutation?, at now: Instant
+    ) -> [Action] {
+        let due = lock.absentClaims.lazy.filter { claim, node, since in
+            guard let record = table.record(claim.task), isDroppable(record.spec) else {
+                return false
+            }
+            if arrays.isCanceled(record) || mutation.isOn(.hasNoPatience) { return true }
+            let length = length(of: record, claim.token, on: node, absentSince: since)
+            return length.map { since + $0 <= now } ?? false
+        }
+        let claims = Array(due.prefix(Self.dropsMax).map(\.claim))
+        return claims.isEmpty ? [] : [.lock(.drop(claims))]
+    }
+
+    /// How long a claim waits for its absent node; `nil` for as long as it takes.
+    package func length(
+        of record: TaskRecord, _ token: FencingToken, on node: NodeID, absentSince: Instant
+    ) -> Duration? {
+        guard let task = table.owner(of: record), let limit = task.spec.patienceLimit,
+            !isVain(record, token, of: task),
+            membership.member(node).map({ NodeAbilities.mayPause($0.metadata) }) ?? true
+        else { return .zero }
+        let (row, isPart) = (record.row(token), record.id != task.id)
+        let count = (isPart ? task.latestAttempt : row)?.count ?? .first
+        let isLast = !task.spec.runsAgain(after: .loss, count)
+        guard let row, let started = row.started, !row.phase.isTerminal else {
+            return isLast && !isPart ? limit : .zero
+        }
+        guard isLast || !task.kind.startsAlone || mayMove(task.spec, from: node) else { return nil }
+        // The node was last heard of about a lease before its absence began.
+        let saved = max(started, task.checkpoints.first?.time ?? started)
+        let work = clock.time(at: absentSince) - saved - leaseLength
+        return Self.length(atStake: work, isLastAttempt: isLast, limit: limit)
+    }
+
+    /// Two nodes may have taken in one task with different defaults, and the claim follows the other.
+    ///
+    /// A task that may not run again waits for a person after a forced quorum.
+    private func isDroppable(_ spec: TaskSpec) -> Bool {
+        spec.onPartition == .pause || spec.onPartition == .rerun && spec.restart != .never
+    }
+
+    /// Whether nobody wants the attempt to go on.
+    private func isVain(_ record: TaskRecord, _ token: FencingToken, of task: TaskRecord) -> Bool {
+        task.isCancelRequested || task.outcome != nil || record.hasOutlived(task, under: token)
+    }
+
+    /// Whether another member could run the task, now or when it is back or resumed.
+    private func mayMove(_ spec: TaskSpec, from node: NodeID) -> Bool {
+        membership.members.contains { member in
+            var metadata = member.metadata
+            metadata.drain = nil
+            return member.id != node && member.state != .left && member.state != .evicted
+                && Eligibility.mayRun(spec, on: metadata)
+        }
+    }
+}

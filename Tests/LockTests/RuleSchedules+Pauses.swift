@@ -1,0 +1,114 @@
+import Model
+
+@testable import Lock
+@testable import LockHarness
+
+// MARK: - Paused tasks
+
+extension RuleSchedules {
+    /// Before a drop is applied its node returns, and then a copy of that node replaces the session.
+    func lateDrop() -> [String] {
+        var driver = TableDriver()
+        driver.table.mutation = configuration().mutation
+        let node = LockBench.id(4)
+        func open(_ session: UInt64, keeping kept: [ContainerID], on machine: UInt64) {
+            let last = session == 1 ? nil : SessionID(session - 1)
+            driver.apply(
+                [
+                    .openSession(
+                        SessionID(session), keeping: kept, after: last, on: MachineID(machine))
+                ],
+                of: node)
+        }
+        open(1, keeping: [], on: 1)
+        let request = AcquireRequest(
+            task: Self.task, birth: LockBench.birth(Self.task), restart: .onNodeLoss,
+            onPartition: .pause)
+        guard
+            case .granted(let token, _)? = driver.apply([.acquire(request, SessionID(1))], of: node)
+                .first
+        else { return ["nothing was claimed"] }
+        let claim = ContainerID(task: Self.task, token: token)
+        driver.apply([.expireSession(SessionID(1))], of: .none)
+        open(2, keeping: [claim], on: 1)
+        open(3, keeping: [], on: 2)
+        driver.apply([.drop(claim, after: SessionID(1))], of: .none)
+        return driver.notices.contains(.dropped(claim)) ? ["dropped under a valid lease"] : []
+    }
+
+    /// A copy of the data directory replaces the session of a holder that is cut off, and runs on.
+    func dropBesideACopy() -> [String] {
+        let bench = pausingBench(4)
+        claim(bench, 4)
+        let opening = openingOfClone(in: bench)
+        bench.isolate(4)
+        deliver(opening, to: leader(of: bench), in: bench)
+        return dropWithoutPatience(in: bench)
+    }
+
+    /// The holder has not heard of the new generation, and its lease of the lost one is valid.
+    func dropRightAfterRecovery() -> [String] {
+        let bench = pausingBench(5)
+        claim(bench, 5)
+        _ = recoverOnLastVoter(in: bench, knowing: attempt(of: 5, in: bench))
+        bench.isolate(5)
+        return dropWithoutPatience(in: bench)
+    }
+
+    /// A paused voter begins the lock anew, and does not know that another node has taken its task.
+    func recoveryOnAStaleTable() -> [String] {
+        let bench = pausingBench(5)
+        let first = leader(of: bench)
+        let voters = (bench.machines[first]?.node?.voters ?? []).map(LockBench.number)
+        let holder = voters.first { $0 != first } ?? 0
+        let taker = (1...5).first { !voters.contains($0) } ?? 0
+        claim(bench, holder)
+        let known = attempt(of: holder, in: bench)
+        bench.isolate(holder)
+        let problems = dropWithoutPatience(in: bench)
+        claim(bench, taker)
+        guard bench.machines[taker]?.running[Self.task] != nil else {
+            return problems + ["nobody has taken the task"]
+        }
+        for voter in voters where voter != holder { bench.crash(voter) }
+        bench.step(holder, .recover(known))
+        let isResumed = bench.run(atMost: Self.lease * 4) {
+            bench.machines[holder].map { bench.isLive(Self.task, on: $0) } == true
+        }
+        // A stale table has the older token, whatever the rule.
+        let overlaps = bench.record.violations.filter { !$0.contains("fell from") }
+        return overlaps + (isResumed ? [] : ["the task is stuck"])
+    }
+
+    /// What a task table says of a machine's claim.
+    private func attempt(of number: Int, in bench: LockBench) -> LockRecovery {
+        var known = LockRecovery()
+        known.attempts = [
+            LockRecovery.Attempt(
+                task: Self.task, birth: LockBench.birth(Self.task),
+                token: bench.machines[number]?.running[Self.task] ?? .zero,
+                session: bench.machines[number]?.session ?? .none, node: LockBench.id(number),
+                isLive: true, waits: true, isLastAttempt: false)
+        ]
+        return known
+    }
+
+    private func pausingBench(_ count: Int) -> LockBench {
+        let bench = LockBench(seed: 31, configuration: configuration())
+        bench.partitionPolicies[Self.task] = .pause
+        bench.found(count)
+        return bench
+    }
+
+    /// The leader gives up whatever it finds absent, as soon as it does.
+    private func dropWithoutPatience(in bench: LockBench) -> [String] {
+        for _ in 0..<200 where bench.record.dropped.isEmpty {
+            let leader = leader(of: bench)
+            let claims = bench.machines[leader]?.node?.absentClaims.map(\.claim) ?? []
+            bench.step(leader, .drop(claims))
+            bench.run(for: .milliseconds(100))
+        }
+        return bench.record.violations
+            + (bench.record.dropped.isEmpty ? ["nothing is dropped"] : [])
+    }
+}
