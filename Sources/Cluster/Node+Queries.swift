@@ -1,4 +1,5 @@
 package import Gossip
+import Execution
 import Lock
 package import Model
 
@@ -37,6 +38,14 @@ extension Node {
                 ![.left, .evicted].contains($0.state)
                     && NodeAbilities.mayMapNetworkUsers($0.metadata)
             }
+    }
+
+    /// The name of a member that could run a task, and would kill it instead of pausing it.
+    package func nodeWithoutFreezer(for spec: TaskSpec) -> String? {
+        membership.members.first {
+            $0.state.isInReach && !NodeAbilities.mayPause($0.metadata)
+                && Eligibility.mayRun(spec, on: $0.metadata)
+        }?.name
     }
 
     /// Whether every member has a level of features.

@@ -63,9 +63,9 @@ struct ArrayFaultTests {
         }
         try await network.cut(1)
         // Its members keep waiting until its lease is over and another node has their chunk.
-        try await eventually("the cut-off node has stopped its chunks") {
-            let members = try await cluster.members(seenBy: cluster.nodes[1])
-            return members.first { $0.name == cluster.nodes[1].name }?.running == 0
+        try await eventually("the cut-off node has paused its chunks") {
+            let log = cluster.nodes[1].dataDirectory.path + ".log"
+            return try String(contentsOfFile: log, encoding: .utf8).contains("it is paused")
         }
         try open(5_000)
         try await eventually("its chunk runs elsewhere") {

@@ -83,6 +83,33 @@ struct OutageTests {
         }
     }
 
+    /// The program ends as it wakes, while the client's node still reads a copy of its log.
+    @Test func `an attached client gets the output that follows an outage`() async throws {
+        try await onThreeNodes { cluster, network in
+            let script = "echo first; until [ -e /shared/go ]; do sleep 0.05; done; echo last"
+            let first = cluster.nodes[0]
+            async let run = first.client(
+                "run", "--name", "job", "--constraint", "@node=node3", "-v",
+                "\(cluster.shared.path):/shared", "sh", "-c", script)
+            try await eventually("the client's node has a copy of the first line") {
+                let folder = first.dataDirectory.appendingPathComponent("log-copies")
+                let files = try? FileManager.default.contentsOfDirectory(
+                    at: folder, includingPropertiesForKeys: nil)
+                return try files?.contains {
+                    try Data(contentsOf: $0).range(of: Data("first".utf8)) != nil
+                } == true
+            }
+            try await network.cut(2)
+            try await eventually("it is paused") {
+                try await first.client("status", "job").output.contains("paused since")
+            }
+            try Data().write(to: cluster.shared.appendingPathComponent("go"))
+            try await network.mend(2)
+            let result = try await run
+            #expect(result.output == "first\nlast\n" && result.code == 0, "\(result.errors)")
+        }
+    }
+
     @Test func `a task that is killed at the lease's end keeps its files`() async throws {
         try await onThreeNodes { cluster, network in
             let options = ["--restart", "never", "--on-partition", "rerun", "--download", "result"]

@@ -127,6 +127,35 @@ import Testing
         #expect(cluster.hasMoved(attempt) == (phase == .lost))
     }
 
+    @Test(arguments: [false, true])
+    func `a task that its user interrupts has failed, also during a pause`(isFrozen: Bool) throws {
+        let cluster = try FileCluster(3, isReadable: true)
+        let attempt = try cluster.work(FileCluster.pausing(), for: 1)
+        cluster.cut(0, 1, 2)
+        cluster.pass(10)
+        if isFrozen { _ = cluster.ask(attempt.node, .signal(Self.first, 2)) }
+        cluster.pass(70)
+        cluster.mend()
+        try #require(cluster.goesOn(attempt))
+        if !isFrozen { _ = cluster.ask(attempt.node, .signal(Self.first, 2)) }
+        cluster.end(attempt, code: 130)
+        cluster.pass(5)
+        #expect(cluster.state(1) == .failed && !cluster.hasMoved(attempt))
+    }
+
+    @Test func `a task whose time runs out in a pause gets its grace period afterwards`() throws {
+        let cluster = try FileCluster(3, isReadable: true)
+        var spec = FileCluster.pausing()
+        spec.timeout = .seconds(15)
+        let attempt = try cluster.work(spec, for: 1)
+        cluster.cut(0, 1, 2)
+        cluster.pass(60)
+        cluster.mend()
+        #expect(cluster.wasStopped(attempt) && cluster.goesOn(attempt))
+        cluster.pass(15)
+        #expect(cluster.wasKilled(attempt))
+    }
+
     @Test func `a node without a freezer kills, and its claim gets no patience`() throws {
         let cluster = try FileCluster(3, isReadable: true) { $1.canPause = false }
         let attempt = try cluster.work(FileCluster.pausing(), for: 60)

@@ -140,6 +140,19 @@ import Testing
         #expect(cluster.wasStopped(ranks[0]))
     }
 
+    @Test func `ranks that need every node wait for the whole patience`() throws {
+        let cluster = try FileCluster.forRanks(3)
+        var spec = FileCluster.ranked(3)
+        (spec.onPartition, spec.patience) = (.pause, .seconds(40))
+        cluster.submit(1, spec)
+        let ranks = try cluster.ranks(3, of: 1)
+        cluster.cut(ranks[1].node)
+        cluster.pass(38)
+        #expect(!cluster.wasStopped(ranks[0]))
+        cluster.pass(20)
+        #expect(cluster.wasStopped(ranks[0]))
+    }
+
     @Test func `an attempt that fails while one of its ranks is paused is lost`() throws {
         let cluster = try FileCluster.forRanks(3)
         let ranks = try pausedRanks(in: cluster)

@@ -16,6 +16,8 @@ struct QueueHint {
     /// What the user was told last.
     private var told: WaitView?
     private var lastKind: String? = "turn"
+    /// The task's attempt at the last look.
+    private var attempt = 0
 
     /// Starts with the wait that the answer to the submission has announced, if any.
     init(told: WaitView?) { self.told = told }
@@ -44,10 +46,12 @@ struct QueueHint {
     /// What to say after another look at the task; `nil` if there is no news.
     mutating func line(for task: TaskView) -> String? {
         let wait = task.shownWait
-        defer { lastKind = wait?.kind }
+        defer { (lastKind, attempt) = (wait?.kind, task.attempt) }
         guard let wait, !task.isTerminal else {
-            told = nil
-            return nil
+            defer { told = nil }
+            let goesOn =
+                told?.kind == "paused" && task.state == "running" && task.attempt == attempt
+            return goesOn ? "the task goes on" : nil
         }
         if task.state == "running", Self.busyKinds.contains(wait.kind) { return nil }
         if Self.passingKinds.contains(wait.kind), lastKind != wait.kind { return nil }

@@ -18,7 +18,9 @@ extension Connection {
                 failure = error
             }
         }
-        guard let named = try await newestTask(named: idOrName) else { throw failure }
+        guard let named = try await newestTask(named: idOrName) else {
+            throw await suggestion(for: idOrName) ?? failure
+        }
         named.announce()
         return try await ask(.GET, try Connection.task(named.id), as: TaskView.self)
     }
@@ -63,6 +65,9 @@ extension Connection {
     /// How many unfinished tasks the refusal of an ambiguous name lists.
     private static let candidatesShownMax = 5
 
+    /// How many unfinished tasks are searched for a script that an unknown name may stand for.
+    private static let suggestionScanMax = 200
+
     /// The newest of the tasks with a name.
     private struct NamedTask {
         let name: String
@@ -93,6 +98,24 @@ extension Connection {
             access.role == .user
         else { return named }
         return try await newest(of: access.name) ?? named
+    }
+
+    /// People call a task after its script, as `train` for `python train.py`.
+    private func suggestion(for word: String) async -> ServerError? {
+        guard (try? Connection.task(word)) == nil else { return nil }
+        let open = try? await tasks(
+            in: TaskState.open, TaskFilter(), window: TaskWindow(limit: Self.suggestionScanMax)
+        ) { task in
+            let script = task.command.first {
+                $0.split(separator: "/").last?.hasPrefix("\(word).") == true
+            }
+            return script.map { (id: task.id, script: $0) }
+        }
+        guard let match = open?.items.compactMap({ $0 }).last else { return nil }
+        return ServerError(
+            status: 404, code: "not_found",
+            message: "there is no task with the name or ID \(word); task \(match.id) runs "
+                + "\(RunLine.quoted(match.script)); to name a task, use: client run --name \(word)")
     }
 
     private static func noTask(_ idOrName: String) -> ServerError {

@@ -49,6 +49,12 @@ struct StatusPage {
         return ranks.isEmpty ? lines : lines + [""] + ranks
     }
 
+    /// Tasks from before an upgrade, and their retries, have this policy unasked.
+    private var outageText: String? {
+        guard task.state == "running", task.spec?.onPartition == "rerun" else { return nil }
+        return "kill it (--on-partition rerun)"
+    }
+
     private var runLine: String? { task.spec.map { RunLine($0, member: task.member).text } }
 
     static func lines(of fields: [Field]) -> [String] {
@@ -67,7 +73,7 @@ struct StatusPage {
         return [
             ("Task", task.id), ("Name", task.name),
             ("Labels", task.labels?.joined(separator: ", ")), ("State", state),
-            ("Reason", task.reason), ("Paused", task.pause?.text),
+            ("Reason", task.reason), ("Paused", task.pause?.text), ("Outages", outageText),
         ] + waitFields + [
             ("Command", task.command.map(RunLine.quoted).joined(separator: " ")),
             ("Image", task.spec?.image), ("Node", task.ranks == nil ? task.node : nil),

@@ -26,7 +26,9 @@ struct SubmissionRules: Sendable {
             if view.container.network == nil, spec.ranks == nil {
                 notices += Self.setNetwork(of: &spec, on: node)
             }
-            guard view.onPartition == nil, spec.patience == nil else { return (spec, notices) }
+            guard view.onPartition == nil, spec.patience == nil else {
+                return (spec, notices + Self.warnings(aboutPausing: spec, on: node))
+            }
             if let stored = id.flatMap({ TaskID($0) }).flatMap(node.spec) {
                 spec.onPartition = stored.onPartition
             } else {
@@ -46,6 +48,16 @@ struct SubmissionRules: Sendable {
         }
         spec.options.network = network
         return []
+    }
+
+    private static func warnings(aboutPausing spec: TaskSpec, on node: Node) -> [String] {
+        guard spec.onPartition == .pause, let name = node.nodeWithoutFreezer(for: spec) else {
+            return []
+        }
+        return [
+            "node \(name) may take the task, and cannot pause it without root and the cgroup freezer: "
+                + "there an outage would kill it"
+        ]
     }
 
     private static func setPolicy(of spec: inout TaskSpec, on node: Node) -> [String] {

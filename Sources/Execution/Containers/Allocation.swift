@@ -125,7 +125,8 @@ package struct Allocation: Sendable {
     }
 
     /// Passes a signal on, or queues it until the program has started.
-    mutating func send(_ signal: Int32) -> [Action] {
+    mutating func send(_ signal: Int32, at now: WallTime) -> [Action] {
+        pause.note(signal: signal, at: now)
         if phase == .running { return [.container(id, .signal(signal))] }
         if phase != .ended, signals.count < Allocation.signalsMax { signals.append(signal) }
         return []

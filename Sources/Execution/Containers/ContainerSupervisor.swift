@@ -48,7 +48,7 @@ package struct ContainerSupervisor: Sendable {
         case .forfeit(let id): endings.forfeit(id, table) ?? forfeit(id, context, table)
         case .leaseEnded: pauses.leaseEnded(for: claims().compactMap { allocations[$0] })
         case .thaw(let id): pause(id) { $0.thaw(&$1, table) }
-        case .signal(let id, let signal): allocations[id]?.send(signal) ?? []
+        case .signal(let id, let signal): allocations[id]?.send(signal, at: context.wallTime) ?? []
         case .startIfReady(let task): startIfReady(task, context, table)
         case .preempt(let preemption): preempt(preemption, context, table)
         case .createIfRoom(let id): createIfRoom(id, context)

@@ -12,6 +12,11 @@ package struct PauseState: Sendable {
     private(set) var isResuming = false
     /// When it was last thawed.
     private var resumed: WallTime?
+    /// When a user's signal to end last reached it; a frozen program gets it with the thaw.
+    private var interrupted: WallTime?
+    private var isInterruptPending = false
+    /// SIGHUP, SIGINT, SIGQUIT, SIGKILL and SIGTERM.
+    private static let interrupts: Set<Int32> = [1, 2, 3, 9, 15]
 
     init(resumed: WallTime? = nil) { self.resumed = resumed }
 
@@ -24,9 +29,23 @@ package struct PauseState: Sendable {
     mutating func learn(_ news: PauseNews, at now: WallTime) {
         switch news {
         case .frozen(let start): since = start
-        case .resumed: (since, isResuming, resumed) = (nil, false, now)
+        case .resumed:
+            if isInterruptPending { (interrupted, isInterruptPending) = (now, false) }
+            (since, isResuming, resumed) = (nil, false, now)
         case .refused: isResuming = false
         }
+    }
+
+    /// A user sends the program a signal.
+    mutating func note(signal: Int32, at now: WallTime) {
+        guard Self.interrupts.contains(signal) else { return }
+        (interrupted, isInterruptPending) = (now, since != nil)
+    }
+
+    /// Whether an end at this time is the user's doing, rather than that of a pause.
+    package func wasInterrupted(before time: WallTime?) -> Bool {
+        guard let interrupted else { return false }
+        return time.map { $0 - interrupted < Self.aftermath } ?? true
     }
 
     /// Whether it is frozen, or was thawed less than `span` before this time.
@@ -41,12 +60,14 @@ extension Allocation {
 
     /// Whether the pause may be what has ended it.
     func wasDisturbed(by now: WallTime) -> Bool {
-        pause.wasPaused(within: PauseState.aftermath, of: min(ended ?? now, now))
+        let end = min(ended ?? now, now)
+        return pause.wasPaused(within: PauseState.aftermath, of: end)
+            && !pause.wasInterrupted(before: end)
     }
 
     /// Whether it was asked to save and end, and a pause has taken some of its time for that.
     func isOwedGrace(at now: WallTime) -> Bool {
-        (endCause == .drained || endCause == .ranksEnded || endCause?.preemptor != nil)
+        ([.drained, .ranksEnded, .timedOut].contains(endCause) || endCause?.preemptor != nil)
             && pause.wasPaused(within: spec.grace, of: now)
     }
 

@@ -33,7 +33,8 @@ struct PauseReport {
 
     /// The pause of a task, or else that of its first paused rank.
     func status(of task: TaskRecord) -> PauseStatus? {
-        guard task.spec.onPartition == .pause, task.state == .claimed || task.state == .running
+        guard task.spec.onPartition == .pause, !task.isCancelRequested,
+            task.state == .claimed || task.state == .running
         else { return nil }
         return ([task] + table.ranks(of: task)).lazy.compactMap { status(of: $0, in: task) }.first
     }
@@ -45,11 +46,13 @@ struct PauseReport {
         let subject = task.spec.rankCount > 1 ? "its rank on \(name)" : "the task"
         if let outage {
             return WaitReason(
-                .paused, "\(subject) is paused, and goes on when the lock does; \(outage.reason)",
+                .paused,
+                "\(subject) is paused, and goes on by itself when the outage is over; \(outage.reason)",
                 remedy: outage.remedy, timeLeft: outage.timeLeft)
         }
         guard !pause.isHere else {
-            return WaitReason(.paused, "\(subject) is paused until \(name) has a lease again")
+            return WaitReason(
+                .paused, "\(subject) is paused until \(name) is in touch with the cluster")
         }
         let start = "node \(name) is unreachable: \(subject) is paused, and goes on "
         let forget = "client nodes forget \(name)"
@@ -62,7 +65,7 @@ struct PauseReport {
             .paused,
             start + "if it returns in time; otherwise the task "
                 + (pause.startsOver ? "starts over elsewhere" : "is lost"),
-            remedy: "start node \(name); to stop waiting for it, run '\(forget)'",
+            remedy: "start node \(name); to give up all of its tasks now, run '\(forget)'",
             timeLeft: now.flatMap { now in pause.until.map { max($0 - clock.time(at: now), .zero) }
             })
     }

@@ -182,7 +182,10 @@ package final class WaitReport {
         let name = holder.name
         // From a minority, nodes that are working fine look dead.
         if let outage, outage.kind == .noQuorum {
-            return outage.prefixed("its node \(name) is unreachable; ")
+            let pauses =
+                record.spec.onPartition == .pause && NodeAbilities.mayPause(holder.metadata)
+            let fate = pauses ? "the task runs on there, or is paused; " : ""
+            return outage.prefixed("its node \(name) is unreachable; \(fate)")
         }
         let cause = "its node \(name) \(MemberState(holder.state).predicate); "
         // A forced quorum can't know whether a task that must run only once is still running.

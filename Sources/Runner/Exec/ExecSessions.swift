@@ -62,7 +62,8 @@ final class ExecSessions: @unchecked Sendable {
         case .program where Cgroups.isFrozen(ContainerPaths(id, configuration).group):
             return .refused(
                 .overloaded,
-                "the task is paused until its node has a lease again; see 'client status'")
+                "the task is paused until its node is in touch with the cluster; see 'client status'"
+            )
         case .program(let program): return open(id, key, program)
         case .input: return openInput(id, key)
         }

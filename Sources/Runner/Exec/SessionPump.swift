@@ -224,6 +224,9 @@ final class SessionPump: @unchecked Sendable {
 
     // MARK: The thread
 
+    /// Far longer than any sleep of a turn.
+    private static let turnTimeMax: Duration = .seconds(10)
+
     private func run() {
         magpie_block_broken_pipes()
         do {
@@ -237,7 +240,9 @@ final class SessionPump: @unchecked Sendable {
         while !isOver() {
             turn()
             // A daemon that stood still has heard nobody.
-            if ContinuousClock.now - lastTurn > silenceMax / 2 { excuseSilence() }
+            if ContinuousClock.now - lastTurn > max(silenceMax / 2, Self.turnTimeMax) {
+                excuseSilence()
+            }
             lastTurn = .now
         }
         endpoint.close()

@@ -55,7 +55,9 @@ struct RankEnds {
             return .lost(reason: reason)
         }
         let hasFailed = zero.claim.rank?.exit?.isSuccess == false && zero.endCause != .ranksEnded
-        if let paused, hasFailed || zero.endCause == .timedOut || !failures.isEmpty {
+        if let paused, !zero.pause.wasInterrupted(before: zero.ended),
+            hasFailed || zero.endCause == .timedOut || !failures.isEmpty
+        {
             return .lost(reason: "it failed while \(paused) was paused, or right after that")
         }
         guard zero.endCause != .timedOut, zero.endCause != .displaced else { return .own }

@@ -62,7 +62,10 @@ package struct Patience {
         guard let row, let started = row.started, !row.phase.isTerminal else {
             return isLast && !isPart ? limit : .zero
         }
-        guard isLast || !task.kind.startsAlone || mayMove(task.spec, from: node) else { return nil }
+        if !isLast, !mayMove(task.spec, from: node) {
+            // The other ranks hold their nodes meanwhile.
+            return task.spec.rankCount > 1 ? limit : nil
+        }
         // The node was last heard of about a lease before its absence began.
         let saved = max(started, task.checkpoints.first?.time ?? started)
         let work = clock.time(at: absentSince) - saved - leaseLength
@@ -81,13 +84,14 @@ package struct Patience {
         task.isCancelRequested || task.outcome != nil || record.hasOutlived(task, under: token)
     }
 
-    /// Whether another member could run the task, now or when it is back or resumed.
+    /// Whether the other members could run the task, now or when they are back or resumed.
     private func mayMove(_ spec: TaskSpec, from node: NodeID) -> Bool {
-        membership.members.contains { member in
+        let others = membership.members.lazy.filter { member in
             var metadata = member.metadata
             metadata.drain = nil
             return member.id != node && member.state != .left && member.state != .evicted
                 && Eligibility.mayRun(spec, on: metadata)
         }
+        return Array(others.prefix(spec.rankCount)).count == spec.rankCount
     }
 }

@@ -23,6 +23,9 @@ struct LogSource: Sendable {
     /// The chunk, whose log outlives its row in the table.
     var chunk: ChunkID?
 
+    /// How long a node that has just reported an attempt's end may still count as unreachable.
+    static let returnTimeMax: Duration = .seconds(15)
+
     /// The fencing token of an attempt that has begun, by its number; `name` is the user's for the task.
     func token(ofAttempt number: Int, name: String) async throws -> FencingToken {
         let attempts = try await status(waitAtMost: .zero) { _ in true }?.attempts ?? []
@@ -90,8 +93,21 @@ struct LogSource: Sendable {
         return try await driver.task(task, waitAtMost: limit, until: condition)
     }
 
+    /// An attempt has ended since the end of a copy was read: its node may have written more.
+    private func readRest(_ query: LogQuery, _ attempt: FencingToken?, _ start: LogStart)
+        async throws -> LogLook
+    {
+        let due = NodeDriver.now + Self.returnTimeMax
+        while true {
+            let look = try await read(query, attempt, start, wait: .zero, isOver: true)
+            guard look.chunk.isCopy, look.chunk.isCut, NodeDriver.now < due else { return look }
+            try await Task.sleep(for: .milliseconds(250))
+        }
+    }
+
     private func read(
-        _ query: LogQuery, _ wanted: FencingToken?, _ start: LogStart, wait: Duration
+        _ query: LogQuery, _ wanted: FencingToken?, _ start: LogStart, wait: Duration,
+        isOver: Bool = false
     ) async throws -> LogLook {
         let due = NodeDriver.now + wait
         let (chunk, attempt) = try await excerpt(of: wanted, from: start, wait: wait)
@@ -123,6 +139,9 @@ struct LogSource: Sendable {
             status = try await self.status(waitAtMost: pause, until: goesOn)
         }
         guard let status else { throw Refusal.removed(self.chunk?.array ?? task) }
+        if chunk.isCopy, chunk.entries.isEmpty, !chunk.isCut, !isOver, goesOn(status) {
+            return try await readRest(query, attempt, start)
+        }
         // Said once, when the reader goes on or is done; until then it looks here again.
         if status.token != attempt || status.state.isTerminal {
             look.hasGap = look.hasGap || chunk.isCut

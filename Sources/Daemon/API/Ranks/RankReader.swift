@@ -70,8 +70,11 @@ struct RankReader: Sendable {
         let (entries, isPast) = query.filter.apply(to: chunk.entries)
         // A copy also ends while the rank's daemon restarts, and the rank goes on.
         let isStalled = chunk.entries.isEmpty && (found == nil || chunk.isCopy)
+        // The node of a rank that has ended by itself is back, or about to be.
+        let patience = chunk.isCut ? LogSource.returnTimeMax : .zero
+        let isGivenUp = isStalled && overSince.map { NodeDriver.now - $0 >= patience } == true
         isDone =
-            isPast || chunk.isEnd && !chunk.isCopy || isStalled && overSince != nil
+            isPast || chunk.isEnd && !chunk.isCopy || isGivenUp
             || chunk.entries.isEmpty && (!query.follows || query.isPast)
             || end.map { chunk.next >= $0 } == true
         if isStalled, !isDone { try await pause() }
@@ -80,6 +83,7 @@ struct RankReader: Sendable {
         if chunk.isCopy, !isCopyTold { frames.append(notice(LogPage.copyNotice, hasGap: nil)) }
         isCopyTold = chunk.isCopy
         if chunk.hasGap(after: start) { frames.append(notice(LogPage.gapNotice)) }
+        if isGivenUp, chunk.isCut { frames.append(notice(LogPage.doubtNotice)) }
         for run in LogPage.runs(of: entries, areTimed: query.hasTimes) {
             frames.append(LogFrame(run))
             frames[frames.count - 1].rank = rank.number
