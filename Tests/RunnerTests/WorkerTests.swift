@@ -24,7 +24,7 @@ struct WorkerTests {
             settings = [dict(os.environ, TORCHELASTIC_RUN_ID="none", RANK=rank, RUN=str(run)) for rank in "01"]
             workers = [subprocess.Popen(sys.argv[1:], env=each) for each in settings]
             while not any(codes := [worker.poll() for worker in workers]) and None in codes: time.sleep(0.05)
-            if not any(codes): sys.exit(0)
+            if not any(codes): time.sleep(int(os.environ.get("WINDS_DOWN", 0))); sys.exit(0)
             fail()
             while os.path.exists("linger"): time.sleep(0.05)
         sys.exit(1)
@@ -72,6 +72,17 @@ struct WorkerTests {
                 bench, "exec \(launcher) sh worker", first: "trap '\(Self.slowSave); exit 0' TERM")
             #expect(try await job.stop() == 0)
             #expect(try bench.listing(await job.tree(.exited)).last == "ckpt/step=2")
+        }
+    }
+
+    @Test func `a launcher whose workers have just ended keeps its exit code`() async throws {
+        try await RunnerBench.run { bench in
+            let job = try await start(
+                bench, "WINDS_DOWN=3 exec python3 torchrun sh worker", first: ":")
+            try job.leave(0)
+            try job.leave(1)
+            try await job.awaitWorkers { $0.workers.isEmpty }
+            #expect(try await job.stop() == 0)
         }
     }
 

@@ -10,6 +10,8 @@ struct WorkerStop {
     /// How many workers' exits are held at a time; each takes a thread.
     static let holdsMax = 256
     private static let lookIntervalMicroseconds: UInt32 = 100_000
+    /// How many looks a launcher has to end by itself, once its workers have.
+    private static let lingerLooksMax = 50
 
     private let paths: ContainerPaths
     private let processes: ContainerProcesses
@@ -33,6 +35,10 @@ struct WorkerStop {
         let launch =
             signal == SIGKILL || paths.memberCount != nil ? nil : Launch(in: paths, processes)
         guard let launch, !launch.workers.isEmpty, let program = paths.program else {
+            if launch != nil, let program = paths.program, watch?.isLauncher(program) == true {
+                didSignal()
+                return stopIfLingering(program)
+            }
             processes.signal(paths, signal)
             return didSignal()
         }
@@ -55,6 +61,15 @@ struct WorkerStop {
         }
         script?.release()
         if isIdle { processes.signal(paths, signal) }
+    }
+
+    /// Workers may have saved and ended because another rank was stopped first. A signal now would
+    /// replace the launcher's exit code, which alone vouches for that save.
+    private func stopIfLingering(_ launcher: pid_t) {
+        for _ in 0..<Self.lingerLooksMax where ContainerProcess.lives(launcher) {
+            usleep(Self.lookIntervalMicroseconds)
+        }
+        processes.signal(paths, signal)
     }
 
     private mutating func step() {

@@ -47,6 +47,11 @@ final class WorkerWatch: @unchecked Sendable {
         }
     }
 
+    /// Whether a process has started the present workers, or the last ones.
+    func isLauncher(_ process: pid_t) -> Bool {
+        state.withLock { $0.record?.launchers.contains(process) == true }
+    }
+
     /// All workers that got the stop signal have exited with 0.
     func workersSucceeded() {
         update { state in
