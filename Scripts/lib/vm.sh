@@ -41,7 +41,7 @@ UNIT
     enable_in_vm trial.service
     truncate -s 6G "$work/disk"
     mkfs.ext4 -q -d "$guest" "$work/disk"
-    timeout "${MAGPIE_VM_SECONDS:-1800}" qemu-system-x86_64 \
+    timeout --foreground "${MAGPIE_VM_SECONDS:-1800}" qemu-system-x86_64 \
         -accel "${MAGPIE_VM_ACCEL:-tcg}" -cpu max,arch-capabilities=off -smp 2 -m 4G -nographic -nic none \
         -kernel "$(readlink -f "$system/boot/"vmlinuz-*)" -initrd "$(readlink -f "$system/boot/"initrd.img-*)" \
         -append "root=/dev/vda rw console=ttyS0 systemd.unified_cgroup_hierarchy=1 systemd.mask=serial-getty@ttyS0.service systemd.show_status=no loglevel=3" \

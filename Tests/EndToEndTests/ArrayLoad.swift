@@ -34,6 +34,7 @@ actor ArrayLoad {
     private let shared: URL
     private var arrays: [String] = []
     private var longArray = ""
+    private var submission: Task<String, any Error>?
     private var feeder: Task<Void, any Error>?
 
     init(in shared: URL, through node: TestNode) {
@@ -41,7 +42,11 @@ actor ArrayLoad {
         entry = node
     }
 
-    func enter(through node: TestNode) { entry = node }
+    /// Returns when no submission depends on the former node any more, so that it may be killed.
+    func enter(through node: TestNode) async {
+        entry = node
+        _ = await submission?.result
+    }
 
     func start() async throws {
         longArray = try await submit(1, "until [ -e /shared/done ]; do sleep 0.5; done")
@@ -52,8 +57,9 @@ actor ArrayLoad {
                 ended += journal(from: &read).count { $0.event == "end" }
                 if arrays.count * Self.arraySize - ended < Self.backlog {
                     // In a task of its own: a canceled client may still have submitted.
-                    arrays.append(
-                        try await Task { try await submit(Self.arraySize, "sleep 1.5") }.value)
+                    let next = Task { try await submit(Self.arraySize, "sleep 1.5") }
+                    submission = next
+                    arrays.append(try await next.value)
                 }
                 try? await Task.sleep(for: .milliseconds(200))
             }

@@ -63,8 +63,9 @@ struct WorkerStop {
         if isIdle { processes.signal(paths, signal) }
     }
 
-    /// Workers may have saved and ended because another rank was stopped first. A signal now would
-    /// replace the launcher's exit code, which alone vouches for that save.
+    /// Workers may have saved and ended because another rank was stopped first.
+    ///
+    /// A signal now would replace the launcher's exit code, which alone vouches for that save.
     private func stopIfLingering(_ launcher: pid_t) {
         for _ in 0..<Self.lingerLooksMax where ContainerProcess.lives(launcher) {
             usleep(Self.lookIntervalMicroseconds)
