@@ -194,7 +194,7 @@ struct OptionSample: CustomTestStringConvertible, Sendable {
         OptionSample(
             testDescription: "a patience",
             request: #"{"command":["true"],"patience_seconds":90}"#,
-            wire: "KwEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHcgEBcwaAiKyjzwI=",
+            wire: "KwEGAQR0cnVlBQVkgICAIAYCgAQIAQELBYCQ38BKOwEHcgEBcwaAkNjGngU=",
             shown: #"""
                 {"command":["true"],"cpus":0.1,"grace_seconds":10,"memory":67108864,\#
                 "network":"none","on_partition":"pause","patience_seconds":90,"pids":4096,\#
