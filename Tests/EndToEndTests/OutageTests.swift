@@ -103,10 +103,21 @@ struct OutageTests {
             try await eventually("it is paused") {
                 try await first.client("status", "job").output.contains("paused since")
             }
+            let seen = cluster.folder.appendingPathComponent("seen")
+            async let follow = Program.run(
+                "/bin/sh",
+                ["-c", #"exec "$0" logs -f job >"$1""#, "\(Program.path("client"))", seen.path],
+                environment: first.environment)
+            try await eventually("a later reader has the copy") {
+                (try? String(contentsOf: seen, encoding: .utf8)) == "first\n"
+            }
             try Data().write(to: cluster.shared.appendingPathComponent("go"))
             try await network.mend(2)
-            let result = try await run
+            let (result, followed) = try await (run, follow)
             #expect(result.output == "first\nlast\n" && result.code == 0, "\(result.errors)")
+            #expect(
+                try String(contentsOf: seen, encoding: .utf8) == "first\nlast\n",
+                "\(followed.errors)")
         }
     }
 
