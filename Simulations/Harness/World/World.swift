@@ -196,7 +196,9 @@ package final class World {
     private func handle(_ event: Event) {
         switch event {
         case .wake(let index): wake(place(index))
-        case .tell(let index, let life, let event):
+        case .tell(let index, let life, var event):
+            // A daemon reads its clock on its own thread, so no reading waits for it to thaw.
+            if case .wallClock = event { event = .wallClock(place(index).clock.wall(at: now)) }
             if place(index).life == life { tell(place(index), event) }
         case .datagram(let packet, let target):
             receive(packet, by: place(target), via: .datagram)
