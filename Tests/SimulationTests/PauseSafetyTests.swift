@@ -6,10 +6,9 @@ import Testing
 
 /// Tasks that pause, beside others and under all faults.
 @Suite(.slow) struct PauseSafetyTests {
-    private func run(seed: UInt64, mutation: NodeMutation? = nil) -> RunReport {
+    private func run(seed: UInt64) -> RunReport {
         var scenario = Scenario(seed: seed, nodeCount: 4, taskCount: 25)
         (scenario.pauseChance, scenario.rankChance, scenario.longTaskShare) = (1, 0.5, 1)
-        scenario.mutation = mutation.map { .node($0) }
         return World.run(scenario)
     }
 
@@ -23,16 +22,28 @@ import Testing
         #expect(unseen.isEmpty)
     }
 
-    @Test(arguments: [
-        (NodeMutation.resumesUnclaimed, "after it was dropped"),
-        (.hasNoPatience, "within its patience"),
-    ])
-    func `a broken rule is noticed`(mutation: NodeMutation, finding: String) {
-        let violations = (0..<200 as Range<UInt64>).lazy.compactMap {
-            run(seed: $0, mutation: mutation).violation
+    /// What goes wrong in runs of long tasks with one kind of fault.
+    private func findings(_ damage: @escaping (inout Scenario) -> Void) -> some Sequence<String> {
+        (0..<60 as Range<UInt64>).lazy.compactMap { seed in
+            var scenario = Scenario(seed: seed, nodeCount: 5, taskCount: 40)
+            (scenario.pauseChance, scenario.longTaskShare) = (1, 1)
+            (scenario.faultKinds, scenario.isSwarm) = ([.oneway], false)
+            scenario.safetyPhase = .seconds(90)
+            damage(&scenario)
+            return World.run(scenario).violation?.message
         }
-        let isNoticed = violations.contains { $0.message.contains(finding) }
-        #expect(isNoticed)
+    }
+
+    @Test func `a leader without patience is noticed`() {
+        let messages = findings { $0.mutation = .node(.hasNoPatience) }
+        #expect(messages.contains { $0.contains("within its patience") })
+    }
+
+    @Test func `a dropped attempt that runs on is noticed`() {
+        let messages = findings {
+            ($0.hasGuard, $0.faultKinds, $0.taskCount) = (false, [.crash], 90)
+        }
+        #expect(messages.contains { $0.contains("after it was dropped") })
     }
 
     @Test

@@ -46,6 +46,8 @@ extension World {
     }
 
     /// The least that an attempt is owed, by the clock and the table of the leader.
+    ///
+    /// That table has marked the attempt as lost already.
     private func patience(with id: ContainerID, pausedFor length: Duration, on leader: Machine)
         -> Duration?
     {
@@ -55,7 +57,7 @@ extension World {
             let zero = task.attempts.last, !zero.phase.isTerminal || owner == id.task,
             ranks.containers[id]?.attempt.token ?? id.token == zero.token,
             let row = leader.node?.task(id.task)?.attempts.last(where: { $0.token == id.token }),
-            let started = row.started, !row.phase.isTerminal
+            let started = row.started
         else { return nil }
         if job.spec.restart == .never { return limit / VirtualClock.rateMax }
         // The leader's core may not have heard yet that its clock was set.
