@@ -177,7 +177,7 @@ package struct RaftEngine: Sendable {
     ///
     /// An election takes two writes to disk, one after the other, and slow disks would never finish one.
     var patience: Duration {
-        let failures = min(max(term, workingTerm + 1) - workingTerm - 1, Self.doublingsMax)
+        let failures = min(max(term - min(workingTerm, term), 1) - 1, Self.doublingsMax)
         return configuration.electionTimeout * (1 << Int(failures))
     }
 
