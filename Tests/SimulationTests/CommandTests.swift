@@ -64,6 +64,13 @@ import Testing
     ///
     /// In 930120057 a preempted task, whose program has exited, is also killed for its memory.
     /// In 930120177 a task has its parent's outputs, but no node can send their marks.
+    @Test func `a rank keeps its result although a stale node claims it again, and is lost`()
+        async throws
+    {
+        let options = ["--nodes", "3-5", "--tasks", "25", "--faults", "all", "--ranks"]
+        #expect(try await simulate(["run"] + options + ["--seed", "653000526"]).code == 0)
+    }
+
     /// In 641230535 a full disk keeps a collected record until the next start.
     @Test(arguments: ["812300011", "930120057", "930120177", "641230535"])
     func `a larger seed that has shown a fault is clean`(seed: String) async throws {

@@ -24,9 +24,12 @@ extension TaskRecord {
     /// The row of this claim.
     package func row(_ token: FencingToken) -> AttemptRow? { attempts.last { $0.token == token } }
 
-    /// A rank's last claim for one attempt of its task.
+    /// A rank's claim for one attempt of its task: the one that ran, or else the last.
+    ///
+    /// A node with a stale table may claim a rank that has ended, and be lost with that claim.
     package func row(serving attempt: FencingToken) -> AttemptRow? {
-        attempts.last { $0.reason.rankZero == attempt }
+        attempts.last { $0.started != nil && $0.reason.rankZero == attempt }
+            ?? attempts.last { $0.reason.rankZero == attempt }
     }
 
     /// The submission of one of this task's other ranks.
