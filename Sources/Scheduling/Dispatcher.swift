@@ -127,6 +127,10 @@ package struct Dispatcher: Sendable {
         _ context: ScheduleContext, using random: inout SeededGenerator
     ) -> Bool {
         let verdict = schedules.verdict(of: record, table, context)
+        // Clocks stop agreeing in an outage, and only the schedule's step waits for them.
+        if verdict.obstacle != nil, schedules.obstacle(to: record) == nil {
+            schedules.changed(record.id, table)
+        }
         guard arrays.admits(record), gate.mayOffer(record), verdict.obstacle == nil else {
             scheduler.withdraw(record.id)
             if record.needsPlan, !record.isGathering { scheduler.set(record.id, waiting: nil) }

@@ -7,6 +7,7 @@ import Testing
 ///
 /// A member holds a file lock for as long as any of its processes lives, and reports in a journal
 /// when it finds the lock taken. One long task runs throughout, so that drains and losses must move it.
+/// A paused member would keep its lock, so these are killed; `FencingTests` has the paused ones.
 actor ArrayLoad {
     /// A line of the journal.
     private struct Entry {
@@ -138,7 +139,7 @@ actor ArrayLoad {
     private func submit(_ count: Int, _ work: String) async throws -> String {
         let result = try await entry.client(
             "run", "-d", "--array", "1-\(count)", "--cpus", "1", "-v", "\(shared.path):/shared",
-            "sh", "-c", Self.script, "sh", work)
+            "--on-partition", "rerun", "sh", "-c", Self.script, "sh", work)
         guard result.code == 0 else { throw NeverHappened(description: result.errors) }
         return result.output.trimmingCharacters(in: .newlines)
     }

@@ -64,11 +64,13 @@ import Testing
     ///
     /// In 930120057 a preempted task, whose program has exited, is also killed for its memory.
     /// In 930120177 a task has its parent's outputs, but no node can send their marks.
-    @Test func `a rank keeps its result although a stale node claims it again, and is lost`()
+    /// A stale node claims an ended rank; clocks stop agreeing under a due run; a chunk's row is lost.
+    @Test(arguments: ["653000526", "653000776", "653000980"])
+    func `a seed that has shown a fault after an outage is clean`(seed: String)
         async throws
     {
         let options = ["--nodes", "3-5", "--tasks", "25", "--faults", "all", "--ranks"]
-        #expect(try await simulate(["run"] + options + ["--seed", "653000526"]).code == 0)
+        #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
     }
 
     /// In 641230535 a full disk keeps a collected record until the next start.

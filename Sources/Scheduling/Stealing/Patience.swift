@@ -37,7 +37,8 @@ package struct Patience {
         _ lock: LockNode, _ arrays: TaskArrays, mutation: NodeMutation?, at now: Instant
     ) -> [Action] {
         let due = lock.absentClaims.lazy.filter { claim, node, since in
-            guard let record = table.record(claim.task), isDroppable(record.spec) else {
+            // A chunk has no record until its holder's row arrives.
+            guard let record = arrays.candidate(claim.task, table), isDroppable(record.spec) else {
                 return false
             }
             if arrays.isCanceled(record) || mutation.isOn(.hasNoPatience) { return true }

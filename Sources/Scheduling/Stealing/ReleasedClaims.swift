@@ -34,8 +34,9 @@ package enum ReleasedClaims {
     package static func dropped(
         _ claim: ContainerID, _ table: TaskTable, _ membership: Membership, _ lock: LockNode
     ) -> [Action] {
+        guard let record = table.record(claim.task) else { return [] }
         var actions = markLost(claim.task, table, membership, lock).map { [$0] } ?? []
-        if let record = table.record(claim.task), record.isCancelRequested, record.outcome == nil,
+        if record.isCancelRequested, record.outcome == nil,
             !record.state.isTerminal
         {
             let outcome = TaskOutcome(kind: .canceled)
