@@ -105,12 +105,22 @@ groups:
           remedy: Free space, for example with 'client image prune', or lower --files-max.
 
       - alert: MagpieBlobStoreFilling
-        expr: magpie_blob_store_bytes / (magpie_blob_store_budget_bytes > 0) > 0.8
+        expr: >-
+          (magpie_blob_store_bytes - magpie_blob_store_unfetched_bytes or magpie_blob_store_bytes)
+          / (magpie_blob_store_budget_bytes > 0) > 0.8
         for: 15m
         labels: {severity: info}
         annotations:
-          summary: "{{ $labels.instance }} is about to remove the oldest outputs and logs, or does so already."
-          remedy: Fetch the results that you need with 'client cp', or raise --files-max.
+          summary: "{{ $labels.instance }} is about to remove old inputs, fetched outputs and logs, or does so already."
+          remedy: Raise --files-max if you need them for longer.
+
+      - alert: MagpieResultsAtRisk
+        expr: magpie_health_finding{code="results_at_risk"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has little room left for results that nobody has fetched."
+          remedy: Fetch or discard what 'client list --unfetched --all' shows, or add disk space.
 
       - alert: MagpieDrainSlow
         expr: magpie_drain_state{state="draining"} == 1

@@ -58,6 +58,9 @@ struct ScenarioOptions: ParsableArguments {
     @Flag(help: "Give every run tasks on several nodes, instead of three runs in ten.")
     var ranks = false
 
+    @Flag(help: "Give most tasks files, and every node a disk that is too small for their results.")
+    var smallDisks = false
+
     func validate() throws {
         guard nodes.isWithinBounds else {
             throw ValidationError("--nodes must be between 1 and 200")
@@ -95,6 +98,7 @@ struct ScenarioOptions: ParsableArguments {
         scenario.preemptionChance = 0.3
         scenario.memberChance = 0.3
         scenario.rankChance = ranks ? 1 : 0.3
+        if smallDisks { (scenario.hasSmallDisks, scenario.fileScale) = (true, 6) }
         scenario.pauseChance = unpaused ? 0 : 0.7
         scenario.hasTimedWork = !untimed
         scenario.signatures = signatures
@@ -115,6 +119,7 @@ struct ScenarioOptions: ParsableArguments {
         if untimed { words.append("--untimed") }
         if unpaused { words.append("--unpaused") }
         if ranks { words.append("--ranks") }
+        if smallDisks { words.append("--small-disks") }
         return words.joined(separator: " ") + " "
     }
 

@@ -171,6 +171,9 @@ package struct Lifecycle: Sendable {
         guard !unshared.contains(where: \.isPinned) else {
             return [.abortLeave, .refuse(request, Lifecycle.onlyCopyOfFiles)]
         }
+        guard !unshared.contains(where: \.isUnfetched) else {
+            return [.abortLeave, .refuse(request, Lifecycle.onlyCopyOfResults)]
+        }
         let due = now + Lifecycle.handoverWait
         let actions: [Action] = [
             .timer(.lifecycle(.handover(request)), due: due), .table(.handOver),
@@ -240,6 +243,12 @@ package struct Lifecycle: Sendable {
         .conflict,
         "this node can't leave: it may have the only copy of the files of unfinished tasks; try "
             + "again when another node is reachable and has disk space, or cancel those tasks")
+
+    private static let onlyCopyOfResults = Refusal(
+        .conflict,
+        "this node can't leave: it may have the only copy of results that nobody has fetched; try "
+            + "again when another node is reachable and has disk space, or fetch or discard what "
+            + "'client list --unfetched --all' shows")
 
     private static let noQuorum = Refusal(
         .unavailable,

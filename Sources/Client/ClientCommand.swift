@@ -29,7 +29,8 @@ struct ClientCommand: AsyncParsableCommand {
         version: SoftwareVersion.text,
         subcommands: [
             RunCommand.self, NodesCommand.self, ListCommand.self, StatusCommand.self,
-            LogsCommand.self, CopyCommand.self, EventsCommand.self, CancelCommand.self,
+            LogsCommand.self, CopyCommand.self, DiscardCommand.self, EventsCommand.self,
+            CancelCommand.self,
             WaitCommand.self, RetryCommand.self,
             WhyCommand.self, KillCommand.self, StatsCommand.self, UsageCommand.self,
             DashboardCommand.self, TopCommand.self,

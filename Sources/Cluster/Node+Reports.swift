@@ -10,7 +10,7 @@ extension Node {
     /// Why tasks wait at this moment; without a time, the report names no time left.
     package func waits(at now: Instant?) -> WaitReport {
         WaitReport(
-            configuration, membership, lock, table, content.images, dispatcher, clock,
+            configuration, membership, lock, table, content, dispatcher, clock,
             takesWork: lifecycle.takesWork, ownTroubles: now.map(troubles) ?? [],
             stuckCount: executor.supervisor.stuckCount, frozen: executor.supervisor.frozen, at: now)
     }
@@ -51,6 +51,7 @@ extension Node {
     package var tableSnapshot: TableSnapshot {
         TableSnapshot(
             tasks: table.tasks, runningArrays: dispatcher.arrays.runningIDs,
+            awaited: table.awaitedTasks,
             names: Dictionary(memberNames) { first, _ in first })
     }
 

@@ -231,7 +231,7 @@ package struct Node: Sendable {
 
     private mutating func expired(_ timer: NodeTimer) {
         switch timer {
-        case .content(let timer): perform(content.expired(timer, membership, at: now))
+        case .content(let timer): perform(content.expired(timer, membership, table, at: now))
         case .execution(let timer): execute(.expired(timer))
         case .scheduling(let timer): perform(dispatcher.expired(timer, table, at: now))
         case .admin(.lifecycle(let timer)):

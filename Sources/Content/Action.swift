@@ -1,5 +1,6 @@
 package import Messaging
 package import Model
+package import Table
 
 /// What the components for file trees ask `Node` to do.
 package enum Action: TargetAction {
@@ -21,6 +22,8 @@ package enum Action: TargetAction {
     case outputCopied(ContainerID, BlobDigest)
     /// This many nodes store an attempt's periodic checkpoint.
     case checkpointCopied(ContainerID, copies: Int)
+    /// Note in the table what has become of some results.
+    indirect case markResults(ResultMarking)
     /// Tell a client which members store a tree.
     case replyHolders(RequestID, [NodeID])
 }
@@ -30,4 +33,6 @@ package enum ContentTimer: Sendable {
     case trees(TreeService.Timer)
     /// A query for a snapshot is to be repeated, or has taken too long.
     case snapshot(SnapshotID)
+    /// The members have had their time to say how full their stores are.
+    case survey(UInt64)
 }

@@ -11,6 +11,8 @@ package struct ContentService: Sendable {
     package var trees: TreeService
     /// Requests for the files of running tasks.
     package var snapshots: Snapshots
+    /// Questions about the members' stores.
+    package var survey = StoreSurvey()
     /// What every member understands.
     package var features: FeatureGate
 
@@ -27,11 +29,14 @@ package struct ContentService: Sendable {
     }
 
     /// Acts on a deadline, if it still matters.
-    package mutating func expired(_ timer: ContentTimer, _ membership: Membership, at now: Instant)
+    package mutating func expired(
+        _ timer: ContentTimer, _ membership: Membership, _ table: TaskTable, at now: Instant
+    )
         -> [Action]
     {
         switch timer {
-        case .trees(let timer): trees.expired(timer, at: now)
+        case .trees(let timer): trees.expired(timer, table, at: now)
+        case .survey(let id): survey.finish(id)
         case .snapshot(let id): snapshots.expired(id, membership, at: now)
         }
     }

@@ -124,4 +124,10 @@ package enum NodeMutation: String, MutationSwitch {
     case hasNoPatience
     /// Takes a failure right after a pause for the program's own.
     case blamesPausedTasks
+    /// Evicts results that nobody has fetched like those that somebody has.
+    case evictsUnfetchedResults
+    /// Removes the last copy of an unfetched result without a word in its task.
+    case removesResultsSilently
+    /// Promises a peer to keep a result that it is itself handing over, and drops it all the same.
+    case dropsPromisedResults
 }

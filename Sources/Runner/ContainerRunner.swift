@@ -241,7 +241,7 @@ package final class ContainerRunner: @unchecked Sendable {
     /// Performs a command; returns at once.
     package func perform(_ id: ContainerID, _ command: ContainerCommand) {
         work.willPerform(command, on: id)
-        let queue = table.queue(of: id)
+        let queue = table.queue(of: id, isLeftover: command == .removeLog)
         if case .create = command { handle(.createQueued, id) }
         queue.async { [self] in
             handle(.command(command), id)

@@ -27,4 +27,6 @@ package enum TableMutation: String, MutationSwitch {
     case keepsPartsOfCollectedArrays
     /// A skipped run is collected without the later runs that its close covers.
     case forgetsSkippedRuns
+    /// A task is collected like any other although nobody has fetched its results.
+    case collectsUnfetchedTasks
 }

@@ -86,6 +86,7 @@ package struct TableReplica: Sendable {
         case .writeCheckpointExtras(let id, let extras):
             table.mutate(id, at: now) { $0.boxedExtras = Box(extras) }
         case .writeRoster(let id, let roster): table.write(roster, of: id, at: now)
+        case .markResults(let marking, let wall): table.mark(marking, wall: wall, at: now)
         case .fold(let array): table.fold(array, at: now)
         case .schedule(let change): table.write(change, at: now)
         case .received(let bytes, let sender): receive(bytes, from: sender)

@@ -24,6 +24,8 @@ package enum TableEvent: Sendable {
     indirect case writeCheckpointExtras(TaskID, CheckpointExtras)
     /// Join a roster into a task's record, and give its ranks their records.
     indirect case writeRoster(TaskID, Roster)
+    /// Note what has become of some results.
+    indirect case markResults(ResultMarking, wall: WallTime)
     /// Add the results of an array's closed chunks to its summary and pages.
     case fold(TaskID)
     /// Give a schedule's run its record, or pause or resume a schedule.
@@ -66,10 +68,22 @@ package enum TableEffect: Sendable {
     case submitFailed(TaskID, reason: String)
     /// The task has ended, and everybody knows: its record was dropped.
     case collected(TaskID, births: [BirthDot], attempts: [FencingToken])
+    /// This node collects a task whose results nobody has fetched.
+    case resultsLapsed(TaskID, ResultLapse)
     /// Another process draws dots under this node's boot ID.
     case cloneSuspected
     /// The peer answers, and its disk has taken nothing in for long.
     case peerStalled(NodeID)
+}
+
+/// Why a task goes although its results are awaited.
+package enum ResultLapse: Sendable {
+    /// Its retention is over.
+    case expired
+    /// Its schedule has too many newer runs.
+    case newerRuns
+    /// The table or the lock has no room for it.
+    case fullHistory
 }
 
 /// Names a write of the table; counts from 1.

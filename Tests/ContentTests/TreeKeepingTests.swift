@@ -24,7 +24,7 @@ import Testing
         _ = cluster.reply(node, .submit(spec, id: nil, ack: .copies(ack)))
     }
 
-    /// Runs a task on node 0 to its end.
+    /// Runs a task on node 0 to its end, and fetches its outputs.
     private func finish(
         _ number: UInt64, inputs: FileTree?, outputs: FileTree, in cluster: FileCluster
     ) throws {
@@ -33,6 +33,7 @@ import Testing
         let id = try cluster.launch(spec, as: FileCluster.task(number)).id
         cluster.tell(0, .container(id, .exited(ExitStatus(code: 0))))
         cluster.store(AttemptOutputs(files: outputs), of: id, on: 0)
+        cluster.fetch(outputs, of: id.task)
         cluster.run(for: .seconds(1))
     }
 
@@ -180,7 +181,9 @@ import Testing
             .keep(3, BlobMessage.KeepRequest(tree: inputs.digest, diskBytes: 9, isUrgent: true)),
             .kept(4, .interrupted, receivedBytes: 5), .forgotten(ImageBench.id(1), incarnation: 7),
             .snapshotQuery(SnapshotID(5), container, path: "a"),
-            .snapshotAnswer(SnapshotID(6), nil),
+            .snapshotAnswer(SnapshotID(6), nil), .storeQuery(9),
+            .storeAnswer(
+                9, StoreUse(usedBytes: 1, unfetchedBytes: 2, budgetBytes: 3, freeBytes: 4)),
             .snapshotAnswer(SnapshotID(7), .success(inputs)),
             .snapshotAnswer(SnapshotID(8), .failure(Refusal(.notFound, "no such file"))),
         ]

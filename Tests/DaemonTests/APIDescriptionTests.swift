@@ -55,7 +55,14 @@ import Testing
         (task.ranks, task.headTask) = ([], "h")
         task.pause = PauseView(node: "n", since: "t", until: "t", startsOver: true)
         task.patienceSeconds = 1
+        let amount = ResultsView.Amount(count: 1, checkpoints: 0, sizeBytes: 1, entries: 1)
+        let removal = ResultsView.Removal(count: 1, time: "t", node: "n", cause: "c")
+        task.results = ResultsView(state: "s", total: amount, unfetched: amount, removal: removal)
+        task.keptUntil = "t"
         #expect(try keys(task) == schema("Task"))
+        #expect(try keys(task.results) == schema("Results"))
+        #expect(try keys(amount) == schema("ResultAmount"))
+        #expect(try keys(removal) == schema("ResultRemoval"))
         #expect(try keys(task.pause) == schema("Pause"))
         #expect(try keys(task.checkpoint) == schema("Checkpoint"))
         #expect(try keys(task.checkpointWarning) == schema("CheckpointWarning"))
@@ -80,7 +87,9 @@ import Testing
         (node.evicted, node.evictedBy, node.resources) = ("t", "n", [:])
         (node.reserved, node.used) = (AmountView(.zero), AmountView(.zero))
         (node.drain, node.problems) = (DrainView(state: "drained"), [])
+        node.store = StoreView(usedBytes: 1, unfetchedBytes: 1, budgetBytes: 1, freeBytes: 1)
         #expect(try keys(node) == schema("Node"))
+        #expect(try keys(node.store) == schema("Store"))
         #expect(try keys(EvictRequest(cascade: true)) == schema("Evict"))
         #expect(try keys(EvictionView(evicted: [])) == schema("Evicted"))
         let sample = UsageSample(
@@ -147,6 +156,8 @@ import Testing
         var chunk = ChunkView(number: 0, indices: "1", state: "failed")
         (chunk.failedIndices, chunk.exitCode) = ("1", 1)
         (chunk.node, chunk.outputs, chunk.attempt) = ("n", OutputsView(), 2)
+        let amount = ResultsView.Amount(count: 1, checkpoints: 0, sizeBytes: 1, entries: 1)
+        chunk.results = ResultsView(state: "fetched", total: amount, unfetched: amount)
         let task = TaskView(id: "i", state: "queued", command: ["a"], submitted: "t")
         let tree = TreeView(digest: nil, sizeBytes: 1, entries: 1)
         var add = AddScheduleRequest(cron: "c", spec: SpecView(command: []))
@@ -196,6 +207,7 @@ import Testing
             "UsageReport": UsageReport(since: "t", until: "t", oldestTask: "t", submitters: []),
             "SubmitterUsage": SubmitterUsage(submitter: "s"),
             "Retry": RetryRequest(id: "i", ack: "1", fresh: true, from: "f"),
+            "Fetched": FetchedRequest(trees: [], chunks: []),
             "Cancel": CancelRequest(names: [], labels: [], submitter: "s"),
             "CancelFrame": CancelFrame(ids: [], count: 0, error: "e"),
         ]

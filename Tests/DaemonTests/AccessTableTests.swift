@@ -62,7 +62,8 @@ import TreeFixtures
             [
                 "POST /v1/tasks/{id}/cancel", "POST /v1/tasks/{id}/retry",
                 "POST /v1/tasks/{id}/exec", "POST /v1/tasks/{id}/attach",
-                "POST /v1/tasks/{id}/forward",
+                "POST /v1/tasks/{id}/forward", "POST /v1/tasks/{id}/fetched",
+                "POST /v1/tasks/{id}/discard",
                 "POST /v1/tasks/{id}/signal", "POST /v1/tasks/{id}/snapshot",
                 "POST /v1/calls/{id}/input", "POST /v1/calls/{id}/resize",
                 "POST /v1/trees/{id}/copies", "POST /v1/images", "POST /v1/images/pull",

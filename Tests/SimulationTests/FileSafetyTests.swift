@@ -55,6 +55,21 @@ import Testing
         #expect(violation?.message.contains(row.message) == true)
     }
 
+    @Test(arguments: [
+        (Mutation.node(.evictsUnfetchedResults), "does not say so"),
+        (.node(.removesResultsSilently), "does not say so"),
+        (.table(.collectsUnfetchedTasks), "too early"),
+    ])
+    func `a broken rule about unfetched results is noticed`(mutation: Mutation, message: String) {
+        let violations = (1...50 as ClosedRange<UInt64>).lazy.compactMap { seed in
+            var scenario = Self.scenario(seed, nodes: 2, tasks: 40, faults: [], seconds: 60)
+            (scenario.hasSmallDisks, scenario.mutation) = (true, mutation)
+            scenario.retention = .seconds(message == "too early" ? 15 : 3_600)
+            return World.run(scenario).violation?.message
+        }
+        #expect(violations.first { _ in true }?.contains(message) == true)
+    }
+
     @Test func `programs that leave processes behind keep their results, and their marks`() {
         func run(_ seed: UInt64, _ mutation: NodeMutation?) -> Violation? {
             var scenario = Self.scenario(seed, nodes: 3, tasks: 60, faults: [.crash], seconds: 15)
@@ -92,6 +107,16 @@ import Testing
         ) { $0.isRollingUpgrade = true },
         Exercise(testDescription: "the budget is small", seconds: 60, paths: [.treeEvicted]) {
             $0.isBudgetTight = true
+        },
+        Exercise(
+            testDescription: "disks are small", faults: [.crash, .partition], seconds: 60,
+            paths: [.resultReleased, .spareCopyDropped, .resultRemoved]
+        ) { $0.hasSmallDisks = true },
+        Exercise(
+            testDescription: "nobody fetches from schedules", seconds: 60, paths: [.resultOutdated]
+        ) { ($0.hasSmallDisks, $0.hasTimedWork) = (true, true) },
+        Exercise(testDescription: "nobody fetches in time", seconds: 60, paths: [.resultExpired]) {
+            $0.retention = .seconds(15)
         },
         Exercise(
             testDescription: "tasks are collected", paths: [.taskCutFromHistory, .treeDropped]

@@ -40,7 +40,14 @@ import Testing
         case .collectsNeededParents: slowDependent(&bench)
         case .keepsPartsOfCollectedArrays: endedArray(&bench)
         case .forgetsSkippedRuns: skippedRuns(&bench)
+        case .collectsUnfetchedTasks: unfetchedResult(&bench)
         }
+    }
+
+    private func unfetchedResult(_ bench: inout TableBench) -> String? {
+        bench.end(1, leaving: FileCluster.tree(1))
+        bench.settle(rounds: 30)
+        return bench.replicas[1].table.record(task(1)) == nil ? "a result is gone" : nil
     }
 
     private func skippedRuns(_ bench: inout TableBench) -> String? {

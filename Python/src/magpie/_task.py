@@ -55,6 +55,9 @@ class WorkerTask:
         output, notices = self._cluster.patiently(attempt, wanted)
         self.id = output.strip()
         self._show(notices)
+        # What a worker leaves at its end is of use to nobody. An older node refuses this.
+        with contextlib.suppress(ClientError):
+            self._cluster.run("discard", self.id, stderr=subprocess.DEVNULL)
         shutil.rmtree(inputs)
 
     def connect(self, nonce: bytes, waiting: Callable[[], None]) -> tuple[socket.socket, bytes]:

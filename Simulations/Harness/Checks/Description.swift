@@ -103,6 +103,7 @@ enum Description {
         case .progress(let root, let bytes): "received \(bytes) B of \(name(root))"
         case .fetched(let root, let result): "fetched \(name(root)): \(result)"
         case .usage(let used, let budget): "uses \(used) of \(budget) B"
+        case .disk(let disk): "has \(disk.freeBytes) B free, and a floor of \(disk.floorBytes)"
         case .outputsStored(let id, let outputs):
             "stored outputs of \(id): \(names(outputs.trees.map(\.digest))) \(outputs.failure ?? "")"
         case .snapshotTaken(let id, let result):
@@ -117,6 +118,10 @@ enum Description {
     private static func of(_ command: BlobCommand) -> String {
         switch command {
         case .fetch(let root, let peer): "fetch \(name(root)) from \(name(peer.address))"
+        case .fetchResult(let tree, let peer):
+            "fetch result \(tree.short) from \(name(peer.address))"
+        case .exempt(let bytes): "exempt \(bytes) B"
+        case .clearCaches: "clear caches"
         case .drop(let trees): "drop \(names(trees.map(\.digest)))"
         case .storeOutputs(let id, _): "store outputs of \(id)"
         case .storeCheckpoint(let id, let request): "store checkpoint of \(id), \(request.occasion)"
@@ -196,7 +201,7 @@ enum Description {
         case .useHistory(let series): "history of \(series.samples.count) samples"
         case .refused(let refusal): "refused (\(refusal.code)): \(refusal.message)"
         case .accepted, .log, .usage, .call, .joined, .evicted, .imageCopies, .treeCopies,
-            .treeHolders, .snapshot, .canceled, .drain:
+            .treeHolders, .stores, .snapshot, .canceled, .drain:
             "\(reply)"
         }
     }

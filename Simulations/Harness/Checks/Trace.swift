@@ -182,6 +182,7 @@ package struct Trace {
         case .progress(_, let receivedBytes): receivedBytes << 8 | 84
         case .fetched(_, let result): result == .complete ? 85 : 86
         case .usage(let usedBytes, _): usedBytes << 8 | 87
+        case .disk(let disk): disk.freeBytes << 8 | 91
         case .outputsStored(let id, _): id.token.index << 8 | 88
         case .snapshotTaken(let id, _): id.value << 8 | 89
         case .checkpointStored(let id, _, _): id.token.index << 8 | 90
@@ -190,9 +191,11 @@ package struct Trace {
 
     private func code(of command: BlobCommand) -> UInt64 {
         switch command {
-        case .fetch(.tree(let digest), let peer), .fetch(.image(let digest), let peer):
+        case .fetch(.tree(let digest), let peer), .fetch(.image(let digest), let peer),
+            .fetchResult(let digest, let peer):
             Digest.of(digest.bytes, basis: peer.node.value.low)
         case .drop(let trees): trees.reduce(91) { Digest.mix($0, $1.serial) }
+        case .exempt(let bytes), .clearCaches(let bytes): bytes << 8 | 96
         case .storeOutputs(let id, _): id.token.index << 8 | 92
         case .snapshot(let id, _, _, _): id.value << 8 | 93
         case .readLog(let id, _, _, _): id.value << 8 | 94
@@ -215,6 +218,7 @@ package struct Trace {
         case .imageCopies(let copies): UInt64(copies) << 8 | 49
         case .treeCopies(let copies): UInt64(copies) << 8 | 95
         case .treeHolders(let holders): UInt64(holders.count) << 8 | 96
+        case .stores(let uses): UInt64(uses.count) << 8 | 100
         case .snapshot: 97
         case .canceled(let tasks): UInt64(tasks.count) << 8 | 98
         case .drain(let report): UInt64(report.step?.rawValue ?? 0) << 8 | 99

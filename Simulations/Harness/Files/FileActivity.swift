@@ -26,6 +26,16 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case treeDropped
     /// A tree of an ended task was dropped to stay within the budget.
     case treeEvicted
+    /// A client said that it had fetched a result, or gave it up.
+    case resultReleased
+    /// A node dropped an unfetched result that another node had.
+    case spareCopyDropped
+    /// The last copy of an unfetched result went, for lack of room.
+    case resultRemoved
+    /// A scheduled run's result gave way to those of newer runs.
+    case resultOutdated
+    /// A task with an unfetched result was collected after its longer retention.
+    case resultExpired
     /// After the faults, a needed tree was found on two nodes and read through any node.
     case treeAudited
     /// A container was created with software.

@@ -9,6 +9,11 @@ package struct VirtualBlobs: Sendable {
     /// The disk space of the whole trees.
     package private(set) var usedBytes: UInt64 = 0
 
+    /// What its daemon does not count against the budget.
+    var exemptBytes: UInt64 = 0
+    /// What other programs take of a small disk.
+    var foreignBytes: UInt64 = 0
+
     /// Makes an empty store.
     package init() {}
 

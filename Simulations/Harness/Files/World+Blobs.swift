@@ -26,6 +26,7 @@ extension World {
         guard features(of: machine) >= .files else {
             return checker.fail("\(machine.name) has no blob store, but used it", at: now)
         }
+        if case .exempt(let bytes) = command { return machine.blobs.exemptBytes = bytes }
         var delay = storeDelay(of: machine)
         switch command {
         case .drop(let trees): checkDrop(of: trees.map(\.digest), by: machine)
@@ -36,7 +37,7 @@ extension World {
         case .storeCheckpoint(let id, let request):
             noteRequest(request, of: id, on: machine)
             delay += packingDelay()
-        case .fetch, .readLog: break
+        case .fetch, .fetchResult, .exempt, .clearCaches, .readLog: break
         }
         schedule(.perform(command), on: machine, after: delay)
     }
@@ -72,6 +73,7 @@ extension World {
         // As in the daemon, the store may exceed its budget while the core makes room.
         return !machine.disk.isFull
             && machine.blobs.usedBytes + tree.sizeBytes <= 2 * files.budgetBytes
+                + machine.blobs.exemptBytes
     }
 
     /// A few of a machine's trees, or all of them, turn out to be damaged.
@@ -83,6 +85,7 @@ extension World {
         guard !damaged.isEmpty else { return false }
         for tree in damaged where machine.blobs.drop(tree) {
             treeChecker.removed(tree.digest, at: now)
+            results.damaged.insert(tree.digest)
         }
         tell(machine, .blobs(.lost(damaged.map(\.digest))))
         reportUsage(of: machine)
@@ -94,8 +97,15 @@ extension World {
     private func carryOut(_ command: BlobCommand, on machine: Machine) {
         switch command {
         case .fetch(let root, let peer): beginFetch(of: root, from: peer, on: machine)
+        case .fetchResult(let tree, let peer): beginFetch(of: .tree(tree), from: peer, on: machine)
+        case .exempt, .clearCaches: break
         case .drop(let trees):
-            for tree in trees where machine.blobs.drop(tree) { dropped(tree.digest, by: machine) }
+            for tree in trees {
+                guard let arrival = machine.blobs.storedSince(tree.digest), machine.blobs.drop(tree)
+                else { continue }
+                dropped(tree.digest, by: machine)
+                checkLastCopy(of: tree.digest, droppedBy: machine, since: arrival)
+            }
             reportUsage(of: machine)
         case .storeOutputs(let id, let files):
             let outputs = storeOutputs(of: id, hasFiles: files != nil, on: machine)
@@ -173,6 +183,7 @@ extension World {
     func sendInventory(of machine: Machine) {
         guard machine.inventoryLife != machine.life else { return }
         machine.inventoryLife = machine.life
+        machine.blobs.exemptBytes = 0
         tell(machine, .blobs(.inventory(machine.blobs.inventory)))
         reportUsage(of: machine)
     }
@@ -180,6 +191,7 @@ extension World {
     private func reportUsage(of machine: Machine) {
         let usedBytes = machine.blobs.usedBytes
         if usedBytes >= files.budgetBytes / 100 * 90 { treeChecker.nearlyFilled(machine.index) }
+        reportDisk(of: machine)
         tell(machine, .blobs(.usage(usedBytes: usedBytes, budgetBytes: files.budgetBytes)))
     }
 

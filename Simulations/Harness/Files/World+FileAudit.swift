@@ -11,7 +11,7 @@ extension World {
     func auditFiles() {
         guard checker.violation == nil, scenario.features >= .files else { return }
         let repairTime = blobTiming.auditInterval + blobTiming.repairDelay + World.slack
-        demand(within: repairTime) { missingCopy }
+        demand(within: repairTime) { missingCopy ?? untoldRemoval }
         auditStart = now
         for job in clients.jobs where job.leavesTrees && !checker.isCollected(job.id) {
             readResults(of: job, on: machines[files.random.index(below: machines.count)])
@@ -22,7 +22,10 @@ extension World {
         var keptTime = isCollecting ? clients.shortestKeeping : .zero
         // A task that is collected during a long grace period starts another one for its trees.
         if blobTiming.unnamedGrace >= clients.retention { keptTime = clients.retention }
-        demand(within: keptTime + blobTiming.unnamedGrace + repairTime) {
+        demand(
+            within: keptTime * (1 + ResultWorkload.retentionFactor) + blobTiming.unnamedGrace
+                + repairTime
+        ) {
             excessHistory ?? unneededTree
         }
     }
@@ -69,6 +72,7 @@ extension World {
         for machine in machines {
             let count = clients.jobs.count {
                 machine.node?.hasEnded($0.id) == true
+                    && machine.node?.task($0.id)?.keeping.summary.tally.isAwaited != true
                     && openDependents(of: $0.id, on: machine).isEmpty
                     && retries(of: $0.id, on: machine).isEmpty
             }
@@ -81,7 +85,7 @@ extension World {
     private func isOfKeptTask(_ tree: BlobDigest, on machine: Machine) -> Bool {
         switch files.library.source(of: tree) {
         case .outputs(let id), .marks(let id), .log(let id), .checkpoint(let id, _, _):
-            job(owning: id.task).flatMap { machine.node?.task($0.id) } != nil
+            machine.node?.task(job(owning: id.task)?.id ?? id.task) != nil
         case .inputs, .software, .snapshot, .part, nil: false
         }
     }

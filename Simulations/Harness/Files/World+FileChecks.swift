@@ -147,6 +147,7 @@ extension World {
 
     /// A node drops no tree that its own table names, except in the order of its budget.
     func checkDrop(of trees: [BlobDigest], by machine: Machine) {
+        checkRemovals(among: trees, by: machine)
         for tree in trees {
             let need = need(of: tree, on: machine)
             count(need == nil ? .treeDropped : .treeEvicted)

@@ -48,6 +48,9 @@ extension World {
     func lookAtFiles(of number: Int) {
         guard let machine = anyMember(), features(of: machine) >= .files else { return }
         let job = clients.jobs[number]
+        if job.spec.array != nil || outputChecker.outputs(of: job.id) != nil {
+            mayRelease(job, on: machine)
+        }
         if outputChecker.outputs(of: job.id) != nil { return readResults(of: job, on: machine) }
         if job.spec.array != nil {
             readChunks(of: job.id, on: machine)

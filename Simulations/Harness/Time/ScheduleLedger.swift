@@ -7,7 +7,7 @@ import Model
 /// repeated minutes, those of their second showing and all later ones count as an hour more.
 struct ScheduleLedger {
     let id: TaskID
-    let spec: TaskSpec
+    var spec: TaskSpec
     /// The minutes between two runs.
     let interval: Int64
     /// The minutes for which it has two runs.

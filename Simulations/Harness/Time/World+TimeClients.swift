@@ -19,8 +19,11 @@ extension World {
             periodMin: .seconds(1) * scale, using: &timed.random)
         timed.zone = zone
         for number in 0..<3 + timed.random.index(below: 3) {
-            let schedule = timed.drawSchedule(
+            var schedule = timed.drawSchedule(
                 zone, from: now, span: span, mayRepeat: scenario.features >= .release3)
+            if scenario.hasSmallDisks == true, number == 0 {
+                schedule.spec.files = TaskFiles(inputs: nil)
+            }
             timed.schedules.append(schedule)
             queue.insert(.time(.tend(number)), at: schedule.addAt)
         }

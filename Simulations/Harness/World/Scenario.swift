@@ -55,6 +55,8 @@ package struct Scenario: Sendable {
     package var fileScale = 1.0
     /// Whether nodes have so little room for trees that they evict some; `nil` draws it.
     package var isBudgetTight: Bool?
+    /// Whether disks are so small that unfetched results have to make room; `nil` draws it.
+    package var hasSmallDisks: Bool?
     /// Whether some nodes start at the initial level and are upgraded later; `nil` draws it.
     package var isRollingUpgrade: Bool?
     /// Whether the run goes on until unneeded trees are gone; `nil` draws it.

@@ -63,6 +63,7 @@ extension World {
         if scenario.probeScale > 1 { scaleProbes(in: &configuration) }
         configuration.policy = scenario.policy
         configuration.retention = clients.retention
+        configuration.history.awaitedRetention = clients.retention * ResultWorkload.retentionFactor
         if let cap = clients.historyCap {
             configuration.history.countMax = cap.countMax
             configuration.history.keptAtLeast = cap.keptAtLeast

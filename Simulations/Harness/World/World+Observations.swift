@@ -105,9 +105,14 @@ extension World {
         var cap = clients.historyCap
         // A schedule's runs get only a share of the history.
         if timed.runs[task] != nil { cap?.countMax = 0 }
-        switch historyChecker.judge(task, retention: clients.retention, cap: cap, at: now) {
+        var retention = clients.retention
+        let isAwaited = hasAwaitedOutputs(task)
+        if isAwaited { retention *= ResultWorkload.retentionFactor }
+        if isAwaited, timed.runs[task] == nil { cap = nil }
+        switch historyChecker.judge(task, retention: retention, cap: cap, at: now) {
         case .early: checker.fail("\(machine.name) collected task \(task) too early", at: now)
         case .cut: count(.taskCutFromHistory)
+        case .expired where isAwaited: count(.resultExpired)
         case .expired, nil: break
         }
     }

@@ -73,6 +73,7 @@ extension World {
         pauses.draw(for: scenario)
         guard scenario.features >= .files else { return }
         files.draw(for: scenario)
+        results.draw(for: scenario, isBudgetTight: files.isBudgetTight)
         // Software would not fit into a tight budget.
         if !files.isBudgetTight { software.draw(for: scenario) }
         checkpoints.draw(for: scenario)

@@ -79,6 +79,7 @@ package final class World {
     var pauses: PauseWorkload
     var members: MemberWorkload
     var files: FileWorkload
+    var results: ResultWorkload
     var arrays: ArrayWorkload
     var timed: TimeWorkload
     var drains: DrainWorkload
@@ -145,6 +146,7 @@ package final class World {
         pauses = PauseWorkload(seed: scenario.seed)
         members = MemberWorkload(scenario)
         files = FileWorkload(seed: scenario.seed)
+        results = ResultWorkload(seed: scenario.seed)
         arrays = ArrayWorkload(seed: scenario.seed)
         timed = TimeWorkload(seed: scenario.seed)
         drains = DrainWorkload(seed: scenario.seed)

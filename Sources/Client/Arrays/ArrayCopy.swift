@@ -31,8 +31,7 @@ struct ArrayCopy: Sendable {
         bar.start { done.text(of: total, columns: $0) }
         defer { bar.finish() }
         var notices = FileNotices()
-        do {
-            defer { download.finish() }
+        try await download.finishing {
             try await forEachBatch(of: retry) { chunks in
                 notices.show(chunks)
                 try await download.merge(chunks)

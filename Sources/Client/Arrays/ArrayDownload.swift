@@ -37,6 +37,7 @@ final class ArrayDownload: @unchecked Sendable {
     private let local: LocalMerge
     private let unchangedSince: Int64?
     private var retried = PathTally()
+    private var fetched: FetchedResults
     /// The chunks of an array mostly have the same ones.
     private var latestMarks: (tree: TreeView?, marks: OutputMarks) = (nil, OutputMarks())
     /// Held while files are written.
@@ -64,6 +65,7 @@ final class ArrayDownload: @unchecked Sendable {
     ) {
         (self.api, self.request, self.destination, self.cache) = (api, request, destination, cache)
         local = LocalMerge(of: array, records: UploadCacheFolder())
+        fetched = FetchedResults(of: array, api.connection)
         isRenaming =
             LocalPath(destination).type != S_IFDIR && destination.utf8.last != UInt8(ascii: "/")
         if case .all(let patterns) = request { (unmatched, self.patterns) = (patterns, patterns) }
@@ -101,8 +103,9 @@ final class ArrayDownload: @unchecked Sendable {
         }
     }
 
-    /// Reports what had no message of its own.
-    func finish() {
+    /// Reports what had no message of its own, and tells the cluster what has arrived.
+    func finish() async {
+        await fetched.report()
         writing.withLock { _ in local.report() }
         if let files = retried.text {
             Output.error(
@@ -113,6 +116,17 @@ final class ArrayDownload: @unchecked Sendable {
                 "client: the files of \(failureCount - Self.messagesMax) more "
                     + "\(isOfRanks ? "ranks" : "chunks") are missing")
         }
+    }
+
+    /// Runs the merges of a whole download, and finishes it however they end.
+    func finishing(_ merges: () async throws -> Void) async throws {
+        do {
+            try await merges()
+        } catch {
+            await finish()
+            throw error
+        }
+        await finish()
     }
 
     /// Stops the download, and blocks until no partial file is left.
@@ -126,18 +140,20 @@ final class ArrayDownload: @unchecked Sendable {
     {
         do {
             let blobs = try fetched.get()
-            try await onThread { [self] in
+            let whole = try await onThread { [self] () -> BlobDigest? in
                 if latestMarks.tree != chunk.outputs?.marks {
                     let marks = try LocalComparison.marks(of: chunk.outputs, api)
                     latestMarks = (chunk.outputs?.marks, marks)
                     comparison?.comparison.add(marks)
                 }
-                guard let tree = try chunk.outputs?.files?.tree().digest else { return }
+                guard let tree = try chunk.outputs?.files?.tree().digest else { return nil }
                 let source = BlobDownloader(api, tree: tree, preloaded: blobs) {
                     self.interruption.signal != nil
                 }
-                try writing.withLock { _ in try write(chunk, tree, from: source) }
+                return try writing.withLock { _ in try write(chunk, tree, from: source) }
+                    ? tree : nil
             }
+            if let whole, hasEnded { await self.fetched.add(whole, chunk: chunk.number) }
         } catch let error as Unreachable {
             throw error
         } catch {
@@ -145,11 +161,15 @@ final class ArrayDownload: @unchecked Sendable {
                 throw ClientFailure("the download was interrupted", code: 128 + signal)
             }
             if error is ServerError { api.absenceMax = Self.laterAbsenceMax }
-            fail(chunk, (error as? ServerError)?.message ?? "\(error)")
+            let cause = (error as? ServerError)?.code == "not_found" ? chunk.results?.absence : nil
+            fail(chunk, cause ?? (error as? ServerError)?.message ?? "\(error)")
         }
     }
 
-    private func write(_ chunk: ChunkView, _ tree: BlobDigest, from source: BlobDownloader) throws {
+    /// Returns whether all of the tree is on this machine.
+    private func write(_ chunk: ChunkView, _ tree: BlobDigest, from source: BlobDownloader) throws
+        -> Bool
+    {
         guard interruption.signal == nil else { throw CancellationError() }
         let manifest = try TreeManifest(root: tree, from: source)
         if !unmatched.isEmpty {
@@ -158,7 +178,7 @@ final class ArrayDownload: @unchecked Sendable {
         let selection = try FileSelection(
             request, in: manifest, from: source, omitting: omissions[chunk.number] ?? .init())
         if selection.omitsGit { local.noteOmittedGit() }
-        guard selection.entryCount > 0 else { return }
+        guard selection.entryCount > 0 else { return selection.isWhole }
         var options = local.options(for: selection, into: destination, hasEnded: hasEnded)
         options.group = options.author
         options.author += " \(chunk.indices)"
@@ -173,6 +193,7 @@ final class ArrayDownload: @unchecked Sendable {
         options.conflict = { self.report($0, chunk) }
         chunkCount += 1
         try TreeUnpacker.merge(tree, from: source, into: destination, options: options)
+        return selection.isWhole
     }
 
     /// The cache, if the chunk may replace a local file: each use reads and writes all of it.

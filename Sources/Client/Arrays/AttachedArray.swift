@@ -132,7 +132,7 @@ final class AttachedArray {
                 "client: the members wrote files (\(UsageText.bytes(keptSizeBytes))); to get them, "
                     + "run: \(command)")
         }
-        download.finish()
+        await download.finish()
         if download.failureCount > 0 {
             Output.error("client: some files did not come back; to try again, run: \(command)")
         } else if ended.started != nil {
@@ -148,7 +148,7 @@ final class AttachedArray {
         if let download {
             var isWhole = isHungUp || Output.failure != nil
             if isWhole { isWhole = (try? await feed.follow(handle: download.merge)) != nil }
-            download.finish()
+            await download.finish()
             if !isWhole {
                 Output.error(
                     "client: to get the array's files, run: \(FileReturn.command(for: array.id))")

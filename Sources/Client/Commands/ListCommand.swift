@@ -13,7 +13,11 @@ struct ListCommand: AsyncParsableCommand {
             listed until its retention time is over (see 'client run --retain'). An array is one \
             line, with its members by state before the command.
 
+            --unfetched lists your tasks whose results nobody has fetched, with their size and how \
+            long they are kept. Get them with 'client cp', or give them up with 'client discard'.
+
             Examples:
+              client list --unfetched
               client list --mine --since 2h
               client list --state running --label team=ml -o wide
             """, aliases: ["ps"])
@@ -26,6 +30,9 @@ struct ListCommand: AsyncParsableCommand {
     @OptionGroup var selector: TaskSelector
     @Option(help: "Show only tasks in this state. Repeatable.")
     var state: [TaskState] = []
+    @Flag(
+        help: "Show only your tasks with results that nobody has fetched; with --all, everyone's.")
+    var unfetched = false
     @Flag(name: [.customShort("a"), .long], help: "Show older finished tasks on a terminal too.")
     var all = false
     @Option(
@@ -54,6 +61,13 @@ struct ListCommand: AsyncParsableCommand {
                 try await forEachSelected(connection) { try writer.element($0) }
                 try writer.closeArray()
             case .name: try await forEachSelected(connection) { try writer.line($0.id) }
+            case .table where unfetched:
+                var tasks: [TaskView] = []
+                try await forEachSelected(connection) { tasks.append($0) }
+                let columns = Screen.columns
+                for line in ResultText.table(tasks, hasShortIDs: columns != nil, now: .now) {
+                    try writer.line(columns.map { Screen.cut(line, to: $0) } ?? line)
+                }
             case .table, .wide:
                 try await table(connection, columns: Screen.columns, now: .now) {
                     try writer.line($0)
@@ -68,7 +82,8 @@ struct ListCommand: AsyncParsableCommand {
         _ connection: Connection, columns: Int?, now: WallTime, _ take: (String) throws -> Void
     ) async throws {
         let isWide = list.output == .wide
-        let isSelective = all || since != nil || limit != nil || selector.isGiven || !state.isEmpty
+        let isSelective =
+            all || unfetched || since != nil || limit != nil || selector.isGiven || !state.isEmpty
         func forEachRow(_ row: (TaskView) -> [String], _ add: ([String]) throws -> Void)
             async throws -> Int
         {
@@ -116,8 +131,11 @@ struct ListCommand: AsyncParsableCommand {
         async throws -> Int
     {
         let start = try since.map { try WallTime(option: "since", $0, now: .now) }
+        var selector = selector
+        if unfetched, !all, !selector.owner.isGiven { selector.owner.mine = true }
         return try await selector.forEachTask(
-            in: state, window: TaskWindow(since: start, limit: limit), connection, take)
+            in: state, window: TaskWindow(since: start, limit: limit), isUnfetched: unfetched,
+            connection, take)
     }
 
     /// The rows of all unfinished tasks and of those that finished last; each begins with the ID.

@@ -29,14 +29,18 @@ struct NodesListCommand: AsyncParsableCommand {
 
             VERSION appears when the nodes run different releases, and PROBLEMS when a node reports \
             one, such as a full disk; 'client health' gives the remedy.
+
+            With -o wide, STORE is the disk space of a node's task files, UNFETCHED how much of \
+            that nobody has fetched, and FREE what is left on its disk.
             """)
 
     @OptionGroup var common: CommonOptions
     @OptionGroup var list: ListOptions
 
     func run() async throws {
+        let path = APIPaths.nodes + ([.wide, .json].contains(list.output) ? "?stores=true" : "")
         let nodes = try await reporting {
-            try await Connection(common.node).ask(.GET, APIPaths.nodes, as: [NodeView].self)
+            try await Connection(common.node).ask(.GET, path, as: [NodeView].self)
                 .sorted { ($0.name, $0.id) < ($1.name, $1.id) }
         }
         switch list.output {
@@ -57,11 +61,13 @@ struct NodesListCommand: AsyncParsableCommand {
         let isDaemonOlder = nodes.allSatisfy { $0.problems == nil }
         let current = nodes.filter { $0.state != "left" && $0.state != "evicted" }
         let hasVersions = !isWide && Set(current.map(\.version)).count > 1
+        let hasStores = isWide && nodes.contains { $0.store != nil }
         var table = Table(
             header: ["NAME", "STATE", "ADDRESS", "LOCK", "TASKS", "LOAD", "CPUS", "MEMORY"]
                 + (isWide ? ["ELIGIBLE", "INCARNATION", "VERSION", "LABELS", "ID", "EVICTED"] : [])
                 + (hasResources ? ["RESOURCES"] : []) + (hasReasons ? ["REASON"] : [])
-                + (hasVersions ? ["VERSION"] : []) + (hasProblems ? ["PROBLEMS"] : []))
+                + (hasVersions ? ["VERSION"] : []) + (hasProblems ? ["PROBLEMS"] : [])
+                + (hasStores ? ["STORE", "UNFETCHED", "FREE"] : []))
         for node in nodes {
             let version = isDaemonOlder && node.version == "0.1.0" ? "0.1.0/0.2.0" : node.version
             var row = [
@@ -82,6 +88,10 @@ struct NodesListCommand: AsyncParsableCommand {
             if hasReasons { row.append(node.drain?.reason ?? "-") }
             if hasVersions { row.append(version) }
             if hasProblems { row.append(problems(of: node)) }
+            if hasStores {
+                let sizes = node.store.map { [$0.usedBytes, $0.unfetchedBytes, $0.freeBytes] }
+                row += sizes?.map(UsageText.bytes) ?? ["-", "-", "-"]
+            }
             table.rows.append(row)
         }
         return table

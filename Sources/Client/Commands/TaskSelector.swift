@@ -30,12 +30,13 @@ struct TaskSelector: ParsableArguments {
     /// Hands over the selected tasks in some states, and returns how many `window` leaves out.
     @discardableResult
     func forEachTask(
-        in states: [TaskState], window: TaskWindow = TaskWindow(), _ connection: Connection,
+        in states: [TaskState], window: TaskWindow = TaskWindow(), isUnfetched: Bool = false,
+        _ connection: Connection,
         _ take: (TaskView) throws -> Void
     ) async throws -> Int {
         try await connection.forEachTask(
             in: states, choice, submitter: try await owner.name(on: connection), window: window,
-            take)
+            isUnfetched: isUnfetched, take)
     }
 
     /// The tasks with these IDs, or those in some states that are called so.

@@ -130,12 +130,14 @@ struct Connection: Sendable {
     @discardableResult
     func forEachTask(
         in states: [TaskState] = [], _ choice: TaskFilter = TaskFilter(), submitter: String? = nil,
-        window: TaskWindow = TaskWindow(), _ take: (TaskView) throws -> Void
+        window: TaskWindow = TaskWindow(), isUnfetched: Bool = false,
+        _ take: (TaskView) throws -> Void
     ) async throws -> Int {
         var parameters =
             states.map { ("state", $0.rawValue) } + choice.names.map { ("name", $0) }
             + choice.labels.map { ("label", $0) } + window.parameters
         if let submitter { parameters.append(("submitter", submitter)) }
+        if isUnfetched { parameters.append(("unfetched", "true")) }
         let response = try await send(
             .GET, Connection.path(APIPaths.tasks, parameters), nil,
             accept: APIPaths.frames, timeout: Connection.answerWait)
@@ -145,6 +147,9 @@ struct Connection: Sendable {
         }
         var held = omittedCount == nil && !window.isWhole ? TaskWindowFilter<TaskView>(window) : nil
         try await forEachTask(in: response, states) { task in
+            guard !isUnfetched || task.keptUntil != nil else {
+                throw InvalidInput(upgradeAdvice(for: "tell which results were fetched"))
+            }
             guard choice.contains(name: task.name, labels: task.labels ?? []) else { return }
             if held == nil { try take(task) } else { held?.add(task, ended: task.endTime) }
         }

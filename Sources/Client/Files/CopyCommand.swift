@@ -19,7 +19,8 @@ struct CopyCommand: AsyncParsableCommand {
             the copy gets that name. Missing folders are created. A local file that has changed \
             since the task was submitted is kept, and the task's version is saved as NAME.task. \
             Any other is replaced; unless it was sent to the task or comes from an earlier \
-            download, its old version is kept in .magpie/replaced.
+            download, its old version is kept in .magpie/replaced. Once you have copied all \
+            of your task's results they count as fetched, and nodes may remove them for room.
 
             An array gives the files of all its chunks that have ended, merged. If several wrote \
             the same path, the other versions are saved as NAME.task-INDEX. ID_17 gives the files \
@@ -117,25 +118,45 @@ struct CopyCommand: AsyncParsableCommand {
             guard let found = try await copyMerged(path, of: task, api, comparison) else {
                 return try comparison?.finish() ?? ()
             }
-            let download = TreeDownload(
-                api: api, tree: found.digest, task: task, force: force, comparison: comparison)
-            if destination != "-" { download.interruption.begin() }
-            try await download.read { [destination] manifest, source in
-                let selection = try FileSelection(
-                    path.isEmpty ? .all(patterns: []) : .path(path), in: manifest, from: source,
-                    omitting: found.omission)
-                if selection.omitsGit {
-                    Output.error(LocalMerge.gitMessage(for: name))
-                }
-                guard selection.entryCount > 0 else { throw found.absence(of: path) }
-                if let notice = found.notice { Output.error(notice) }
-                guard destination != "-" else {
-                    return try CopyCommand.show(selection, of: manifest, from: source)
-                }
-                try download.merge(selection, from: source, into: destination)
-                try comparison?.finish()
+            do {
+                try await copy(path, from: found, api, comparison)
+            } catch let error as ServerError where error.code == "not_found" {
+                guard let cause = task.results?.absence, attempt == nil else { throw error }
+                throw ClientFailure("task \(task.id) no longer has those files: \(cause)")
             }
         }
+    }
+
+    private func copy(
+        _ path: String, from found: TaskTree, _ api: BlobAPI, _ comparison: LocalComparison?
+    ) async throws {
+        let (task, name) = (found.task, try parts().task)
+        let download = TreeDownload(
+            api: api, tree: found.digest, task: task, force: force, comparison: comparison)
+        if destination != "-" { download.interruption.begin() }
+        let (isAtHome, isEmpty) = try await download.read { [destination] manifest, source in
+            let selection = try FileSelection(
+                path.isEmpty ? .all(patterns: []) : .path(path), in: manifest, from: source,
+                omitting: found.omission)
+            if selection.omitsGit {
+                Output.error(LocalMerge.gitMessage(for: name))
+            }
+            // Outputs that are only bytecode leave nothing to wait for.
+            guard selection.entryCount > 0 else { return (selection.isWhole, true) }
+            if let notice = found.notice { Output.error(notice) }
+            guard destination != "-" else {
+                try CopyCommand.show(selection, of: manifest, from: source)
+                return (false, false)
+            }
+            try download.merge(selection, from: source, into: destination)
+            try comparison?.finish()
+            return (selection.isWhole, false)
+        }
+        // With --attempt, a checkpoint folder is left out.
+        if isAtHome, task.isTerminal, attempt == nil || found.omission.folders.isEmpty {
+            await FetchedResults.report(found.digest, of: task.id, api.connection)
+        }
+        if isEmpty { throw found.absence(of: path) }
     }
 
     /// Copies the files of several ranks or chunks; where one tree has them, returns that instead.

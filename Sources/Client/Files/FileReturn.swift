@@ -105,6 +105,7 @@ struct FileReturn: Sendable {
             guard !patterns.isEmpty else { return }
             report(unmatched: try DownloadGlobs(patterns).unmatched(in: manifest, from: source))
         }
+        await FetchedResults.report(tree.digest, of: task.id, api.connection)
     }
 
     private func download(_ ranks: RankFiles, of task: TaskView) async throws {

@@ -32,6 +32,9 @@ struct FileSelection {
     /// Whether entries were left out because they are in the top-level `.git`.
     private(set) var omitsGit = false
 
+    /// Whether no file is left out that a download of all outputs would bring.
+    private(set) var isWhole = true
+
     /// Whether the tree is a checkpoint with marks, which are no files of the task.
     private var hasMarks = false
     /// Bytecode holds the task's paths, so tracebacks at home would show no source.
@@ -122,7 +125,16 @@ struct FileSelection {
         }
     }
 
+    private mutating func leaveOut(_ entry: TreeEntry) {
+        if CheckpointMarks.begin(at: entry) { hasMarks = true }
+        let path = entry.path
+        if entry.kind != .folder, !journals.contains(path), !isHidden(path), !path.isBytecode {
+            isWhole = false
+        }
+    }
+
     private mutating func collect(_ manifest: TreeManifest, _ source: some BlobSource) throws {
+        isWhole = true
         var parents: [TreePath] = []
         // The selected files whose paths begin the current one, as that of its database would.
         var files: [TreePath] = []
@@ -133,13 +145,14 @@ struct FileSelection {
                 journals.insert(entry.path)
                 if entry.path.holdsRows(sizeBytes: entry.sizeBytes) { hasRowsInJournal = true }
             }
-            guard subpath.contains(entry.path), !omission.contains(entry.path) else { return }
+            guard !omission.contains(entry.path) else { return }
+            guard subpath.contains(entry.path) else { return leaveOut(entry) }
             while parents.last?.contains(entry.path) == false { parents.removeLast() }
             if entry.kind == .folder { parents.append(entry.path) }
             if CheckpointMarks.begin(at: entry) { hasMarks = true }
             guard !isNoResult(entry.path) else { return }
             guard globs?.matches(entry.path, isFolder: entry.kind == .folder) != false else {
-                return
+                return leaveOut(entry)
             }
             guard !isHidden(entry.path) else { return omitsGit = true }
             if globs != nil { folders.formUnion(parents) }

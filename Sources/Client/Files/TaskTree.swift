@@ -78,6 +78,7 @@ struct TaskTree: Sendable {
             return "has not started, so it has no files yet; see: client why \(task.id)"
         }
         if task.outputs?.lost == true {
+            if let cause = task.results?.absence { return "no longer has its files: \(cause)" }
             return "has lost its files: no reachable node has them; try again when the node "
                 + "that ran it is back, or run the task again"
         }

@@ -125,7 +125,7 @@ struct StatusPage {
                     text($0, "\(DurationText.precise($0 - (submitted ?? $0))) after submission")
                 }
             ),
-            ("Ended", task.endTime.map(age)),
+            ("Ended", task.endTime.map(age)), ("Kept until", ResultText.keptUntil(task, now: now)),
         ]
     }
 
@@ -223,7 +223,7 @@ struct StatusPage {
         let notices: [Field] = texts.map { ("Notice", $0) }
         let fields: [Field] = [
             ("Download", files.download?.map(RunLine.quoted).joined(separator: " ")),
-            ("Outputs", outputsText),
+            ("Outputs", outputsText), ("Removed", removalText),
             ("Copy with", canCopy ? command("cp", "\(shortID):", "results/") : nil),
         ]
         let sent: [Field] = [("Files sent", files.inputs.map(StatusPage.size))]
@@ -249,16 +249,36 @@ struct StatusPage {
     }
 
     private var outputsText: String? {
-        if task.ranks != nil {
-            return task.isTerminal ? RankFiles(of: task).total.map(StatusPage.size) ?? "none" : nil
+        let tree = task.ranks == nil ? task.outputs?.files : RankFiles(of: task).total
+        let results = task.results
+        var size = task.isTerminal ? tree.map(StatusPage.size) : nil
+        if task.ranks == nil, let error = task.outputs?.error {
+            return "could not be stored: \(error)"
         }
-        if let error = task.outputs?.error { return "could not be stored: \(error)" }
+        if task.ranks == nil, task.outputs?.lost == true, let size {
+            return "\(results?.absence == nil ? "lost" : "removed"): \(task.lossText) (\(size))"
+        }
         // An array's outputs are those of its chunks.
-        guard let tree = task.outputs?.files else {
-            return task.isTerminal && task.array == nil ? "none" : nil
+        if size == nil, let total = results?.total {
+            size = StatusPage.size(bytes: total.sizeBytes, entries: total.entries)
+            if task.array == nil { size? += " (the last checkpoint)" }
         }
-        let size = StatusPage.size(tree)
-        return task.outputs?.lost == true ? "lost: no reachable node has them (\(size))" : size
+        guard let size else { return task.isTerminal && task.array == nil ? "none" : nil }
+        guard let results else { return size }
+        let until = results.isAwaited ? ResultText.keptUntil(task, now: now) : nil
+        return "\(size), \(results.text)" + (until.map { "; kept until \($0)" } ?? "")
+    }
+
+    /// What the line about outputs does not say: a checkpoint is gone, or the results of some chunks.
+    private var removalText: String? {
+        guard task.outputs?.lost != true, task.ranks == nil, let results = task.results,
+            let removal = results.removal, let cause = results.absence
+        else { return nil }
+        let subject =
+            task.array == nil
+            ? "the last checkpoint"
+            : "\(removal.count) of the chunks' \(results.total.count) results"
+        return "\(subject): \(cause)"
     }
 
     static func size(_ tree: TreeView) -> String {

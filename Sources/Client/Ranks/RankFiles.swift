@@ -28,7 +28,7 @@ struct RankFiles {
                     "they were not stored: \(error); to rescue some, run: client cp --rank "
                     + "\(rank.rank) \(task.id):PATH ."
             } else if rank.outputs?.lost == true {
-                causes[rank.rank] = "no reachable node has them"
+                causes[rank.rank] = task.lossText
             } else if let files = rank.outputs?.files {
                 trees[rank.rank] = files
             } else if task.isTerminal, task.started != nil, !hasResult {
@@ -109,17 +109,18 @@ struct RankFiles {
     /// Merges the trees as if each rank were a chunk; the lowest rank gets a contested path.
     func merge(with download: ArrayDownload) async throws {
         download.isOfRanks = true
-        defer { download.finish() }
         func chunk(_ rank: Int, _ files: TreeView?, marks: TreeView? = nil) -> ChunkView {
             var chunk = ChunkView(number: rank, indices: "\(rank)", state: "complete")
             chunk.outputs = OutputsView(files: files)
             chunk.outputs?.marks = marks
             return chunk
         }
-        if let checkpoint { try await download.merge([chunk(0, checkpoint)]) }
-        download.omissions = omissions
-        let ranks = Set(trees.keys).union(marks.keys).sorted()
-        try await download.merge(ranks.map { chunk($0, trees[$0], marks: marks[$0]) })
+        try await download.finishing {
+            if let checkpoint { try await download.merge([chunk(0, checkpoint)]) }
+            download.omissions = omissions
+            let ranks = Set(trees.keys).union(marks.keys).sorted()
+            try await download.merge(ranks.map { chunk($0, trees[$0], marks: marks[$0]) })
+        }
     }
 }
 

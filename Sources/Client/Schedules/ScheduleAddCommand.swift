@@ -128,6 +128,9 @@ struct ScheduleAddCommand: AsyncParsableCommand {
             "client: time zone \(zone)" + (tz == nil ? " (\(origin); see --tz)" : "")
                 + "; first run: \(ScheduleText.time(reply.schedule.nextRun, now: .now) ?? "unknown")"
         )
+        if reply.schedule.spec?.files != nil {
+            Output.error("client: the files that runs write are \(ResultText.scheduleBound)")
+        }
         Output.line(reply.schedule.id)
     }
 

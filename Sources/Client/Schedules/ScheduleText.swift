@@ -60,6 +60,7 @@ enum ScheduleText {
             ("Command", command(of: schedule)), ("Submitter", schedule.submitter),
             ("Added", time(schedule.submitted, now: now)),
             ("Next run", time(schedule.nextRun, now: now)), ("Last run", last),
+            ("Results", schedule.spec?.files == nil ? nil : ResultText.scheduleBound),
             ("Open runs", schedule.openRuns.joined(separator: ", ")),
             ("Add again", addLine(of: schedule)?.map(RunLine.quoted).joined(separator: " ")),
         ])

@@ -21,6 +21,7 @@ extension Node {
             case .outputCopied(let id, let tree): supervisor(.outputCopied(id, tree))
             case .checkpointCopied(let id, let copies):
                 execute(.checkpoints(.copied(id, copies: copies)))
+            case .markResults(let marking): table(.markResults(marking, wall: wallTime))
             case .replyHolders(let request, let holders):
                 emit(.reply(request, .treeHolders(holders.compactMap(blobPeer))))
             }
@@ -56,7 +57,7 @@ extension Node {
         case .snapshotTaken(let id, let result): perform(content.snapshots.finish(id, result))
         case .checkpointStored(let id, let request, let result):
             execute(.checkpoints(.stored(id, request, result)))
-        case .inventory, .stored, .lost, .progress, .fetched, .usage:
+        case .inventory, .stored, .lost, .progress, .fetched, .usage, .disk:
             perform(content.trees.handle(event, at: now))
         }
     }
@@ -72,6 +73,9 @@ extension Node {
                 message, from: peer, isLeaving: lifecycle.isDeparting, at: now)
         case .snapshotQuery, .snapshotAnswer:
             actions = content.snapshots.received(message, from: peer, table, &queryCounter, at: now)
+        case .storeQuery, .storeAnswer:
+            let own = content.trees.stored.room.use
+            actions = content.survey.received(message, from: peer, own: own)
         case .forgotten(let node, let incarnation):
             actions = content.features.learnForgotten(node, incarnation: incarnation)
         case .checkpointQuery, .checkpointAnswer, .partQuery, .partAnswer:
@@ -87,6 +91,9 @@ extension Node {
 
     private mutating func fetch(_ root: BlobRoot, from source: NodeID) {
         guard let peer = blobPeer(source) else { return blobs(.fetched(root, .missing)) }
+        if case .tree(let tree) = root, content.trees.index[tree]?.isUnfetched == true {
+            return emit(.blobs(.fetchResult(tree, from: peer)))
+        }
         emit(.blobs(.fetch(root, from: peer)))
     }
 }

@@ -51,6 +51,13 @@ extension Node {
             let copies = ack.copies(among: membership.members)
             trees(try content.copy(tree, for: .client(id), copies: copies))
         case .locateTree(let tree): trees(try content.locate(tree, for: .client(id)))
+        case .markResults(let marking):
+            table(.markResults(marking, wall: wallTime))
+            emit(.reply(id, .accepted))
+        case .stores:
+            let (peers, own) = (content.features.peers(with: .release5), content.trees.stored.room)
+            perform(
+                content.survey.ask(peers, own: [self.id: own.use], for: id, &queryCounter, at: now))
         case .snapshot(let task, let path):
             perform(
                 try content.snapshots.take(

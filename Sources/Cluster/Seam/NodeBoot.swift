@@ -79,7 +79,11 @@ package struct NodeConfiguration: ReportSettings {
     /// When a task may stop preemptible ones.
     package var preemption = PreemptionTiming()
     /// How long an ended task is kept before it may be collected, unless it has its own retention.
-    package var retention = HistoryLimits.defaultRetention
+    ///
+    /// One that is set holds for tasks with unfetched results too.
+    package var retention = HistoryLimits.defaultRetention {
+        didSet { history.awaitedRetention = nil }
+    }
     /// What removes ended tasks before their retention is over.
     package var history = HistoryLimits()
     /// How long a submission waits for other nodes' disks before it settles for fewer.

@@ -66,6 +66,11 @@ package enum NodeRequest: Sendable {
     case copyTree(BlobDigest, ack: AckLevel)
     /// Find other nodes that store a tree; answered by `treeHolders`.
     case locateTree(BlobDigest)
+    /// Note that results were fetched or given up; answered by `accepted` at once, since a mark that
+    /// is lost only keeps them longer.
+    indirect case markResults(ResultMarking)
+    /// Ask how full the members' blob stores are; answered by `stores`.
+    case stores
     /// Store a running task's files as they are now, on its node; answered by `snapshot`.
     case snapshot(TaskID, path: String?)
     /// Drain a member, resume it, or ask how far it has come; answered by `drain` once the change is

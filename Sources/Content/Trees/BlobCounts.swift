@@ -14,6 +14,8 @@ package struct BlobCounts: Hashable, Sendable {
     package var usedBytes: UInt64
     /// The space that they may take; 0 until the store has said.
     package var budgetBytes: UInt64
+    /// How much of the used space nobody has fetched.
+    package var unfetchedBytes: UInt64
 }
 
 extension TreeService {
@@ -22,7 +24,7 @@ extension TreeService {
         BlobCounts(
             storedTrees: stored.count, namedTrees: index.uses.count,
             fetches: fetches.count, copyWaits: copies.count,
-            uncheckedTrees: repair.backlogCount, usedBytes: stored.usedBytes,
-            budgetBytes: stored.budgetBytes ?? 0)
+            uncheckedTrees: repair.backlogCount, usedBytes: stored.room.usedBytes,
+            budgetBytes: stored.room.budgetBytes ?? 0, unfetchedBytes: stored.room.unfetchedBytes)
     }
 }

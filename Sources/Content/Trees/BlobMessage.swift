@@ -26,6 +26,10 @@ package enum BlobMessage: Equatable {
     case partQuery(PartQuery)
     /// What has come of that.
     case partAnswer(PartAnswer)
+    /// How full is your store? Only for nodes with `FeatureLevel.release5`.
+    case storeQuery(UInt64)
+    /// So full.
+    case storeAnswer(UInt64, StoreUse)
 
     /// A tree that a peer is asked to keep.
     package struct KeepRequest: Equatable, Sendable {
@@ -64,6 +68,8 @@ package enum BlobMessage: Equatable {
         case checkpointAnswer = 9
         case partQuery = 10
         case partAnswer = 11
+        case storeQuery = 12
+        case storeAnswer = 13
     }
 }
 
@@ -114,6 +120,12 @@ extension BlobMessage: WireCodable {
         case .partAnswer(let answer):
             begin(.partAnswer, answer.query.round)
             answer.encode(into: &writer)
+        case .storeQuery(let id): begin(.storeQuery, id)
+        case .storeAnswer(let id, let use):
+            begin(.storeAnswer, id)
+            for bytes in [use.usedBytes, use.unfetchedBytes, use.budgetBytes, use.freeBytes] {
+                writer.varint(bytes)
+            }
         }
     }
 
@@ -147,6 +159,12 @@ extension BlobMessage: WireCodable {
             self = .checkpointAnswer(number, try CheckpointRegister(from: &reader))
         case .partQuery: self = .partQuery(try PartQuery(round: number, from: &reader))
         case .partAnswer: self = .partAnswer(try PartAnswer(round: number, from: &reader))
+        case .storeQuery: self = .storeQuery(number)
+        case .storeAnswer:
+            let use = StoreUse(
+                usedBytes: try reader.varint(), unfetchedBytes: try reader.varint(),
+                budgetBytes: try reader.varint(), freeBytes: try reader.varint())
+            self = .storeAnswer(number, use)
         }
     }
 

@@ -22,10 +22,16 @@ package enum BlobCommand: Hashable, Sendable {
     /// Always answered by `fetched`, also when the peer stalls. What has arrived is kept, so the next
     /// fetch of the same root resumes.
     case fetch(BlobRoot, from: BlobPeer)
+    /// The same for a result that nobody has fetched, which the default budget does not limit.
+    case fetchResult(BlobDigest, from: BlobPeer)
     /// Remove trees, except those that were stored again since: their serial has changed.
     ///
     /// Followed by `usage` once the space is free.
     case drop([StoredTree])
+    /// Do not count so much against the budget: unfetched results take it.
+    case exempt(bytes: UInt64)
+    /// Remove unpacked trees and leftovers until so many bytes of the disk are free.
+    case clearCaches(untilFree: UInt64)
     /// Store an ended container's log, and its files if it has any; answered by `outputsStored`.
     ///
     /// Must come before the container's `remove` or `removeLayer`. It can be repeated after a restart.
@@ -57,6 +63,8 @@ package enum BlobEvent: Hashable, Sendable {
     case fetched(BlobRoot, FetchResult)
     /// How much space file trees take, and may take; sent when that has changed.
     case usage(usedBytes: UInt64, budgetBytes: UInt64)
+    /// How much room the disk has; sent every few seconds, and before each `usage`.
+    case disk(DiskRoom)
     /// An attempt's outputs are on disk, as far as they could be stored.
     case outputsStored(ContainerID, AttemptOutputs)
     /// A snapshot is on disk, or was not taken.

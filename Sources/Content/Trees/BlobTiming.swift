@@ -6,6 +6,10 @@ package struct BlobTiming: Hashable, Sendable {
     package let unnamedGrace: Duration
     /// How long a tree that was just stored or promised is kept when the store is nearly full.
     package let evictionGrace: Duration
+    /// How long a shortage must last before the last copy of an unfetched result goes.
+    ///
+    /// A task that fills the disk at once is stopped, and its files are gone, before that.
+    package let shortageWait: Duration
     /// How long a checkpoint is kept after newer ones have taken its place.
     let supersededGrace: Duration
     /// How long an attempt waits for the members to tell of its task's checkpoints.
@@ -30,6 +34,7 @@ package struct BlobTiming: Hashable, Sendable {
         let isLocal = profile == .local
         unnamedGrace = .seconds(isLocal ? 60 : 3_600)
         evictionGrace = .seconds(isLocal ? 10 : 300)
+        shortageWait = .seconds(isLocal ? 5 : 30)
         supersededGrace = .seconds(isLocal ? 5 : 30)
         inquiryWait = .seconds(isLocal ? 2 : 5)
         inputsWait = .seconds(isLocal ? 30 : 600)

@@ -13,6 +13,8 @@ package struct TreeCopies: Sendable {
         case outputs(ContainerID)
         case checkpoint(ContainerID)
         case repair
+        /// This node wants to drop its own copy.
+        case eviction
     }
 
     private struct Peer: Sendable {
@@ -154,7 +156,7 @@ package struct TreeCopies: Sendable {
         let hasVersions =
             switch wait.owner {
             case .client, .submission, .checkpoint: true
-            case .outputs, .repair: false
+            case .outputs, .repair, .eviction: false
             }
         return hasVersions && wait.request.diskBytes >= TreeSketch.sizeBytesMin
             ? Rendezvous.ranked(peers, for: node) : Rendezvous.ranked(peers, for: wait.request.tree)

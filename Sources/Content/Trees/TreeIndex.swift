@@ -3,29 +3,15 @@ import Table
 
 /// Which file trees the task table names, and what for; kept up with every change of a record.
 package struct TreeIndex: Sendable {
-    /// What a tree is to a task.
-    private enum Role: Sendable {
-        /// The inputs or entries of a task that has not ended, its checkpoints, or outputs whose close is pending.
-        case pinned
-        /// The inputs of a task that has ended.
-        case inputs
-        /// Any other outputs; they are pinned while an open task takes them as inputs.
-        case files
-        /// Any other log.
-        case log
-    }
-
-    private struct Reference: Equatable, Sendable {
-        let tree: BlobDigest
-        let role: Role
-        var isCheckpoint = false
-    }
-
     /// What all tasks together need a tree for.
     package struct Use: Sendable {
         fileprivate var count: Int32 = 0
         fileprivate var pinCount: Int32 = 0
         fileprivate var outputCount: Int32 = 0
+        fileprivate var unfetchedCount: Int32 = 0
+        fileprivate var fetchedCount: Int32 = 0
+        /// The task or array that last named it as unfetched.
+        fileprivate(set) var owner: TaskID?
         /// When the newest of those tasks ended, or else was submitted.
         fileprivate(set) var time: WallTime
         /// The node that last made or used the tree, and so is likely to have it.
@@ -37,6 +23,10 @@ package struct TreeIndex: Sendable {
         package var isPinned: Bool { pinCount > 0 }
         /// Whether it is the outputs or the log of some task, and not only inputs.
         var isOutput: Bool { outputCount > 0 }
+        /// Whether the owner of some task may still come for it.
+        package var isUnfetched: Bool { unfetchedCount > 0 }
+        /// Whether all that it is an output of has been fetched or given up.
+        var isFetched: Bool { isOutput && fetchedCount == outputCount }
     }
 
     /// The trees that one record names.
@@ -45,7 +35,9 @@ package struct TreeIndex: Sendable {
         let owner: TaskID
         /// The record's number in that array, if it is a chunk.
         let chunk: Int?
-        let references: [Reference]
+        /// The result page that it is, or on which its marks are.
+        let page: Int?
+        let references: [TreeReference]
         /// Who submitted the owner.
         var submitter: String?
     }
@@ -54,8 +46,6 @@ package struct TreeIndex: Sendable {
         let tree: BlobDigest
         let submitter: String
     }
-
-    private typealias Found = (reference: Reference, node: NodeID?, time: WallTime?)
 
     private let mutation: NodeMutation?
     private var entries: [TaskID: Entry] = [:]
@@ -75,6 +65,8 @@ package struct TreeIndex: Sendable {
     /// The arrays whose result pages, which have no submitter, came before their own record.
     private var unclaimed: Set<TaskID> = []
     private(set) var uses: [BlobDigest: Use] = [:]
+    /// The trees that have begun or ceased to be unfetched since `takeRerated`.
+    private var rerated: [BlobDigest] = []
 
     init(mutation: NodeMutation?) {
         self.mutation = mutation
@@ -101,7 +93,30 @@ package struct TreeIndex: Sendable {
         entries[task]?.references.filter(\.isCheckpoint).map(\.tree) ?? []
     }
 
+    /// What tells every task with one of these unfetched trees that it was removed; visits all records.
+    func markings(ofRemoving trees: Set<BlobDigest>, because cause: ResultRemoval.Cause)
+        -> [ResultMarking]
+    {
+        var markings: [TaskID: ResultMarking] = [:]
+        for entry in entries.values {
+            for reference in entry.references
+            where reference.demand == .unfetched && trees.contains(reference.tree) {
+                let blank = ResultMarking(
+                    .removed, of: entry.owner, trees: [], pages: [], cause: cause)
+                markings[entry.owner, default: blank].trees?.insert(reference.tree)
+                if let page = entry.page { markings[entry.owner]?.pages?.insert(page) }
+            }
+        }
+        return markings.values.sorted { $0.task < $1.task }
+    }
+
     // MARK: Events
+
+    /// The trees that have begun or ceased to be unfetched since the last call.
+    mutating func takeRerated() -> [BlobDigest] {
+        defer { rerated = [] }
+        return rerated
+    }
 
     /// Takes a record that has changed.
     ///
@@ -114,11 +129,14 @@ package struct TreeIndex: Sendable {
         if spec.requiredFeatures == .release3 { release3Tasks.insert(task) }
         if spec.requiredFeatures == .release4 { release4Tasks.insert(task) }
         if unclaimed.remove(task) != nil { claimParts(of: task, for: spec.submitter) }
-        var changed = name(TreeIndex.references(of: record), in: record, table)
+        var changed = name(in: record, table)
         for sketch in spec.sketches { uses[sketch.tree]?.sketch = sketch }
-        guard case .results(let array, _) = spec.arrayRole, let chunks = unpaged[array] else {
-            return changed
+        guard case .results(let array, let page) = spec.arrayRole else { return changed }
+        // The rows that stay beside their page go by its marks.
+        for row in table.chunkRows(withResultsOn: record, page: page, of: array) {
+            changed += name(in: row, table)
         }
+        guard let chunks = unpaged[array] else { return changed }
         let paged = chunks.filter { table.isPaged(ChunkID(array: array, number: $0.key)) }
         for (number, chunk) in paged.sorted(by: { $0.key < $1.key }) {
             unpaged[array]?[number] = nil
@@ -163,9 +181,8 @@ package struct TreeIndex: Sendable {
 
     // MARK: Counting
 
-    private mutating func name(_ found: [Found], in record: TaskRecord, _ table: TaskTable)
-        -> [BlobDigest]
-    {
+    private mutating func name(in record: TaskRecord, _ table: TaskTable) -> [BlobDigest] {
+        let found = TreeReference.all(in: record, table)
         let (task, references) = (record.id, found.map(\.reference))
         guard references != entries[task]?.references ?? [] else { return [] }
         let owner = record.listedID
@@ -183,8 +200,11 @@ package struct TreeIndex: Sendable {
         guard !references.isEmpty else { return changed }
         let source = record.isResultPage ? table.record(owner) : record
         if source == nil { unclaimed.insert(owner) }
+        let chunk = record.spec.chunk?.number
+        var page = chunk.map { $0 / ResultPage.chunkCount }
+        if case .results(_, let number) = record.spec.arrayRole { page = number }
         let entry = Entry(
-            owner: owner, chunk: record.spec.chunk?.number, references: references,
+            owner: owner, chunk: chunk, page: page, references: references,
             submitter: source?.spec.submitter)
         entries[task] = entry
         countClaims(of: entry, by: 1)
@@ -224,56 +244,20 @@ package struct TreeIndex: Sendable {
         }
     }
 
-    private mutating func count(_ reference: Reference, of owner: TaskID, by step: Int32) {
+    private mutating func count(_ reference: TreeReference, of owner: TaskID, by step: Int32) {
         guard var use = uses[reference.tree] else { return }
         let role = reference.role
         use.count += step
         if role == .pinned || role == .files && needed.contains(owner) { use.pinCount += step }
         if role == .files || role == .log { use.outputCount += step }
+        let demand = mutation.isOn(.evictsUnfetchedResults) ? .over : reference.demand
+        if demand == .over, role == .files { use.fetchedCount += step }
+        if demand == .unfetched {
+            use.unfetchedCount += step
+            if step > 0 { use.owner = owner }
+            if use.unfetchedCount == max(step, 0) { rerated.append(reference.tree) }
+        }
         uses[reference.tree] = use.count == 0 ? nil : use
-    }
-
-    private static func references(of record: TaskRecord) -> [Found] {
-        var found: [Found] = []
-        func add(_ outputs: AttemptOutputs, isPending: Bool, _ node: NodeID?, _ time: WallTime?) {
-            let trees = [(outputs.files, Role.files), (outputs.marks, .files), (outputs.log, .log)]
-            for (tree, role) in trees {
-                guard let tree else { continue }
-                let reference = Reference(tree: tree.digest, role: isPending ? .pinned : role)
-                found.append((reference, node, time))
-            }
-        }
-        if record.isResultPage {
-            for (_, result) in record.results.entries {
-                add(result.outputs, isPending: false, result.node, result.ended)
-                guard let tree = result.outputs.checkpoint?.tree.digest else { continue }
-                found.append((Reference(tree: tree, role: .files), result.node, result.ended))
-            }
-            return found
-        }
-        let (outcome, attempts) = (record.outcome, record.attempts)
-        for tree in record.spec.submittedTrees {
-            let reference = Reference(tree: tree, role: outcome == nil ? .pinned : .inputs)
-            found.append((reference, attempts.last { $0.started != nil }?.node, nil))
-        }
-        // Those of an ended task, and folders that are set aside, are kept like its outputs.
-        let kept = record.checkpoints.prefix(CheckpointRegister.countMax)
-        let checkpoints =
-            (kept + (record.finalPart.map { [$0] } ?? [])).map { ($0, outcome == nil) }
-            + record.setAside.map { ($0.checkpoint, false) }
-        for (checkpoint, isPinned) in checkpoints {
-            let reference = Reference(
-                tree: checkpoint.tree.digest, role: isPinned ? .pinned : .files, isCheckpoint: true)
-            found.append((reference, attempts.last { $0.token == checkpoint.token }?.node, nil))
-        }
-        for row in attempts where row.phase.isTerminal {
-            let isPending = outcome == nil && row.token == attempts.last?.token
-            add(row.outputs, isPending: isPending, row.node, nil)
-        }
-        if let outcome, outcome.reason != attempts.last?.reason {
-            add(outcome.reason.outputs, isPending: false, nil, nil)
-        }
-        return found
     }
 }
 

@@ -3,23 +3,29 @@ package import Model
 /// Knows the file trees on this node's disk, and decides which ones to drop.
 ///
 /// A tree that no task names is dropped after a grace period, which is short for an old
-/// checkpoint. When the store is nearly full, the
-/// order is: such trees, then inputs of ended tasks, then the oldest outputs and logs.
+/// checkpoint. When the store or its disk is nearly full, the order is: such trees, inputs of ended
+/// tasks, fetched outputs, and then logs and other outputs, oldest first. Unfetched results are for
+/// `ResultEviction` to drop.
 package struct TreeRetention: Sendable {
     private struct Entry: Sendable {
         let stored: StoredTree
+        /// When the tree was last stored.
+        let arrived: Instant
         /// When the tree was last stored, or promised to a client or a peer.
         var promised: Instant
         /// Whether it is an old checkpoint that nobody has asked for since.
         var isSuperseded = false
+        var isUnfetched = false
     }
 
-    /// Eviction starts above this share of the budget, so that uploads still find room.
-    private static let highPercent: UInt64 = 90
-    /// Eviction ends at this share.
-    private static let lowPercent: UInt64 = 80
-    /// Repair fills the store up to this share only, so it never causes an eviction.
-    private static let sparePercent: UInt64 = 75
+    /// A stored tree that its task's owner may still come for, and that no open task needs.
+    struct Unfetched {
+        let stored: StoredTree
+        let use: TreeIndex.Use
+        /// Whether it has arrived within the grace period.
+        let isNew: Bool
+    }
+
     /// How many trees one sweep drops.
     private static let droppedMax = 4_096
 
@@ -29,10 +35,10 @@ package struct TreeRetention: Sendable {
     private var unnamed: [BlobDigest: Instant] = [:]
     /// What those of the trees hold that a task has described.
     package private(set) var samples = StoredSamples()
-    /// The space that the trees take.
-    package private(set) var usedBytes: UInt64 = 0
-    /// The space that they may take; `nil` until the store has said.
-    package private(set) var budgetBytes: UInt64?
+    /// How full the store and its disk are.
+    package private(set) var room = StoreRoom()
+    /// What the store was last told not to count against its budget.
+    private var toldExemptBytes: UInt64 = 0
     /// Whether the store has reported its usage since the last drop.
     private var isUsageCurrent = true
     /// Since when the node has held a lease without a break, and so has been in touch with the cluster.
@@ -55,28 +61,56 @@ package struct TreeRetention: Sendable {
 
     package subscript(tree: BlobDigest) -> StoredTree? { trees[tree]?.stored }
 
-    /// Whether this much more can be stored without coming near an eviction.
-    func hasSpareRoom(for bytes: UInt64) -> Bool {
-        let limit = share(TreeRetention.sparePercent)
-        return usedBytes <= limit && bytes <= limit - usedBytes
+    /// The unfetched trees that may go, largest first, and what will make room without them.
+    func unfetched(_ index: TreeIndex, isInUse: (BlobDigest) -> Bool, at now: Instant) -> (
+        trees: [Unfetched], passing: StoreRoom.Passing
+    ) {
+        var (found, passing): ([Unfetched], _) = ([], StoreRoom.Passing())
+        for (tree, entry) in trees {
+            let (use, bytes) = (index[tree], entry.stored.diskBytes)
+            guard use?.isPinned != true else { continue }
+            guard let use, use.isUnfetched else {
+                passing.evictableBytes += bytes
+                continue
+            }
+            let isNew = now - entry.arrived < timing.evictionGrace
+            if isNew { passing.newBytes += bytes }
+            if !isInUse(tree) {
+                found.append(Unfetched(stored: entry.stored, use: use, isNew: isNew))
+            }
+        }
+        found.sort {
+            ($0.stored.diskBytes, $0.stored.digest) > ($1.stored.diskBytes, $1.stored.digest)
+        }
+        return (found, passing)
     }
 
-    private var isNearlyFull: Bool { usedBytes > share(TreeRetention.highPercent) }
+    /// Whether sweeps have to make room, or to look at what schedules have left.
+    var isUnderPressure: Bool {
+        room.excessBytes > 0 || room.unfetchedBytes > room.schedulesBytesMax
+    }
 
-    private func share(_ percent: UInt64) -> UInt64 {
-        budgetBytes.map { $0 / 100 * percent + $0 % 100 * percent / 100 } ?? .max
+    /// How long to wait for the next sweep under pressure.
+    ///
+    /// The wait lets an earlier drop take effect, so that not more is evicted than necessary. It is
+    /// short when uploads and outputs are about to be refused, but grows with the work of a sweep.
+    var pause: Duration {
+        guard room.diskExcessBytes > 0 || room.isOverBudget else { return timing.repairDelay }
+        return min(.milliseconds(500) + .microseconds(50) * trees.count, timing.repairDelay)
     }
 
     // MARK: Events
 
     /// A tree is on disk; its grace period starts again.
     mutating func add(_ tree: StoredTree, isNamed: Bool, at now: Instant) -> [Action] {
-        trees[tree.digest] = Entry(stored: tree, promised: now)
+        setUnfetched(tree.digest, false)
+        trees[tree.digest] = Entry(stored: tree, arrived: now, promised: now)
         return setNamed(tree.digest, isNamed, at: now)
     }
 
     /// A tree is no longer on disk.
     mutating func remove(_ tree: BlobDigest) {
+        setUnfetched(tree, false)
         trees[tree] = nil
         unnamed[tree] = nil
         samples.remove(tree)
@@ -108,13 +142,37 @@ package struct TreeRetention: Sendable {
         return isNamed ? [] : alarm.set(now + timing.evictionGrace)
     }
 
+    /// A tree has begun or ceased to be an unfetched result.
+    mutating func setUnfetched(_ tree: BlobDigest, _ isUnfetched: Bool) {
+        guard let entry = trees[tree], entry.isUnfetched != isUnfetched else { return }
+        trees[tree]?.isUnfetched = isUnfetched
+        if isUnfetched {
+            room.unfetchedSum += entry.stored.diskBytes
+        } else {
+            room.unfetchedSum -= entry.stored.diskBytes
+        }
+    }
+
     /// The store reports how full it is.
-    mutating func usage(usedBytes: UInt64, budgetBytes: UInt64, at now: Instant) -> [Action] {
-        self.usedBytes = usedBytes
-        self.budgetBytes = budgetBytes
+    mutating func usage(usedBytes: UInt64, budgetBytes: UInt64) {
+        (room.usedBytes, room.budgetBytes) = (usedBytes, budgetBytes)
         isUsageCurrent = true
-        // The delay lets an earlier drop take effect, so that not more is evicted than necessary.
-        return isNearlyFull ? alarm.set(now + timing.repairDelay) : []
+    }
+
+    /// The driver reports how full the disk is.
+    mutating func measured(_ disk: DiskRoom) { room.disk = disk }
+
+    /// Acts on a change of `room`.
+    mutating func review(at now: Instant) -> [Action] {
+        var actions = isUnderPressure ? alarm.set(now + pause) : []
+        let exempt = room.exemptBytes
+        if max(exempt, toldExemptBytes) - min(exempt, toldExemptBytes) > (room.budgetBytes ?? .max)
+            / 64
+        {
+            toldExemptBytes = exempt
+            actions.append(.store(.exempt(bytes: exempt)))
+        }
+        return actions
     }
 
     /// The node has got a lease, or has lost it.
@@ -126,23 +184,39 @@ package struct TreeRetention: Sendable {
     /// A peer's task table is equal to this node's.
     mutating func tableAgreed() { hasTableAgreed = true }
 
-    /// Chooses the trees to drop, and forgets them; `isInUse` protects those that are being copied.
+    /// Chooses the trees to drop; `isInUse` protects those that are being copied.
+    ///
+    /// - Returns: `nil` unless a sweep is due. `isSettled` says that the table and the usage are current.
     mutating func sweep(
         _ index: TreeIndex, hasPeers: Bool, isInUse: (BlobDigest) -> Bool, at now: Instant
-    ) -> (dropped: [StoredTree], actions: [Action]) {
-        guard alarm.rings(at: now) else { return ([], []) }
+    ) -> (chosen: [BlobDigest], isSettled: Bool, actions: [Action])? {
+        guard alarm.rings(at: now) else { return nil }
+        let isCurrent = isTableCurrent(hasPeers: hasPeers, at: now)
         var chosen: [BlobDigest] = []
-        if isTableCurrent(hasPeers: hasPeers, at: now) {
-            chosen =
-                isNearlyFull && isUsageCurrent
-                ? evictions(index, isInUse: isInUse, at: now) : expired(isInUse: isInUse, at: now)
+        if room.excessBytes > 0, isUsageCurrent, inTouchSince != nil {
+            chosen = evictions(index, isTableCurrent: isCurrent, isInUse: isInUse, at: now)
+        } else if isCurrent {
+            chosen = expired(isInUse: isInUse, at: now)
         }
-        let dropped = chosen.prefix(TreeRetention.droppedMax).compactMap { self[$0] }
+        var actions: [Action] = []
+        if chosen.count > TreeRetention.droppedMax || room.diskExcessBytes > 0 {
+            actions = alarm.set(now + pause)
+        } else if !unnamed.isEmpty || isUnderPressure {
+            actions = alarm.set(now + timing.evictionGrace / 4)
+        }
+        let isSettled = isCurrent && isUsageCurrent
+        return (Array(chosen.prefix(TreeRetention.droppedMax)), isSettled, actions)
+    }
+
+    /// Has the next sweep come soon.
+    mutating func sweepSoon(at now: Instant) -> [Action] { alarm.set(now + pause) }
+
+    /// Forgets trees that the store is to drop, and returns them.
+    mutating func drop(_ chosen: [BlobDigest]) -> [StoredTree] {
+        let dropped = chosen.compactMap { self[$0] }
         for tree in dropped { remove(tree.digest) }
         if !dropped.isEmpty { isUsageCurrent = false }
-        guard !unnamed.isEmpty || isNearlyFull else { return (dropped, []) }
-        let pause = dropped.count < chosen.count ? timing.repairDelay : timing.evictionGrace / 4
-        return (dropped, alarm.set(now + pause))
+        return dropped
     }
 
     // MARK: Rules
@@ -164,27 +238,36 @@ package struct TreeRetention: Sendable {
         }.sorted()
     }
 
+    /// Fetched outputs are at home, so they wait neither for their grace period nor for the table.
     private func evictions(
-        _ index: TreeIndex, isInUse: (BlobDigest) -> Bool, at now: Instant
+        _ index: TreeIndex, isTableCurrent: Bool, isInUse: (BlobDigest) -> Bool, at now: Instant
     ) -> [BlobDigest] {
         var candidates: [(rank: Int, time: Int64, tree: BlobDigest)] = []
-        for (tree, entry) in trees where now - entry.promised >= timing.evictionGrace {
-            guard !isInUse(tree) else { continue }
-            if let use = index[tree] {
-                if !use.isPinned {
-                    candidates.append((use.isOutput ? 2 : 1, use.time.milliseconds, tree))
-                }
+        for (tree, entry) in trees where !entry.isUnfetched && !isInUse(tree) {
+            let use = index[tree]
+            guard use?.isPinned != true,
+                use?.isFetched == true
+                    || isTableCurrent && now - entry.promised >= timing.evictionGrace
+            else { continue }
+            if let use {
+                let rank = use.isFetched ? 2 : use.isOutput ? 3 : 1
+                candidates.append((rank, use.time.milliseconds, tree))
             } else {
                 candidates.append((0, entry.promised.nanoseconds, tree))
             }
         }
         candidates.sort { $0 < $1 }
-        var excess = usedBytes - share(TreeRetention.lowPercent)
-        var chosen: [BlobDigest] = []
-        for candidate in candidates where excess > 0 {
-            chosen.append(candidate.tree)
-            excess -= min(excess, self[candidate.tree]?.diskBytes ?? 0)
+        return candidates.map(\.tree).taking(room.excessBytes) { self[$0]?.diskBytes ?? 0 }
+    }
+}
+
+extension Sequence {
+    /// The first elements, as many as it takes for their sizes to reach a sum.
+    func taking(_ bytes: UInt64, size: (Element) -> UInt64) -> [Element] {
+        var lacking = bytes
+        return prefix { element in
+            defer { lacking = lacking.less(size(element)) }
+            return lacking > 0
         }
-        return chosen
     }
 }

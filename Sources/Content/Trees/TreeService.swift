@@ -52,6 +52,7 @@ package struct TreeService: Sendable {
     private(set) var copies: TreeCopies
     /// Which of those lack copies.
     package private(set) var repair: TreeRepair
+    private var eviction: ResultEviction
     /// The reachable peers that have `FeatureLevel.files`.
     private var peers: [NodeID] = []
     /// The peers whose copies do not count during a handover.
@@ -70,8 +71,10 @@ package struct TreeService: Sendable {
         stored = TreeRetention(timing: timing)
         copies = TreeCopies(node: node, timing: timing)
         repair = TreeRepair(timing: timing)
+        eviction = ResultEviction(node: node, timing: timing, mutation: mutation)
         self.counter = counter
         for record in table.records { _ = index.update(record, table) }
+        _ = index.takeRerated()
     }
 
     // MARK: The rest of the node
@@ -112,10 +115,14 @@ package struct TreeService: Sendable {
         let checkpoints = hasCheckpoints ? index.checkpoints(of: task) : []
         let trees = record.map { index.update($0, table) } ?? index.remove(task, table)
         for sketch in record?.spec.sketches ?? [] { stored.describe(sketch) }
-        return trees.flatMap { tree in
-            stored.setNamed(tree, isProtected(tree), at: now) + watch(tree, at: now)
-                + (checkpoints.contains(tree) ? stored.supersede(tree, at: now) : [])
-        }
+        let rerated = index.takeRerated()
+        for tree in rerated { stored.setUnfetched(tree, index[tree]?.isUnfetched == true) }
+        let review = rerated.isEmpty ? [] : stored.review(at: now)
+        return review
+            + trees.flatMap { tree in
+                stored.setNamed(tree, isProtected(tree), at: now) + watch(tree, at: now)
+                    + (checkpoints.contains(tree) ? stored.supersede(tree, at: now) : [])
+            }
     }
 
     /// These peers are reachable and have `FeatureLevel.files`.
@@ -158,19 +165,45 @@ package struct TreeService: Sendable {
     }
 
     /// Acts on a deadline, if it still matters.
-    mutating func expired(_ timer: Timer, at now: Instant) -> [Action] {
+    mutating func expired(_ timer: Timer, _ table: TaskTable, at now: Instant) -> [Action] {
         switch timer {
         case .search(let id): return searches.expired(id, peers: peers, at: now)
         case .copy(let id): return copies.poll(id, peers: keepers, at: now)
         case .repair:
             let targets = mutation.isOn(.skipsRepair) ? [] : peers
             return repair.expired(stored, index, peers: targets, at: now)
-        case .sweep:
-            let (dropped, timers) = stored.sweep(
-                index, hasPeers: !peers.isEmpty, isInUse: copies.isCopying, at: now)
-            for tree in dropped { repair.setPartner(nil, of: tree.digest) }
-            return dropped.isEmpty ? timers : timers + [.store(.drop(dropped))]
+        case .sweep: return sweep(table, at: now)
         }
+    }
+
+    // MARK: Making room
+
+    private mutating func sweep(_ table: TaskTable, at now: Instant) -> [Action] {
+        let isInUse = copies.isCopying
+        guard let sweep = stored.sweep(index, hasPeers: hasPeers, isInUse: isInUse, at: now)
+        else { return [] }
+        var (dropped, steps): (_, [Action]) = (sweep.chosen, [])
+        if !stored.isUnderPressure {
+            eviction.relax()
+        } else if sweep.isSettled {
+            let (trees, passing) = stored.unfetched(index, isInUse: isInUse, at: now)
+            steps = ScheduleResults.bound(trees, toBytes: stored.room.schedulesBytesMax, table)
+            if steps.isEmpty {
+                let step = eviction.step(trees, passing, stored.room, index, repair, table, at: now)
+                (dropped, steps) = (dropped + step.dropped, step.actions)
+            }
+        }
+        let timers = sweep.actions + (eviction.isActive ? stored.sweepSoon(at: now) : [])
+        return timers + drop(dropped) + steps
+    }
+
+    private mutating func drop(_ trees: [BlobDigest]) -> [Action] {
+        let dropped = stored.drop(trees)
+        for tree in dropped {
+            repair.setPartner(nil, of: tree.digest)
+            eviction.keep(tree.digest)
+        }
+        return dropped.isEmpty ? [] : [.store(.drop(dropped))]
     }
 
     // MARK: The store
@@ -192,13 +225,19 @@ package struct TreeService: Sendable {
             }
             return fetches.fetched(tree, result, peers: peers)
         case .usage(let used, let budget):
-            return stored.usage(usedBytes: used, budgetBytes: budget, at: now)
+            stored.usage(usedBytes: used, budgetBytes: budget)
+            return stored.review(at: now)
+        case .disk(let disk):
+            stored.measured(disk)
+            return stored.review(at: now)
         case .progress, .fetched, .outputsStored, .snapshotTaken, .checkpointStored: return []
         }
     }
 
     private mutating func add(_ tree: StoredTree, at now: Instant) -> [Action] {
         let timers = stored.add(tree, isNamed: isProtected(tree.digest), at: now)
+        stored.setUnfetched(tree.digest, index[tree.digest]?.isUnfetched == true)
+        eviction.keep(tree.digest)
         if let sketch = index[tree.digest]?.sketch { stored.describe(sketch) }
         return timers + watch(tree.digest, at: now) + fetches.stored(tree.digest)
     }
@@ -234,7 +273,7 @@ package struct TreeService: Sendable {
             return searches.answered(
                 id, by: peer, holding: trees, isLeaving: isPeerLeaving, peers: peers, at: now)
         case .keep(let id, let request) where hasInventory:
-            guard !isLeaving, accepts(request) else {
+            guard !isLeaving, accepts(request), eviction.promises(request.tree, to: peer) else {
                 return [.send(blobs: .kept(id, .refused, receivedBytes: 0), to: peer)]
             }
             guard stored[request.tree] != nil else {
@@ -251,7 +290,9 @@ package struct TreeService: Sendable {
 
     private func accepts(_ request: BlobMessage.KeepRequest) -> Bool {
         request.isUrgent || stored[request.tree] != nil || fetches.isFetching(request.tree)
-            || stored.hasSpareRoom(for: fetches.promisedBytes &+ request.diskBytes)
+            || stored.room.hasSpareRoom(
+                for: fetches.promisedBytes &+ request.diskBytes,
+                isUnfetched: index[request.tree]?.isUnfetched == true)
     }
 
     // MARK: Searches and copies
@@ -293,7 +334,11 @@ package struct TreeService: Sendable {
         at now: Instant
     ) -> [Action] {
         var isUrgent = true
-        if case .repair = owner { isUrgent = index[tree]?.isPinned == true }
+        switch owner {
+        case .repair: isUrgent = index[tree]?.isPinned == true
+        case .eviction: isUrgent = false
+        case .client, .submission, .outputs, .checkpoint: eviction.keep(tree)
+        }
         if case .submission(let request) = owner, mutation.isOn(.acknowledgesBeforeCopy) {
             return [.inputsCopied(request, copies: count)]
         }
@@ -317,6 +362,9 @@ package struct TreeService: Sendable {
         case .submission(let request): return [.inputsCopied(request, copies: count)]
         case .outputs(let container): return [.outputCopied(container, tree)]
         case .checkpoint(let container): return [.checkpointCopied(container, copies: count)]
+        case .eviction:
+            let mayGo = eviction.handedOver(tree, isPromised: !holders.isEmpty)
+            return mayGo && index[tree]?.isPinned != true ? drop([tree]) : []
         case .repair: return repair.copied(isStored: !holders.isEmpty, stored, index, at: now)
         }
     }

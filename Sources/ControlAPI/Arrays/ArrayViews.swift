@@ -99,13 +99,15 @@ package struct ChunkView: Codable, Hashable, Sendable {
     package var node: String?
     /// What it has left in the blob store.
     package var outputs: OutputsView?
+    /// What has become of its results; absent while nothing has.
+    package var results: ResultsView?
     /// False if its log is known to have nothing to show, so that nobody needs to ask for it.
     package var hasOutput = true
     /// The number of its last attempt, unless that is its first.
     package var attempt: Int?
 
     enum CodingKeys: String, CodingKey {
-        case number, indices, state, reason, node, outputs, attempt
+        case number, indices, state, reason, node, outputs, attempt, results
         case failedIndices = "failed_indices"
         case exitCode = "exit_code"
         case hasOutput = "has_output"

@@ -55,6 +55,10 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var spec: SpecView?
     /// What it has left in the blob store, once it has ended.
     package var outputs: OutputsView?
+    /// Until when it is kept, once its end is confirmed; absent from a node of an earlier version.
+    package var keptUntil: String?
+    /// Whether its results were fetched; absent while it has none.
+    package var results: ResultsView?
     /// How far its members have come, if it is an array.
     package var array: ArrayProgressView?
     /// The ranks of its newest attempt, from 0, if it has `nodes`.
@@ -93,7 +97,8 @@ package struct TaskView: Codable, Hashable, Sendable {
         case id, state, command, node, attempt, token, submitted, started, ended, reason
         case unconfirmed, usage, name, labels, spec, outputs, array, dependencies, member
         case submitter, priority, schedule, waiting
-        case checkpoint, ranks, pause
+        case checkpoint, ranks, pause, results
+        case keptUntil = "kept_until"
         case patienceSeconds = "patience_seconds"
         case headTask = "head_task"
         case checkpointWarning = "checkpoint_warning"
@@ -161,6 +166,8 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encodeIfPresent(setAside, forKey: .setAside)
         try fields.encodeIfPresent(checkpointRemark, forKey: .checkpointRemark)
         try fields.encodeIfPresent(outputs, forKey: .outputs)
+        try fields.encodeIfPresent(keptUntil, forKey: .keptUntil)
+        try fields.encodeIfPresent(results, forKey: .results)
         try fields.encodeIfPresent(array, forKey: .array)
         try fields.encodeIfPresent(ranks, forKey: .ranks)
         try fields.encodeIfPresent(dependencies, forKey: .dependencies)
@@ -292,6 +299,8 @@ package struct NodeView: Codable, Hashable, Sendable {
     package var drain: DrainView?
     /// The codes of the failures that it finds in itself; absent when that is unknown.
     package var problems: [String]?
+    /// How full its blob store is; only with `stores=true`, and absent if it has not answered.
+    package var store: StoreView?
 
     /// Makes a view.
     package init(

@@ -6,6 +6,7 @@ struct APIControllers: Sendable {
     let rules: SubmissionRules
     let taskList: TaskListController
     let tasks: TaskController
+    let results: ResultController
     let submissions: SubmissionController
     let exec: ExecController
     let forwards: ForwardController
@@ -34,6 +35,7 @@ struct APIControllers: Sendable {
         rules = SubmissionRules(driver, finder, access)
         taskList = TaskListController(driver, scanner)
         tasks = TaskController(driver, finder, trees, scanner, replies)
+        results = ResultController(driver, finder)
         submissions = SubmissionController(driver, finder, rules, trees)
         exec = ExecController(driver, finder)
         forwards = ForwardController(driver, finder)

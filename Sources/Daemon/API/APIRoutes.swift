@@ -48,6 +48,8 @@ extension APIRoute {
         APIRoute(.post, task + "/cancel", .changeOwnTask) { $0.tasks.cancel },
         APIRoute(.post, APIPaths.bulkCancel, .create) { $0.tasks.cancelMatching },
         APIRoute(.post, task + "/retry", .changeOwnTask) { $0.submissions.retry },
+        APIRoute(.post, task + "/fetched", .changeOwnTask) { $0.results.fetched },
+        APIRoute(.post, task + "/discard", .changeOwnTask) { $0.results.discard },
         APIRoute(.post, task + "/exec", .enterOwnTask) { $0.exec.exec },
         APIRoute(.post, task + "/attach", .enterOwnTask) { $0.exec.attach },
         APIRoute(.post, task + "/forward", .enterOwnTask) { $0.forwards.forward },

@@ -32,6 +32,8 @@ extension TaskView {
         restart = Quantities.text(task.spec.restart)
         maxAttempts = task.spec.attemptsMax
         retainSeconds = task.spec.retention?.seconds
+        keptUntil = task.keeping.until.map(Quantities.text)
+        results = ResultsView(task.keeping)
         array = ArrayProgressView(task)
         (submitter, priority) = (task.spec.submitter, task.spec.priority)
         headTask = task.spec.submittingTask?.description

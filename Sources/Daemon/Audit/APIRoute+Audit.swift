@@ -3,11 +3,11 @@ import HTTPTypes
 
 /// What the audit log makes of a route; both follow from its method and path, so a new one is covered.
 extension APIRoute {
-    /// The steps of uploads and of exec sessions: there are many, and what they belong to is logged.
+    /// The steps of transfers and of exec sessions: there are many, and what they belong to is logged.
     static let unauditedPaths: Set<String> = [
         APIPaths.missingBlobs, APIPaths.blobs + "/{id}", APIPaths.trees,
         APIPaths.trees + "/{id}/copies", APIPaths.call("{id}") + "/input",
-        APIPaths.call("{id}") + "/resize",
+        APIPaths.call("{id}") + "/resize", APIPaths.task("{id}") + "/fetched",
     ]
 
     /// Whether every request is logged; of other routes, only those that are denied.

@@ -61,16 +61,21 @@ final class BlobService: Sendable {
         let report: Reporter = { [self] event in
             if earlyAnswers.withLock({ $0?.append(event) }) == nil { deliver(event) }
         }
-        switch command {
-        case .fetch(let root, let peer):
+        func begin(fetching root: BlobRoot, from peer: BlobPeer, for purpose: TreeWriter.Purpose) {
             Task { [self] in
-                let result = await fetch(root, from: peer) {
+                let result = await fetch(root, from: peer, for: purpose) {
                     report(.blobs(.progress(root, receivedBytes: $0)))
                 }
                 report(.blobs(.fetched(root, result)))
             }
-        case .drop(let trees):
-            store.drop(trees)
+        }
+        switch command {
+        case .fetch(let root, let peer): begin(fetching: root, from: peer, for: .transfer)
+        case .fetchResult(let tree, let peer):
+            begin(fetching: .tree(tree), from: peer, for: .result)
+        case .drop(let trees): store.drop(trees)
+        case .exempt(let bytes): store.exempt(bytes)
+        case .clearCaches(let bytes): store.clearCaches(untilFree: bytes)
         case .storeOutputs(let id, let files):
             guard let runner else {
                 let outputs = AttemptOutputs(failure: files.map { _ in BlobService.noRunner })
@@ -96,12 +101,14 @@ final class BlobService: Sendable {
 
     /// Gets the missing blobs of an image or a tree from a peer.
     func fetch(
-        _ root: BlobRoot, from peer: BlobPeer, progress: @escaping @Sendable (UInt64) -> Void
+        _ root: BlobRoot, from peer: BlobPeer, for purpose: TreeWriter.Purpose = .transfer,
+        progress: @escaping @Sendable (UInt64) -> Void
     ) async -> FetchResult {
         let source = PeerBlobs(root, at: peer, client: client, traffic: traffic, progress: progress)
         do {
             switch root {
-            case .tree(let tree): try await TreeDownload(tree, from: source, into: store).run()
+            case .tree(let tree):
+                try await TreeDownload(tree, from: source, into: store, for: purpose).run()
             case .image(let image):
                 try await ImageDownload(image: image, source: source, images: images).run()
             }
@@ -110,6 +117,18 @@ final class BlobService: Sendable {
             let result = FetchResult(error)
             logger.debug("fetch failed", metadata: ["peer": "\(peer.node)", "cause": "\(result)"])
             return result
+        }
+    }
+
+    /// Tells the core how much room the disk has; `nil` where the file system states no size.
+    var diskEvent: NodeEvent? {
+        store.disk.map {
+            .blobs(
+                .disk(
+                    DiskRoom(
+                        freeBytes: $0.freeBytes, totalBytes: $0.totalBytes,
+                        floorBytes: $0.floorBytes, leastBytes: $0.leastBytes,
+                        significantBytes: $0.significantBytes, isBudgetStrict: $0.isBudgetStrict)))
         }
     }
 
@@ -167,7 +186,8 @@ final class BlobService: Sendable {
         // Also when it fails: tasks must be able to end without the store.
         defer { earlyAnswers.withLock { for event in $0.take() ?? [] { report(event) } } }
         do {
-            try await store.observe { [logger] event in
+            try await store.observe { [self] event in
+                if case .usage = event, let diskEvent { report(diskEvent) }
                 if case .lost(let trees) = event {
                     logger.warning(
                         "removed \(trees.count) damaged file trees from this node; check its disk")

@@ -17,11 +17,14 @@ struct TreeDownload {
     /// From this many blobs on, a second connection receives while the first one hashes and writes.
     private static let splitCountMin = 16
 
-    init(_ tree: BlobDigest, from source: PeerBlobs, into store: BlobStore) {
+    init(
+        _ tree: BlobDigest, from source: PeerBlobs, into store: BlobStore,
+        for purpose: TreeWriter.Purpose
+    ) {
         self.tree = tree
         self.source = source
         self.store = store
-        writer = store.writer(for: .transfer)
+        writer = store.writer(for: purpose)
     }
 
     func run() async throws {

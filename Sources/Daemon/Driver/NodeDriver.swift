@@ -98,6 +98,7 @@ final class NodeDriver: @unchecked Sendable {
                 [self] _ in
                 handle(.wallClock(NodeDriver.wallTime))
                 handle(.pressure(pressure))
+                if let event = blobs.diskEvent { handle(event) }
                 handle(.housekeeping)
                 self.node?.ask { queueHistory.record($0.queueLength, at: NodeDriver.wallTime) }
                 runner?.measureAll { [self] uses in

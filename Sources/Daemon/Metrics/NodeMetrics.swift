@@ -132,6 +132,9 @@ struct NodeMetrics: Sendable {
             "magpie_blob_store_budget_bytes", "Disk space that file trees may take.",
             count: blobs.budgetBytes)
         text.gauge(
+            "magpie_blob_store_unfetched_bytes",
+            "Disk space that results take which nobody has fetched.", count: blobs.unfetchedBytes)
+        text.gauge(
             "magpie_blob_fetches", "File trees that this node is fetching, or waits to fetch.",
             count: blobs.fetches)
         text.gauge(

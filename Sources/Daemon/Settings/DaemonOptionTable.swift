@@ -215,7 +215,7 @@ struct DaemonOptionTable {
         "retain", value: "duration", default: nil,
         help: """
             Time to keep finished tasks, however many there are (default: 7d, but at most the \
-            newest 50,000).
+            newest 50,000; 90d while nobody has fetched a task's results).
             """
     ) { text in
         let seconds = try Quantities.seconds(text)
@@ -248,7 +248,8 @@ struct DaemonOptionTable {
         "files-max", value: "size", default: nil,
         help: """
             Disk space limit for task inputs, outputs and stored logs on this node (default: a \
-            quarter of the data directory's file system).
+            quarter of the data directory's file system, not counting results that nobody has \
+            fetched).
             """, parse: size(atLeast: filesSizeBytesMin, else: BadValue("must be at least 1M")))
 
     let unpackedSizeBytesMax = DaemonOption<UInt64?>(

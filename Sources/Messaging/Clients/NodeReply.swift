@@ -13,6 +13,8 @@ package enum NodeReply: Sendable {
     case treeCopies(Int)
     /// Members that store the tree; empty when no reachable one does.
     case treeHolders([BlobPeer])
+    /// How full the blob stores of the members are that have answered.
+    case stores([NodeID: StoreUse])
     /// A running task's files, which its node keeps for a while.
     case snapshot(FileTree)
     /// These tasks and arrays are canceled, in rising order.
@@ -57,6 +59,25 @@ package struct Call: Hashable, Sendable {
         self.number = number
         self.container = container
         self.holder = holder
+    }
+}
+
+/// How full a node's blob store is.
+package struct StoreUse: Hashable, Sendable {
+    /// The disk space of its file trees.
+    package var usedBytes: UInt64
+    /// How much of that nobody has fetched.
+    package var unfetchedBytes: UInt64
+    /// The store's budget.
+    package var budgetBytes: UInt64
+    /// What is free on its disk.
+    package var freeBytes: UInt64
+
+    /// Describes a store.
+    package init(usedBytes: UInt64, unfetchedBytes: UInt64, budgetBytes: UInt64, freeBytes: UInt64)
+    {
+        (self.usedBytes, self.unfetchedBytes) = (usedBytes, unfetchedBytes)
+        (self.budgetBytes, self.freeBytes) = (budgetBytes, freeBytes)
     }
 }
 

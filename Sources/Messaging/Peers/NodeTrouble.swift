@@ -19,6 +19,8 @@ package enum NodeTrouble: UInt16, CaseIterable, Sendable {
     case voteLost = 9
     case leaving = 10
     case duplicateKey = 11
+    /// Its disk or its --files-max has little room left for results that nobody has fetched.
+    case resultsAtRisk = 12
 
     /// What a member advertises; `nil` when its version does not say.
     package static func advertised(by member: NodeMetadata) -> [NodeTrouble]? {
@@ -32,7 +34,7 @@ package enum NodeTrouble: UInt16, CaseIterable, Sendable {
 
     /// Whether the node starts no task of the usual size.
     package var stopsWork: Bool {
-        ![.runtimeUnproven, .blobStoreFull, .voteLost, .duplicateKey].contains(self)
+        ![.runtimeUnproven, .blobStoreFull, .voteLost, .duplicateKey, .resultsAtRisk].contains(self)
     }
 
     /// Whether the node helps the lock to commit nothing, although it may answer as a voter.
@@ -66,6 +68,8 @@ extension NodeTrouble {
         case .voteLost: "can no longer vote: \(its) data directory was copied, restored or damaged"
         case .leaving: "\(isPlural ? "are" : "is") leaving the cluster"
         case .duplicateKey: "\(has) refused another daemon that runs with \(its) key"
+        case .resultsAtRisk:
+            "\(has) little room left, and will remove results that nobody has fetched if that runs out"
         }
     }
 
@@ -89,6 +93,9 @@ extension NodeTrouble {
             "to make \(node) a voter again, run 'daemon leave' there, which hands its tasks and "
                 + "files to other nodes, and join with a new --data-dir; keep the old directory "
                 + "until the cluster is healthy"
+        case .resultsAtRisk:
+            "fetch or discard what 'client list --unfetched --all' shows, or give \(node) more "
+                + "disk space or a larger --files-max"
         case .leaving: nil
         case .duplicateKey:
             "find its address in the daemon's log on \(node), and have that machine join with a "

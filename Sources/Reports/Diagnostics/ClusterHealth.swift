@@ -42,6 +42,8 @@ package struct ClusterHealth: Hashable, Sendable {
             case duplicateKey = "duplicate_key"
             case mixedHostNetwork = "mixed_host_network"
             case mixedOptions = "mixed_options"
+            case resultsAtRisk = "results_at_risk"
+            case resultsExpiring = "results_expiring"
 
             /// Whether it makes the cluster unhealthy; otherwise it is a note.
             var isFailure: Bool {
@@ -52,7 +54,8 @@ package struct ClusterHealth: Hashable, Sendable {
                     true
                 case .draining, .drained, .maintenance, .nodeSuspect, .votersPending, .fewNodes,
                     .mixedVersions, .stateUnknown, .noTasks, .runtimeUnproven, .leaving,
-                    .duplicateKey, .mixedHostNetwork, .mixedOptions:
+                    .duplicateKey, .mixedHostNetwork, .mixedOptions, .resultsAtRisk,
+                    .resultsExpiring:
                     false
                 }
             }
@@ -156,6 +159,7 @@ extension NodeTrouble {
         case .voteLost: .voteLost
         case .leaving: .leaving
         case .duplicateKey: .duplicateKey
+        case .resultsAtRisk: .resultsAtRisk
         }
     }
 }

@@ -1,6 +1,7 @@
 package import Gossip
 package import Messaging
 package import Model
+package import Table
 
 /// The log messages for problems that membership, table and lock report.
 extension CommonAction {
@@ -42,6 +43,19 @@ extension CommonAction {
             .warning,
             "node \(name) answers, but has saved nothing to disk for an hour; check its disk and "
                 + "its log; meanwhile, ended tasks are removed without waiting for it")
+    }
+
+    /// A task goes although nobody has fetched its results.
+    package static func resultsLapsed(of task: TaskID, _ lapse: ResultLapse) -> CommonAction {
+        let cause =
+            switch lapse {
+            case .expired: "its retention time is over"
+            case .newerRuns: "its schedule keeps only its newest runs"
+            case .fullHistory: "the task history is full of such tasks"
+            }
+        return .notice(
+            .warning, "task \(task): removed with results that nobody has fetched: \(cause)",
+            task: task)
     }
 
     /// Claims of this node belong to another copy of its data directory.

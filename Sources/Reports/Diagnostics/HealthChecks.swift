@@ -70,6 +70,7 @@ package struct HealthChecks {
         let cluster: [Finding?] = [lockFinding, noWorkers, deadNodes, heldTasks]
         let others: [Finding?] = [
             clocks, suspects, voters, versions, silentNodes, nodesWithoutTasks, mixedHostNetwork,
+            expiringResults, crowdedHistory,
         ]
         let options = OptionComparison(nodes: members.filter(\.state.isInReach).map(\.metadata))
         let rest = others.compactMap { $0 } + drains + options.findings
@@ -252,8 +253,10 @@ package struct HealthChecks {
             older.contains { $0.metadata.features == .initial }
             ? "; release 0.1.0 also ignores priorities and shares, and removes finished tasks "
                 + "everywhere after its own --retain" : ""
+        let results =
+            features.isOpen(.release5) ? "" : ", and unfetched results stay no longer than others"
         return finding(
-            .mixedVersions, older, text + ", so newer features are off" + caveat,
+            .mixedVersions, older, text + ", so newer features are off" + results + caveat,
             "upgrade the nodes one at a time")
     }
 

@@ -121,6 +121,8 @@ package struct TaskStatus: Hashable, Sendable {
     package var pause: PauseStatus?
     /// What the attempt that ended it has left in the blob store.
     package var outputs = AttemptOutputs()
+    /// How long it is kept, and what has become of its results.
+    package var keeping = Keeping()
     /// Its newest checkpoint, also after its end; a retry has that of its original at first.
     package var checkpoint: Checkpoint?
     /// Why the last try to take a checkpoint failed, unless a later one has succeeded.

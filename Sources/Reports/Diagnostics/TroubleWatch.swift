@@ -105,7 +105,8 @@ package struct TroubleWatch: Sendable {
                 return wantsWork && executor.supervisor.isEmpty
                     && stealer.pressure.map { $0.memoryAvailableBytes < needed } ?? false
             // Below its budget the store makes room by itself.
-            case .blobStoreFull: return trees.budgetBytes.map { trees.usedBytes > $0 } ?? false
+            case .blobStoreFull: return trees.room.isOverBudget
+            case .resultsAtRisk: return trees.room.endangersResults
             case .voteLost: return lock.isForsworn
             case .leaving: return lifecycle.isDeparting
             case .duplicateKey: return duplicateSeen.map { now - $0 < Self.recentSpan } ?? false

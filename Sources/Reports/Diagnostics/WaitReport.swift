@@ -21,6 +21,8 @@ package final class WaitReport {
     let dispatcher: Dispatcher
     let clock: NodeClock
     let takesWork: Bool
+    /// Whether every member keeps unfetched results longer; an older one removes them for all.
+    let isUpgraded: Bool
     let ownTroubles: [NodeTrouble]
     let stuckCount: Int
     /// Since when each of this node's containers is frozen.
@@ -33,13 +35,14 @@ package final class WaitReport {
     /// Looks at a node's parts; without a time, the report names no time left.
     package init(
         _ configuration: any ReportSettings, _ membership: Membership, _ lock: LockNode,
-        _ table: TaskTable, _ images: ImageReplica, _ dispatcher: Dispatcher, _ clock: NodeClock,
+        _ table: TaskTable, _ content: ContentService, _ dispatcher: Dispatcher, _ clock: NodeClock,
         takesWork: Bool, ownTroubles: [NodeTrouble], stuckCount: Int,
         frozen: [ContainerID: Instant], at now: Instant?
     ) {
         outage = QuorumLoss(diagnosing: lock, membership)?.wait ?? lock.recoveryWait(at: now)
         (self.configuration, self.membership, self.lock) = (configuration, membership, lock)
-        (self.table, self.images, self.dispatcher) = (table, images, dispatcher)
+        (self.table, self.images, self.dispatcher) = (table, content.images, dispatcher)
+        isUpgraded = content.features.isOpen(.release5)
         (self.clock, self.now, self.takesWork) = (clock, now, takesWork)
         (self.ownTroubles, self.stuckCount, self.frozen) = (ownTroubles, stuckCount, frozen)
     }
@@ -142,6 +145,7 @@ package final class WaitReport {
         dispatcher.arrays.report(record.listedID)?.complete(&status) { chunk in
             table.chunkRow(chunk).map { StatusReport.task($0, membership) }
         }
+        status.keeping = Keeping(of: record, table, membership, isExtended: isUpgraded)
         return status
     }
 

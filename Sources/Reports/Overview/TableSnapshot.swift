@@ -9,11 +9,17 @@ package import Table
 package struct TableSnapshot: Sendable {
     let tasks: TaskTable.Tasks
     let runningArrays: Set<TaskID>
+    /// The ended tasks whose owners may still come for a result.
+    let awaited: Set<TaskID>
     /// The members' names.
     let names: [NodeID: String]
 
     /// Takes the records, and what is not in them.
-    package init(tasks: TaskTable.Tasks, runningArrays: Set<TaskID>, names: [NodeID: String]) {
+    package init(
+        tasks: TaskTable.Tasks, runningArrays: Set<TaskID>, awaited: Set<TaskID> = [],
+        names: [NodeID: String]
+    ) {
+        self.awaited = awaited
         (self.tasks, self.runningArrays, self.names) = (tasks, runningArrays, names)
     }
 

@@ -15,6 +15,8 @@ package struct TaskSearch: Hashable, Sendable {
     package var node: String?
     /// Only arrays, or only other tasks.
     package var isArray: Bool?
+    /// Only tasks whose owners may still come for a result.
+    package var isUnfetched = false
     /// Each must occur in the name, command, labels, submitter or node, begin the state, or begin or
     /// end the ID; ASCII case is ignored.
     package var words: [String] = []
@@ -52,7 +54,7 @@ package struct TaskSearch: Hashable, Sendable {
         let hasFilter = !submitters.isEmpty || filter != TaskFilter()
         var found: [Match] = []
         table.forEach { record in
-            guard record.isListed else { return }
+            guard record.isListed, !isUnfetched || table.awaited.contains(record.id) else { return }
             let state = table.state(of: record)
             if hasStates, !states.contains(state) { return }
             if let isArray, isArray != (record.spec.array != nil) { return }

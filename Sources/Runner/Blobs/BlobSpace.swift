@@ -2,9 +2,27 @@ import Foundation
 import Glibc
 import Model
 
+/// The disk of a blob store, and the amounts of free space at which tasks suffer.
+package struct BlobDisk: Sendable {
+    /// How much can still be written.
+    package let freeBytes: UInt64
+    /// The size of the file system.
+    package let totalBytes: UInt64
+    /// With less than this free, the largest writer is stopped.
+    package let floorBytes: UInt64
+    /// The same on a disk that was short already.
+    package let leastBytes: UInt64
+    /// Less than this is no reason to stop a task.
+    package let significantBytes: UInt64
+    /// Whether the operator has set the store's budget.
+    package let isBudgetStrict: Bool
+}
+
 /// Decides whether a transfer may use more disk space, and when leftovers have to go.
 final class BlobSpace: @unchecked Sendable {
     let budgetBytes: UInt64
+    /// Whether the operator has set the budget, so that it holds for unfetched results too.
+    let isBudgetStrict: Bool
 
     private let directory: String
     private let blobs: TreeBlobs
@@ -15,6 +33,8 @@ final class BlobSpace: @unchecked Sendable {
     private let lock = NSLock()
     /// When the latest run of uploads without a long pause began and ended; guarded by `lock`.
     private var uploads: (first: Int64, last: Int64) = (0, 0)
+    /// What does not count against the budget; guarded by `lock`.
+    private var exemptBytes: UInt64 = 0
     /// Gives way before a blob is refused; guarded by `lock`.
     private weak var unpacked: UnpackedTrees?
 
@@ -24,6 +44,7 @@ final class BlobSpace: @unchecked Sendable {
         limits: BlobStoreLimits, clock: @escaping @Sendable () -> Int64
     ) {
         self.budgetBytes = budgetBytes ?? BlobSpace.usualBudgetBytes(in: directory)
+        isBudgetStrict = budgetBytes != nil
         self.directory = directory
         self.blobs = blobs
         self.sweeper = sweeper
@@ -39,6 +60,26 @@ final class BlobSpace: @unchecked Sendable {
             if now - uploads.last > limits.uploadPauseMax.nanoseconds { uploads.first = now }
             uploads.last = now
         }
+    }
+
+    /// Leaves what unfetched results take out of the budget.
+    func exempt(_ bytes: UInt64) { lock.withLock { exemptBytes = bytes } }
+
+    /// How full the disk is; `nil` where the file system states no size.
+    var disk: BlobDisk? {
+        guard let space = DiskSpace(of: directory), space.totalSizeBytes > 0 else { return nil }
+        let ledger = DiskLedger.bytes(total: space.totalSizeBytes)
+        return BlobDisk(
+            freeBytes: space.sizeBytes, totalBytes: space.totalSizeBytes, floorBytes: ledger.floor,
+            leastBytes: ledger.floorMin, significantBytes: ledger.significant,
+            isBudgetStrict: isBudgetStrict)
+    }
+
+    /// Removes unpacked trees and leftovers until so much of the disk is free; blocks.
+    func clearCaches(untilFree bytes: UInt64) {
+        let isShort = { [self] in disk.map { $0.freeBytes < bytes } ?? false }
+        lock.withLock { unpacked }?.evict(while: isShort)
+        if isShort() { relieve() }
     }
 
     /// Makes room for a transferred blob; blocks.
@@ -101,7 +142,7 @@ final class BlobSpace: @unchecked Sendable {
 
     private var heldBytes: UInt64 {
         let (durableBytes, stagedBytes) = blobs.usage
-        return durableBytes + stagedBytes
+        return durableBytes - min(durableBytes, lock.withLock { exemptBytes }) + stagedBytes
     }
 
     private var overdraftBytes: UInt64 {

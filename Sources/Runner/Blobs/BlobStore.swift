@@ -68,6 +68,9 @@ package final class BlobStore: @unchecked Sendable {
     /// How much file trees may take, in bytes.
     package var budgetBytes: UInt64 { space.budgetBytes }
 
+    /// How full its disk is; `nil` where the file system states no size.
+    package var disk: BlobDisk? { space.disk }
+
     // MARK: Events and upkeep
 
     /// Reports the inventory, the usage, and from then on every change.
@@ -92,6 +95,14 @@ package final class BlobStore: @unchecked Sendable {
 
     /// Removes the trees that were not committed again since, and then reports the usage.
     package func drop(_ records: [StoredTree]) { sweeper.drop(records) }
+
+    /// Leaves what unfetched results take out of the budget.
+    package func exempt(_ bytes: UInt64) { space.exempt(bytes) }
+
+    /// Begins to remove unpacked trees and leftovers until so much of the disk is free.
+    package func clearCaches(untilFree bytes: UInt64) {
+        commits.add { [space] in space.clearCaches(untilFree: bytes) }
+    }
 
     /// Removes the leftovers of interrupted transfers; to be called every minute or so.
     package func sweep() async {

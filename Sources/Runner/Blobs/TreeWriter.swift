@@ -13,6 +13,8 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         case outputs
         /// From a client or a peer. It is verified, and subject to the budget and the disk's reserve.
         case transfer
+        /// The same, but a result that nobody has fetched: the default budget does not limit it.
+        case result
     }
 
     /// How large outputs may be that go into the disk's reserve, in bytes; larger ones would fill the
@@ -78,17 +80,18 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
             writtenBytes += diskBytes
             return writtenBytes
         }
-        if purpose == .transfer {
+        if isBudgeted {
             try noteRefusal { () throws(BlobError) in
                 try store.space.checkFits(treeDiskBytes: totalBytes)
                 try store.space.admit(diskBytes)
             }
-        } else if totalBytes > TreeWriter.smallSizeBytesMax,
+        } else if purpose == .result || totalBytes > TreeWriter.smallSizeBytesMax,
             let error = store.space.diskShortage(for: diskBytes)
         {
+            lock.withLock { isRefused = true }
             throw error
         }
-        return try IncomingBlob(digest, in: store, verifies: purpose == .transfer)
+        return try IncomingBlob(digest, in: store, verifies: purpose != .outputs)
     }
 
     /// The manifest at a root that is here.
@@ -115,7 +118,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         try store.load()
         let (keys, diskBytes, hasStagedBlobs) = try survey(tree)
         if hasStagedBlobs || !store.catalog.renew(tree.digest) {
-            if purpose == .transfer {
+            if isBudgeted {
                 try noteRefusal { () throws(BlobError) in
                     try store.space.checkFits(treeDiskBytes: diskBytes)
                 }
@@ -183,6 +186,10 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
     }
 
     // MARK: Helpers
+
+    private var isBudgeted: Bool {
+        purpose == .transfer || purpose == .result && store.space.isBudgetStrict
+    }
 
     private func write(_ bytes: [UInt8], as digest: BlobDigest) throws(BlobError) {
         let blob = try begin(digest, sizeBytes: UInt64(bytes.count))

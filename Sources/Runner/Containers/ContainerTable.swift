@@ -5,13 +5,18 @@ import Synchronization
 /// The life and the queue of each container that is not forgotten.
 final class ContainerTable: Sendable {
     private let entries = Mutex<[ContainerID: (queue: DispatchQueue, life: ContainerLife)]>([:])
+    /// For the logs of containers that are gone: thousands of tasks may expire at once.
+    private let leftovers = DispatchQueue(label: "magpie.leftovers")
 
     /// The queue on which a container's commands are performed; enters the container if it is new.
-    func queue(of id: ContainerID) -> DispatchQueue {
+    func queue(of id: ContainerID, isLeftover: Bool = false) -> DispatchQueue {
         entries.withLock {
             // Not on a concurrent queue, which adds one thread a second: a serial queue gets its own
             // at once, so a container that waits for its image holds up no other.
-            let entry = $0[id] ?? (DispatchQueue(label: "magpie.container"), .named)
+            let entry =
+                $0[id] ?? (
+                    isLeftover ? leftovers : DispatchQueue(label: "magpie.container"), .named
+                )
             $0[id] = entry
             return entry.queue
         }

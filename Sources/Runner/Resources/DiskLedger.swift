@@ -8,9 +8,9 @@ struct DiskLedger {
     /// With less than this free, the largest writer is stopped.
     let floor: UInt64
     /// The floor on a disk that was short already.
-    private let floorMin: UInt64
+    let floorMin: UInt64
     /// Less than this is no reason to stop a task.
-    private let significant: UInt64
+    let significant: UInt64
     private var baselineFree: UInt64 = 0
     private var baselineUses: [ContainerID: UInt64] = [:]
 

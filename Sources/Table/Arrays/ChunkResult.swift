@@ -55,6 +55,9 @@ package struct ChunkResult: Hashable, Sendable {
         return outputs
     }
 
+    /// Whether it has left outputs, or a checkpoint without completing.
+    var hasResults: Bool { files != nil || end != .complete && remark.outputs.checkpoint != nil }
+
     /// The committed outcome.
     package var outcome: TaskOutcome {
         TaskOutcome(

@@ -6,6 +6,8 @@ struct PartCost: Hashable, Sendable {
     var lockSizeBytes = 0
     /// Memory of result pages.
     var pageSizeBytes = 0
+    /// What the pages name that takes room on disks.
+    var results = ResultTally()
 
     /// What an ended task takes in the lock's table beside its reason.
     static let lockEntrySizeBytes = 80
@@ -16,11 +18,13 @@ struct PartCost: Hashable, Sendable {
         left.rows += right.rows
         left.lockSizeBytes += right.lockSizeBytes
         left.pageSizeBytes += right.pageSizeBytes
+        left.results += right.results
     }
 
     static func -= (left: inout PartCost, right: PartCost) {
         left.rows -= right.rows
         left.lockSizeBytes -= right.lockSizeBytes
         left.pageSizeBytes -= right.pageSizeBytes
+        left.results -= right.results
     }
 }

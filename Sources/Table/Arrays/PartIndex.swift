@@ -53,6 +53,7 @@ struct PartIndex: Sendable {
             account(for: row, replacing: old, of: chunk.array)
         case .results(let array, let page):
             row.cost.pageSizeBytes = PartCost.emptyPageSizeBytes + part.results.sizeBytes
+            row.cost.results = ResultTally(part.pagedResults.joined())
             row.isKept = true
             let old = arrays[array, default: Parts()].pages.updateValue(row, forKey: page)
             account(for: row, replacing: old, of: array)

@@ -13,6 +13,8 @@ package struct ResultPage: Lattice, Hashable, Sendable {
     private var positions = SIMD4<UInt64>()
     /// The results in rising order of their positions.
     private var bytes: [UInt8] = []
+    /// Whether any of the chunks has left something to fetch.
+    private(set) var hasResults = false
 
     /// How many chunks a page covers.
     package static let chunkCount = 256
@@ -27,6 +29,7 @@ package struct ResultPage: Lattice, Hashable, Sendable {
             positions[position / 64] |= 1 << UInt64(position % 64)
             results[position]?.encode(into: &writer, after: &context)
         }
+        hasResults = results.values.contains(where: \.hasResults)
         // The writer's buffer has grown by doubling; a copy takes only what it needs.
         bytes = writer.bytes.map { $0 }
     }

@@ -21,6 +21,9 @@ extension TaskRecord {
         return !spec.runsAgain(after: .loss, row.count)
     }
 
+    /// About what an ended task takes in the lock's table; its ranks go only with it, and count here.
+    var lockSizeBytesWithRanks: Int { isRank ? 0 : (close?.lockSizeBytes ?? 0) * spec.rankCount }
+
     /// The row of this claim.
     package func row(_ token: FencingToken) -> AttemptRow? { attempts.last { $0.token == token } }
 

@@ -22,6 +22,7 @@ struct TaskDelta: Hashable, Sendable {
     var boxedCheckpoints: Box<CheckpointRegister>?
     var boxedExtras: Box<CheckpointExtras>?
     var boxedRoster: Box<Roster>?
+    var boxedMarks: Box<ResultMarks>?
     var unknown = UnknownFields()
     var dots: DotList = []
 
@@ -46,6 +47,7 @@ struct TaskDelta: Hashable, Sendable {
         boxedCheckpoints = record.content.checkpoints
         boxedExtras = record.content.checkpointExtras
         boxedRoster = record.content.roster
+        boxedMarks = record.content.marks
         dots = record.dots
     }
 
@@ -92,6 +94,10 @@ struct TaskDelta: Hashable, Sendable {
         }
         if let theirs = later.boxedRoster, theirs.content.supersedes(boxedRoster?.content) {
             boxedRoster = theirs
+        }
+        if var theirs = later.boxedMarks?.content {
+            if let own = boxedMarks { theirs.join(own.content) }
+            boxedMarks = Box(theirs)
         }
         unknown.join(later.unknown)
         for dot in later.dots where dots.count <= TaskRecord.dotsMax && !dots.contains(dot) {
@@ -174,6 +180,7 @@ extension TaskDelta: WireCodable {
         static let checkpoints: UInt64 = 11
         static let roster: UInt64 = 12
         static let checkpointExtras: UInt64 = 13
+        static let marks: UInt64 = 14
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -231,6 +238,7 @@ extension TaskDelta: WireCodable {
         if let boxedExtras {
             fields.field(Tag.checkpointExtras) { boxedExtras.content.encode(into: &$0) }
         }
+        if let boxedMarks { fields.field(Tag.marks) { boxedMarks.content.encode(into: &$0) } }
     }
 
     /// Sorted and by origin, each named once; their order of arrival is a node's own affair.
@@ -290,6 +298,7 @@ extension TaskDelta: WireCodable {
             case Tag.checkpoints: boxedCheckpoints = Box(try CheckpointRegister(from: &content))
             case Tag.roster: boxedRoster = Box(try Roster(from: &content))
             case Tag.checkpointExtras: boxedExtras = Box(try CheckpointExtras(from: &content))
+            case Tag.marks: boxedMarks = Box(try ResultMarks(from: &content))
             default:
                 _ = content.rest()
                 return false

@@ -20,7 +20,7 @@ extension TaskRecord {
         var isRecordNew = false
         /// The submission that the record had before, if it has another one now.
         var replacedSubmission: Box<Submission>?
-        /// Whether its summary or its page has grown.
+        /// Whether its summary, its page or its marks have grown.
         var hasFolded = false
         /// Whether the task is closed with this.
         var isCloseNew = false
@@ -161,6 +161,9 @@ extension TaskRecord.Content {
         if let theirs = delta.boxedPause, join(pause: theirs.content) { isRestNew = true }
         if let theirs = delta.boxedCheckpoints, join(theirs.content) { isRestNew = true }
         if let theirs = delta.boxedExtras, join(theirs.content) { isRestNew = true }
+        if let theirs = delta.boxedMarks, join(theirs.content) {
+            (taken.hasFolded, isRestNew) = (true, true)
+        }
         if let theirs = delta.boxedRoster, theirs.content.supersedes(roster?.content) {
             (roster, isRestNew) = (theirs, true)
         }
@@ -215,6 +218,13 @@ extension TaskRecord.Content {
         return true
     }
 
+    private mutating func join(_ theirs: ResultMarks) -> Bool {
+        var joined = marks?.content ?? ResultMarks()
+        guard joined.join(theirs) else { return false }
+        marks = Box(joined)
+        return true
+    }
+
     /// There is one close; should two ever meet, everybody keeps the one whose bytes are smaller.
     private mutating func join(close theirs: Box<TaskRecord.Close>) -> Bool {
         if let close {
@@ -265,6 +275,7 @@ extension TaskRecord.Content {
         rest.boxedCheckpoints = checkpoints
         rest.boxedExtras = checkpointExtras
         rest.boxedRoster = roster
+        rest.boxedMarks = marks
         return Fingerprint.of(rest.contentBytes)
     }
 }

@@ -51,6 +51,7 @@ package struct TaskRecord: Sendable {
         var checkpoints: Box<CheckpointRegister>?
         var checkpointExtras: Box<CheckpointExtras>?
         var roster: Box<Roster>?
+        var marks: Box<ResultMarks>?
     }
 
     /// What a record holds; what every change touches stands together, so that few lines of memory
@@ -128,6 +129,12 @@ package struct TaskRecord: Sendable {
         var roster: Box<Roster>? {
             get { rarities?.content.roster }
             set { change { $0.roster = newValue } }
+        }
+
+        /// What has become of its results; `nil` while all are unfetched.
+        var marks: Box<ResultMarks>? {
+            get { rarities?.content.marks }
+            set { change { $0.marks = newValue } }
         }
 
         private mutating func change(_ body: (inout Rarities) -> Void) {

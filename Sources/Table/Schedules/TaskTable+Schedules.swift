@@ -109,7 +109,11 @@ extension TaskTable {
                 run.closed.map { TaskHistory.Rank(closed: $0, id: run.id) }
             }
             let kept = schedules.keptRunCount(historyCount: historyCount)
-            for rank in ended.sorted().dropLast(kept) { closed.evict(rank, at: now) }
+            // Runs that have left nothing to fetch do not displace those that have.
+            let awaited = ended.filter { closed.awaited.contains($0.id) }.sorted().suffix(kept)
+            for rank in ended.sorted().dropLast(kept) where !awaited.contains(rank) {
+                closed.evict(rank, at: now)
+            }
         }
     }
 }

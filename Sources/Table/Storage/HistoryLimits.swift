@@ -3,16 +3,20 @@ package struct HistoryLimits: Hashable, Sendable {
     /// How long an ended task is kept unless the task or the operator says otherwise.
     package static let defaultRetention: Duration = .seconds(7 * 86_400)
 
+    /// How long an ended task is kept while its results are awaited; `nil` for as long as others.
+    ///
+    /// Once they are fetched, its ordinary retention begins. A task's own retention outranks both.
+    package var awaitedRetention: Duration? = .seconds(90 * 86_400)
     /// How many of the newest ended tasks are kept; `nil` for any number.
     ///
-    /// Tasks with a retention of their own are neither counted nor removed.
+    /// Tasks with a retention of their own, or with awaited results, are neither counted nor removed.
     package var countMax: Int? = 50_000
     /// How long after its end a task is safe from these limits, so that clients can read its result.
     package var keptAtLeast: Duration = .seconds(3_600)
     /// How many bytes of the lock's table the kept tasks may take.
     ///
     /// Three quarters of its 48 MiB, because a full lock stops every task. Tasks with a retention of
-    /// their own are removed only if they alone take more.
+    /// their own are removed after the others, and those with awaited results last.
     var lockSizeBytesMax = 36 << 20
     /// How much memory the result pages of all arrays may take; the oldest ended arrays go first.
     ///

@@ -22,6 +22,8 @@ struct TaskHistory: Sendable {
     }
 
     private struct Entry: Fingerprinted, Sendable {
+        /// Since when its retention counts.
+        var start: Instant
         /// Until when no limit removes the task; not after `expires`.
         var safeUntil: Instant
         /// When its retention is over.
@@ -34,27 +36,46 @@ struct TaskHistory: Sendable {
         func nextCheck(after now: Instant) -> Instant { safeUntil > now ? safeUntil : expires }
     }
 
-    /// An array's place in the order in which pages make room; a retention of its own comes last.
+    /// The kinds of ended tasks, in the order in which they make room.
+    private enum Tier: Int, CaseIterable, Sendable {
+        case ordinary
+        /// With a retention of their own, or going with their owner.
+        case retained
+        /// With results that their owner may still come for.
+        case awaited
+        case awaitedAndRetained
+    }
+
+    /// An array's place in the order in which pages make room.
     private struct PagedRank: Comparable, Sendable {
-        var isRetained: Bool
+        var tier: Tier
         var rank: Rank
 
         static func < (left: PagedRank, right: PagedRank) -> Bool {
-            left.isRetained == right.isRetained ? left.rank < right.rank : right.isRetained
+            left.tier == right.tier
+                ? left.rank < right.rank : left.tier.rawValue < right.tier.rawValue
         }
     }
 
+    /// Tasks with awaited results make no room while they take less than one part in so many.
+    ///
+    /// Open tasks can fill the rest, and no result should go for the little that it would help.
+    private static let awaitedShare = 10
+
     private let retention: Duration
     private let limits: HistoryLimits
-    /// The tasks within the limits, without and with a retention of their own.
+    /// The tasks within the limits, by their tiers' raw values.
     ///
-    /// An ended task that is in neither is over a limit, and goes when its timer fires.
-    private var ordinary = RangedMap<Rank, Entry>()
-    private var retained = RangedMap<Rank, Entry>()
+    /// An ended task that is in none is over a limit, and goes when its timer fires.
+    private var tiers = Tier.allCases.map { _ in RangedMap<Rank, Entry>() }
     /// The arrays among them that have result pages.
     private var paged = RangedMap<PagedRank, Entry>()
-    /// What the tasks of both maps take in the lock's table, and all that their parts take.
+    /// The ended tasks with awaited results, also those that are over a limit.
+    private(set) var awaited: Set<TaskID> = []
+    /// What the tasks of all tiers take in the lock's table, and all that their parts take.
     private var used = PartCost()
+    /// The same for the two last tiers.
+    private var usedByAwaited = PartCost()
     /// What the kept parts of each ended array take.
     private var charges: [TaskID: PartCost] = [:]
     private var timers = TimerHeap<TaskID>()
@@ -75,15 +96,31 @@ struct TaskHistory: Sendable {
     /// Adds a task that ended `age` ago.
     mutating func add(_ record: TaskRecord, age: Duration, at now: Instant) {
         guard let close = record.close else { return }
-        let retention = record.spec.retention ?? retention
-        let entry = Entry(
-            safeUntil: now + max(min(retention, limits.keptAtLeast) - age, .zero),
-            expires: now + max(retention - age, .zero),
-            lockSizeBytes: close.lockSizeBytes)
+        let entry = entry(for: record, since: now - age, at: now)
         endedCount += 1
         endedLockSizeBytes += close.lockSizeBytes
         insert(entry, for: record)
         timers.insert(record.id, due: entry.nextCheck(after: now))
+    }
+
+    /// Notes whether an ended task's results are awaited; returns whether its retention begins anew.
+    @discardableResult
+    mutating func set(_ record: TaskRecord, isAwaited: Bool, at now: Instant) -> Bool {
+        guard let closed = record.closed, isAwaited != awaited.contains(record.id) else {
+            return false
+        }
+        let old = take(Rank(closed: closed, id: record.id))
+        if isAwaited { awaited.insert(record.id) } else { awaited.remove(record.id) }
+        // A task that was over a limit returns if its results are learned late, as an array's may be.
+        guard old != nil || isAwaited && record.spec.owningSchedule == nil else { return false }
+        let isAnew = !isAwaited && awaitedRetention(of: record) != nil
+        let entry = entry(for: record, since: isAnew ? now : old?.start ?? now, at: now)
+        insert(entry, for: record)
+        // Otherwise its timer is early enough.
+        if old.map({ isAnew && $0.safeUntil <= now }) ?? true {
+            timers.insert(record.id, due: entry.nextCheck(after: now))
+        }
+        return isAnew
     }
 
     /// Ranks a task again after its close time has changed: two leaders may each record one.
@@ -109,6 +146,7 @@ struct TaskHistory: Sendable {
         // After a recovery of the lock, the close may not be the one that was added.
         endedLockSizeBytes = endedCount == 0 ? 0 : endedLockSizeBytes - close.lockSizeBytes
         _ = take(Rank(closed: close.time, id: record.id))
+        awaited.remove(record.id)
         if let parts = charges.removeValue(forKey: record.id) { endedParts -= parts }
     }
 
@@ -124,14 +162,19 @@ struct TaskHistory: Sendable {
     ///
     /// - Parameters:
     ///   - room: How many ended tasks, and kept parts of them, the table has room for.
+    ///   - tasksMax: How many it has room for in all.
     ///   - parts: What the kept parts of all arrays take, ended or not.
     ///   - stepsMax: How many tasks to mark at most; the next call goes on.
     ///   - now: The present time.
-    mutating func enforceLimits(room: Int, parts: PartCost, stepsMax: Int, at now: Instant) {
+    mutating func enforceLimits(
+        room: Int, tasksMax: Int, parts: PartCost, stepsMax: Int, at now: Instant
+    ) {
         var open = parts
         open -= endedParts
         for _ in 0..<stepsMax {
-            guard let rank = nextOverLimit(room: room, open: open) else { return }
+            guard let rank = nextOverLimit(room: room, tasksMax: tasksMax, open: open) else {
+                return
+            }
             evict(rank, at: now)
         }
     }
@@ -147,9 +190,8 @@ struct TaskHistory: Sendable {
 
     /// Whether a task whose timer has fired may be collected; if not, sets its next timer.
     mutating func isDue(_ record: TaskRecord, at now: Instant) -> Bool {
-        guard let closed = record.closed else { return false }
-        let rank = Rank(closed: closed, id: record.id)
-        guard let entry = ordinary[rank] ?? retained[rank], entry.expires > now else { return true }
+        guard record.closed != nil else { return false }
+        guard let entry = entry(of: record), entry.expires > now else { return true }
         timers.insert(record.id, due: entry.nextCheck(after: now))
         return false
     }
@@ -160,20 +202,76 @@ struct TaskHistory: Sendable {
     /// How many timers are set.
     var count: Int { timers.count }
 
+    // MARK: Awaited results
+
+    /// How long a task is kept whose results are not awaited.
+    func retention(of record: TaskRecord) -> Duration { record.spec.retention ?? retention }
+
+    /// How long a task is kept while they are; `nil` if that makes no difference.
+    func awaitedRetention(of record: TaskRecord) -> Duration? {
+        record.spec.retention == nil ? limits.awaitedRetention : nil
+    }
+
+    /// Why a task goes that is due; `nil` unless its results are awaited.
+    func lapse(of record: TaskRecord) -> ResultLapse? {
+        guard awaited.contains(record.id) else { return nil }
+        if entry(of: record) != nil { return .expired }
+        return record.spec.owningSchedule == nil ? .fullHistory : .newerRuns
+    }
+
+    /// The oldest tasks with awaited results that are in the last tenth of their time.
+    ///
+    /// Whoever has given a task a retention of its own knows its end.
+    func expiring(atMost count: Int, at now: Instant) -> [TaskID] {
+        var found: [TaskID] = []
+        self[.awaited].forEach(from: .lowest, to: nil) { rank, entry in
+            guard entry.expires - now < (entry.expires - entry.start) / 10 else { return false }
+            found.append(rank.id)
+            return found.count < count
+        }
+        return found
+    }
+
+    /// Whether tasks with awaited results take more than four fifths of the lock, table or pages.
+    func isCrowded(tasksMax: Int) -> Bool {
+        usedByAwaited.lockSizeBytes > limits.lockSizeBytesMax / 5 * 4
+            || usedByAwaited.pageSizeBytes > limits.pageSizeBytesMax / 5 * 4
+            || awaitedRows > tasksMax / 5 * 4
+    }
+
     // MARK: Ranking
 
+    private subscript(tier: Tier) -> RangedMap<Rank, Entry> { tiers[tier.rawValue] }
+
+    private var awaitedRows: Int {
+        self[.awaited].count + self[.awaitedAndRetained].count + usedByAwaited.rows
+    }
+
     /// The next task to mark; `open` is what the kept parts of arrays take that have not ended.
-    private func nextOverLimit(room: Int, open: PartCost) -> Rank? {
+    private func nextOverLimit(room: Int, tasksMax: Int, open: PartCost) -> Rank? {
+        let share = TaskHistory.awaitedShare
         if used.pageSizeBytes + open.pageSizeBytes > limits.pageSizeBytesMax,
-            let array = first(in: paged, from: PagedRank(isRetained: false, rank: .lowest))
+            used.pageSizeBytes > usedByAwaited.pageSizeBytes
+                || used.pageSizeBytes > limits.pageSizeBytesMax / share,
+            let array = first(in: paged, from: PagedRank(tier: .ordinary, rank: .lowest))
         {
             return array.rank
         }
         let isLockShort = used.lockSizeBytes + open.lockSizeBytes > limits.lockSizeBytesMax
-        let countMax = min(limits.countMax ?? .max, room - retained.count - used.rows)
-        guard isLockShort || ordinary.count > countMax else { return nil }
-        return first(in: ordinary, from: .lowest)
-            ?? (isLockShort ? first(in: retained, from: .lowest) : nil)
+        let isTableShort = tiers.reduce(used.rows) { $0 + $1.count } > room
+        let yieldsLock = isLockShort && used.lockSizeBytes > limits.lockSizeBytesMax / share
+        for tier in Tier.allCases {
+            let isOver =
+                switch tier {
+                case .ordinary:
+                    isLockShort || isTableShort || self[tier].count > limits.countMax ?? .max
+                case .retained: isLockShort
+                case .awaited: yieldsLock || isTableShort && awaitedRows > tasksMax / share
+                case .awaitedAndRetained: yieldsLock
+                }
+            if isOver, let rank = first(in: self[tier], from: .lowest) { return rank }
+        }
+        return nil
     }
 
     private func first<Key>(in map: RangedMap<Key, Entry>, from lowest: Key) -> Key? {
@@ -185,28 +283,53 @@ struct TaskHistory: Sendable {
         return found
     }
 
+    private func entry(for record: TaskRecord, since start: Instant, at now: Instant) -> Entry {
+        let long = awaited.contains(record.id) ? awaitedRetention(of: record) : nil
+        let retention = long ?? retention(of: record)
+        return Entry(
+            start: start, safeUntil: max(start + min(retention, limits.keptAtLeast), now),
+            expires: max(start + retention, now), lockSizeBytes: record.lockSizeBytesWithRanks)
+    }
+
+    private func entry(of record: TaskRecord) -> Entry? {
+        guard let closed = record.closed else { return nil }
+        return tiers.lazy.compactMap { $0[Rank(closed: closed, id: record.id)] }.first
+    }
+
     private mutating func insert(_ entry: Entry, for record: TaskRecord) {
         guard let closed = record.closed else { return }
         let rank = Rank(closed: closed, id: record.id)
+        _ = take(rank)
         // What goes with its owner displaces no other task.
         let isRetained = record.spec.retention != nil || !record.kind.standsForItself
-        let replaced = isRetained ? retained.set(entry, for: rank) : ordinary.set(entry, for: rank)
-        used.lockSizeBytes += entry.lockSizeBytes - (replaced?.lockSizeBytes ?? 0)
-        guard replaced == nil, let parts = charges[record.id] else { return }
-        used += parts
-        if parts.pageSizeBytes > 0 {
-            paged.set(entry, for: PagedRank(isRetained: isRetained, rank: rank))
-        }
+        let tier: Tier =
+            if awaited.contains(record.id) {
+                isRetained ? .awaitedAndRetained : .awaited
+            } else {
+                isRetained ? .retained : .ordinary
+            }
+        tiers[tier.rawValue].set(entry, for: rank)
+        let cost = cost(of: entry, rank)
+        used += cost
+        if awaited.contains(rank.id) { usedByAwaited += cost }
+        if cost.pageSizeBytes > 0 { paged.set(entry, for: PagedRank(tier: tier, rank: rank)) }
     }
 
     private mutating func take(_ rank: Rank) -> Entry? {
-        guard let entry = ordinary.remove(rank) ?? retained.remove(rank) else { return nil }
-        used.lockSizeBytes -= entry.lockSizeBytes
-        guard let parts = charges[rank.id] else { return entry }
-        used -= parts
-        for isRetained in [false, true] {
-            paged.remove(PagedRank(isRetained: isRetained, rank: rank))
+        for tier in Tier.allCases {
+            guard let entry = tiers[tier.rawValue].remove(rank) else { continue }
+            let cost = cost(of: entry, rank)
+            used -= cost
+            if awaited.contains(rank.id) { usedByAwaited -= cost }
+            if cost.pageSizeBytes > 0 { paged.remove(PagedRank(tier: tier, rank: rank)) }
+            return entry
         }
-        return entry
+        return nil
+    }
+
+    private func cost(of entry: Entry, _ rank: Rank) -> PartCost {
+        var cost = charges[rank.id] ?? PartCost()
+        cost.lockSizeBytes += entry.lockSizeBytes
+        return cost
     }
 }

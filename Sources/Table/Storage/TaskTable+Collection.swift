@@ -24,7 +24,8 @@ extension TaskTable {
         let openCount = tasks.count - closed.endedCount - closed.endedParts.rows
         closed.enforceLimits(
             room: configuration.tasksMax - configuration.tasksMax / 10 - openCount,
-            parts: parts.kept, stepsMax: TaskTable.collectedAtOnceMax, at: io.now)
+            tasksMax: configuration.tasksMax, parts: parts.kept,
+            stepsMax: TaskTable.collectedAtOnceMax, at: io.now)
         closed.dropStaleTimers(among: tasks)
         collectParts(stable: stable, &io)
         for _ in 0..<TaskTable.collectedAtOnceMax {
@@ -38,6 +39,7 @@ extension TaskTable {
                 closed.postpone(id, until: io.now + configuration.repairInterval * 4)
                 continue
             }
+            if let lapse = closed.lapse(of: record) { io.emit(.resultsLapsed(id, lapse)) }
             drop([record], &io)
         }
     }

@@ -202,6 +202,15 @@ package struct TaskTable: Sendable {
         }
     }
 
+    /// Has a task's retention count from now, also after a restart.
+    mutating func restartRetention(of id: TaskID, at now: Instant) {
+        let minutes = runningTime.minutes(at: now)
+        guard let position = tasks.position(of: id), tasks[position].endSeenMinutes != minutes
+        else { return }
+        tasks.modify(position) { $0.content.endSeenMinutes = minutes }
+        writes.next.changed.append(id)
+    }
+
     /// Forgets which task a mutation belongs to, unless it is another's.
     private mutating func forget(_ dot: Dot, of id: TaskID) {
         guard index[dot] == id else { return }
@@ -324,15 +333,17 @@ package struct TaskTable: Sendable {
         guard !grown.isEmpty else { return }
         var told: Set<TaskID> = []
         for id in grown where told.insert(id).inserted {
-            countState(of: id)
+            if let position = tasks.position(of: id) {
+                countState(at: position)
+                reviewResults(after: tasks[position], at: io.now)
+            }
             io.emit(.changed(id))
         }
         grown = []
     }
 
     /// Counts a task in the state that it is in now, and no longer in the one before.
-    private mutating func countState(of id: TaskID) {
-        guard let position = tasks.position(of: id) else { return }
+    private mutating func countState(at position: Tasks.Position) {
         let state = tasks[position].isListed ? tasks[position].state : nil
         let before = tasks[position].countedState
         guard state != before else { return }
@@ -377,7 +388,9 @@ package struct TaskTable: Sendable {
             // A row holds the effects of all its dots, whatever became of the context's own row.
             context.join(readable)
         }
-        for id in tasks.keys { countState(of: id) }
+        for id in tasks.keys {
+            if let position = tasks.position(of: id) { countState(at: position) }
+        }
         // Only now it is known how much of their retention has passed.
         let records = tasks.values
         for record in records where record.content.close != nil && !record.kind.isFolded {
@@ -391,6 +404,9 @@ package struct TaskTable: Sendable {
             {
                 collectedAtStart.append(record.id)
             }
+        }
+        for record in records where record.content.close != nil && record.isListed {
+            if isAwaited(record) { closed.set(record, isAwaited: true, at: now) }
         }
         noteFolds()
         // All of it is on disk.

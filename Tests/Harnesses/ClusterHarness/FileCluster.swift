@@ -23,6 +23,8 @@ final class FileCluster {
         var identity: MachineID?
         var disk: [DurableSpace: [[UInt8]: [UInt8]]] = [:]
         var trees: Set<BlobDigest> = []
+        /// Its empty disk and its budget; if set, the store reports every change of its usage.
+        var space: (disk: DiskRoom, budgetBytes: UInt64)?
         var systemFiles: Set<String> = []
         /// Whether fetches are never answered.
         var stallsFetches = false
@@ -52,6 +54,8 @@ final class FileCluster {
     private(set) var replies: [RequestID: NodeReply] = [:]
     /// Decides by its sender, receiver and description whether a packet is lost; needs `isReadable`.
     var loses: ((_ sender: Int, _ receiver: Int, _ packet: String) -> Bool)?
+    /// The trees that take other than `treeBytes`.
+    var sizes: [BlobDigest: UInt64] = [:]
     private let isReadable: Bool
     private let mutation: NodeMutation?
     private let history: HistoryLimits
@@ -138,7 +142,7 @@ final class FileCluster {
         machine.core = RunningNode(
             try Node(boot: boot, configuration: configuration, origin: origin, at: now))
         machine.blobCommands = []
-        events.append((index, .blobs(.inventory(machine.trees.sorted().map(FileCluster.stored)))))
+        events.append((index, .blobs(.inventory(machine.trees.sorted().map(stored)))))
         tell(index, .wallClock(wall))
     }
 
@@ -199,7 +203,8 @@ final class FileCluster {
 
     func put(_ tree: FileTree, on index: Int) {
         machines[index].trees.insert(tree.digest)
-        tell(index, .blobs(.stored(FileCluster.stored(tree.digest))))
+        tell(index, .blobs(.stored(stored(tree.digest))))
+        for event in usage(of: machines[index]) { tell(index, event) }
     }
 
     /// Submits a task at node 0, and waits until it runs.
@@ -234,8 +239,17 @@ final class FileCluster {
         PeerAddress(ip: [127, 0, 0, UInt8(index + 1)], port: 7_946)
     }
 
-    private static func stored(_ tree: BlobDigest) -> StoredTree {
-        StoredTree(digest: tree, diskBytes: treeBytes, serial: 1)
+    private func stored(_ tree: BlobDigest) -> StoredTree {
+        StoredTree(digest: tree, diskBytes: sizes[tree] ?? FileCluster.treeBytes, serial: 1)
+    }
+
+    /// What a machine's store says of its usage.
+    func usage(of machine: Machine) -> [NodeEvent] {
+        guard let (empty, budget) = machine.space else { return [] }
+        var disk = empty
+        let used = machine.trees.reduce(0) { $0 + stored($1).diskBytes }
+        disk.freeBytes -= min(disk.freeBytes, used)
+        return [.blobs(.disk(disk)), .blobs(.usage(usedBytes: used, budgetBytes: budget))]
     }
 
     private func index(of address: PeerAddress) -> Int? {
@@ -293,7 +307,8 @@ final class FileCluster {
 
     private func perform(_ command: BlobCommand, on machine: Machine) -> [NodeEvent] {
         switch command {
-        case .fetch(.tree(let tree), let peer) where !machine.stallsFetches:
+        case .fetch(.tree(let tree), let peer) where !machine.stallsFetches,
+            .fetchResult(let tree, let peer) where !machine.stallsFetches:
             let source = index(of: peer.address).map { machines[$0] }
             var result = FetchResult.complete
             if source?.trees.contains(tree) != true { result = .missing }
@@ -302,15 +317,17 @@ final class FileCluster {
             guard result == .complete else { return [.blobs(.fetched(.tree(tree), result))] }
             machine.trees.insert(tree)
             return [
-                .blobs(.stored(FileCluster.stored(tree))), .blobs(.fetched(.tree(tree), result)),
-            ]
+                .blobs(.stored(stored(tree))), .blobs(.fetched(.tree(tree), result)),
+            ] + usage(of: machine)
         case .drop(let trees):
             machine.trees.subtract(trees.map(\.digest))
-            return []
+            return usage(of: machine)
         case .readLog(let read, _, _, _):
             let line = LogEntry(stream: .stdout, time: WallTime(milliseconds: 0), bytes: [65])
             return [.logRead(read, LogChunk(entries: [line], next: .beginning, isEnd: true))]
-        case .fetch, .storeOutputs, .snapshot, .storeCheckpoint: return []
+        case .fetch, .fetchResult, .exempt, .clearCaches, .storeOutputs, .snapshot,
+            .storeCheckpoint:
+            return []
         }
     }
 }

@@ -79,6 +79,10 @@ tests:
       - {series: 'magpie_disk_sync_seconds_bucket{instance="bad", le="1"}', values: 0+10x80}
       - {series: 'magpie_disk_sync_seconds_bucket{instance="bad", le="+Inf"}', values: 0+10x80}
       - {series: 'magpie_disk_free_bytes{instance="bad"}', values: 1000000000x80}
+      - {series: 'magpie_health_finding{instance="bad", code="results_at_risk"}', values: 1x80}
+      - {series: 'magpie_blob_store_bytes{instance="kept"}', values: 150x80}
+      - {series: 'magpie_blob_store_unfetched_bytes{instance="kept"}', values: 100x80}
+      - {series: 'magpie_blob_store_budget_bytes{instance="kept"}', values: 100x80}
       - {series: 'magpie_blob_store_bytes{instance="bad"}', values: 81x80}
       - {series: 'magpie_blob_store_budget_bytes{instance="bad"}', values: 100x80}
       - {series: 'magpie_drain_state{instance="bad", state="draining"}', values: 1x80}
@@ -100,4 +104,5 @@ tests:
           - {labels: '{alertname="MagpieDiskSlow", instance="bad"}', value: 1}
           - {labels: '{alertname="MagpieDiskSpaceLow", instance="bad"}', value: 1}
           - {labels: '{alertname="MagpieBlobStoreFilling", instance="bad"}', value: 1}
+          - {labels: '{alertname="MagpieResultsAtRisk", instance="bad"}', value: 1}
           - {labels: '{alertname="MagpieDrainSlow", instance="bad"}', value: 1}

@@ -17,8 +17,23 @@ struct NodeController: Sendable {
         self.driver = driver
     }
 
-    func list(_: APIContext) async throws -> Response {
-        try .json(try await nodes().map(NodeView.init))
+    func list(_ context: APIContext) async throws -> Response {
+        var stores: [NodeID: StoreUse] = [:]
+        if try context.query.flag("stores"),
+            case .stores(let found) = try await driver.request(.stores)
+        {
+            stores = found
+        }
+        return try .json(
+            try await nodes().map { node in
+                var view = NodeView(node)
+                view.store = stores[node.id].map {
+                    StoreView(
+                        usedBytes: $0.usedBytes, unfetchedBytes: $0.unfetchedBytes,
+                        budgetBytes: $0.budgetBytes, freeBytes: $0.freeBytes)
+                }
+                return view
+            })
     }
 
     func forget(_ context: APIContext) async throws -> Response {

@@ -203,7 +203,7 @@ extension BlobDigest {
         try self.init(id.replacing("%3A", with: ":").replacing("%3a", with: ":"), in: "id")
     }
 
-    fileprivate init(_ text: String, in field: String) throws {
+    init(_ text: String, in field: String) throws {
         guard let digest = BlobDigest(text) else {
             throw InvalidInput(
                 "\(field): expected sha256: and 64 lower-case hexadecimal digits, got "

@@ -137,7 +137,7 @@ extension Refusal {
         Refusal(
             .notFound,
             "there is no task \(fragment) on this node; finished tasks are kept for up to 7 "
-                + "days, or as set by --retain")
+                + "days (90 while their results are not fetched), or as set by --retain")
     }
 
     /// The refusal for a task that was collected during a request.

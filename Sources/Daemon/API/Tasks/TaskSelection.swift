@@ -37,6 +37,7 @@ struct TaskSelection: Hashable, Sendable {
         search.submitters = Set(parameters.getAll("submitter"))
         search.node = parameters.get("node")
         search.isArray = try parameters.choice("kind", "array", or: "task")
+        search.isUnfetched = try parameters.flag("unfetched")
         search.words = try TaskSelection.words(in: request.formParameters.get("search") ?? "")
         window = try TaskWindow(now: NodeDriver.wallTime) { parameters.get($0) }
         isNewestFirst = try parameters.choice("order", "newest", or: "oldest") ?? false
@@ -52,7 +53,7 @@ struct TaskSelection: Hashable, Sendable {
     /// Whether the tasks must be found before the first is written; otherwise the table is streamed.
     var needsScan: Bool {
         !window.isWhole || before != nil || isNewestFirst || !search.words.isEmpty
-            || search.node != nil || search.isArray != nil
+            || search.node != nil || search.isArray != nil || search.isUnfetched
     }
 
     /// Whether requests with the same selection may share one page.

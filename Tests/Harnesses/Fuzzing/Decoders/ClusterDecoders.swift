@@ -25,6 +25,7 @@ enum ClusterDecoders {
         ByteDecoder(LimitTable.Row.self),
         ByteDecoder(PauseRegister.self),
         ByteDecoder(PushReach.self),
+        ByteDecoder(ResultMarks.self),
         ByteDecoder(ResultPage.self),
         ByteDecoder(RowPatch.self),
         // A delta that can't be read is left out.

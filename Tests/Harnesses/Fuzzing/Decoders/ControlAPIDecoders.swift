@@ -38,6 +38,7 @@ enum ControlAPIDecoders {
         json(EvictRequest.self),
         json(EvictionView.self),
         json(ExecRequest.self) { _ = try? $0.program() },
+        json(FetchedRequest.self),
         json(FilesView.self),
         json(HealthFindingView.self),
         json(HealthView.self),
@@ -64,6 +65,9 @@ enum ControlAPIDecoders {
         json(RankView.self),
         json(RecoveryView.self),
         json(ResourceView.self),
+        json(ResultsView.self),
+        json(ResultsView.Amount.self),
+        json(ResultsView.Removal.self),
         json(RetryRequest.self),
         json(RunningChunksView.self),
         json(RunningChunksView.Attempt.self),
@@ -77,6 +81,7 @@ enum ControlAPIDecoders {
         json(SoftwareView.Link.self),
         json(SpecView.self) { _ = try? $0.spec() },
         json(StatsView.self),
+        json(StoreView.self),
         json(SubmitReply.self),
         json(SubmitRequest.self) { request in
             _ = try? request.ack.map { try Quantities.ack($0) }

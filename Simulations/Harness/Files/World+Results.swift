@@ -1,0 +1,171 @@
+import Cluster
+import Model
+
+/// The promise about results: the last copy of an unfetched one goes only when its time is over, or
+/// when nothing else could make room, and then its task says so.
+extension World {
+    // MARK: Disks and clients
+
+    /// Tells a node how full its small disk is; other programs take and free some now and then.
+    func reportDisk(of machine: Machine) {
+        guard results.disk != nil else { return }
+        if isSafetyPhase, results.random.happens(0.05) {
+            machine.blobs.foreignBytes = UInt64(
+                results.random.index(below: ResultWorkload.foreignBytesMax))
+        }
+        guard let disk = disk(of: machine) else { return }
+        if disk.freeBytes < disk.floorBytes * 2 + disk.totalBytes / 5 {
+            treeChecker.nearlyFilled(machine.index)
+        }
+        tell(machine, .blobs(.disk(disk)))
+    }
+
+    /// A client may fetch what a task or the ended chunks of an array have left, or give it up.
+    func mayRelease(_ job: Job, on machine: Machine) {
+        guard job.hasFiles, features(of: machine) >= .release5, results.random.happens(0.35) else {
+            return
+        }
+        var marking = ResultMarking(.discarded, of: job.id)
+        var tasks = [job.id]
+        if results.random.happens(0.8) {
+            tasks = endedParts(of: job).filter { _ in results.random.happens(0.8) }
+            let trees = tasks.compactMap { outputChecker.outputs(of: $0)?.files?.digest }
+            marking = ResultMarking(.fetched, of: job.id, trees: Set(trees))
+        }
+        results.released.formUnion(tasks)
+        count(.resultReleased)
+        ask(machine, .markResults(marking), for: .meddle)
+    }
+
+    // MARK: Checks
+
+    /// A node is about to drop trees; one that its table calls removed must have had to go.
+    func checkRemovals(among trees: [BlobDigest], by machine: Machine) {
+        for tree in trees {
+            checkOutdating(of: tree, by: machine)
+            guard let (task, _) = awaitedOwner(of: tree, on: machine),
+                let keeping = status(of: task, on: machine)?.keeping
+            else { continue }
+            guard keeping.summary.tally.sum(where: { $0 == .removed }).count > 0 else { continue }
+            results.told[tree] = results.told[tree] == true || machine.disk.isFull
+            guard !disks.contains(where: { $0 !== machine && $0.blobs.has(tree) }),
+                !results.damaged.contains(tree), hasRoomWithoutResults(machine)
+            else { continue }
+            checker.fail(
+                "\(machine.name) removed the result \(tree.short), although other trees could "
+                    + "make room", at: now)
+        }
+    }
+
+    /// A result gives way to newer ones only if it is a scheduled run's.
+    private func checkOutdating(of tree: BlobDigest, by machine: Machine) {
+        guard case .outputs(let id)? = files.library.source(of: tree),
+            let run = status(of: id.task, on: machine), run.keeping.summary.tally.fate == .outdated
+        else { return }
+        guard run.spec.owningSchedule == nil else { return count(.resultOutdated) }
+        checker.fail("\(machine.name) dropped the result of task \(run.id) as outdated", at: now)
+    }
+
+    /// A tree has left a disk.
+    func checkLastCopy(of tree: BlobDigest, droppedBy machine: Machine, since arrival: Int64) {
+        guard machine !== impostor, let (task, job) = awaitedOwner(of: tree, on: machine) else {
+            return
+        }
+        guard !disks.contains(where: { $0.blobs.has(tree) }) else {
+            return count(.spareCopyDropped)
+        }
+        if results.told[tree] != nil {
+            results.gone.append(tree)
+            return count(.resultRemoved)
+        }
+        // The copy that the node counted on may have been destroyed since.
+        guard !results.damaged.contains(tree), lastLoss < arrival, !isExcused(job),
+            !treeChecker.wasAway(machine.index)
+        else { return }
+        checker.fail(
+            "\(machine.name) dropped the last copy of the unfetched result \(tree.short), and task "
+                + "\(task) does not say so", at: now)
+    }
+
+    /// A removed result that some node's table does not know as such; marks may be lost with disks.
+    var untoldRemoval: String? {
+        for tree in results.gone where results.told[tree] == false {
+            for machine in machines {
+                guard let (task, job) = awaitedOwner(of: tree, on: machine), !isExcused(job),
+                    lastLoss < job.submitted ?? 0,
+                    let tally = status(of: task, on: machine)?.keeping.summary.tally,
+                    tally.sum(where: { $0 != .unfetched }).count == 0
+                else { continue }
+                return "\(machine.name) does not say that the result of task \(task) was removed"
+            }
+        }
+        return nil
+    }
+
+    /// Whether a task or array has outputs that the lock has committed, and that no client has released.
+    func hasAwaitedOutputs(_ task: TaskID) -> Bool {
+        guard let job = job(of: task), !results.released.contains(task) else { return false }
+        return endedParts(of: job).contains {
+            !results.released.contains($0) && outputChecker.outputs(of: $0)?.committed.files != nil
+        }
+    }
+
+    // MARK: Helpers
+
+    private func disk(of machine: Machine) -> DiskRoom? {
+        guard var disk = results.disk else { return nil }
+        disk.freeBytes -= min(disk.freeBytes, machine.blobs.usedBytes + machine.blobs.foreignBytes)
+        return disk
+    }
+
+    private func endedParts(of job: Job) -> [TaskID] {
+        guard let ledger = arrayChecker.ledgers[job.id] else { return [job.id] }
+        return ledger.closes.keys.sorted().map(arrayChecker.parts(of: job.id).id(ofChunk:))
+    }
+
+    private func status(of task: TaskID, on machine: Machine) -> TaskStatus? {
+        let chunk = arrayChecker.chunk(of: task)
+        return machine.node?.ask { chunk.flatMap($0.chunk) ?? $0.task(task) }
+    }
+
+    /// The task or chunk whose outputs or last checkpoint a tree is, unless that is released or collected.
+    private func awaitedOwner(of tree: BlobDigest, on machine: Machine) -> (TaskID, Job)? {
+        let task: TaskID
+        switch files.library.source(of: tree) {
+        case .outputs(let id):
+            task = id.task
+            guard outputChecker.outputs(of: task)?.committed.files?.digest == tree else {
+                return nil
+            }
+        case .checkpoint(let id, _, _):
+            task = id.task
+            guard let status = status(of: task, on: machine), status.state.isTerminal,
+                status.state != .complete, status.checkpoint?.tree.digest == tree
+            else { return nil }
+        default: return nil
+        }
+        guard let job = job(owning: task), job.isAcknowledged, !checker.isCollected(job.id),
+            results.released.isDisjoint(with: [task, job.id])
+        else { return nil }
+        return (task, job)
+    }
+
+    /// Whether a node would be short of nothing once ended inputs and fetched outputs were gone.
+    private func hasRoomWithoutResults(_ machine: Machine) -> Bool {
+        guard let disk = disk(of: machine) else { return true }
+        let evictable = machine.blobs.inventory.filter { tree in
+            switch files.library.source(of: tree.digest) {
+            case .inputs:
+                let jobs = clients.jobs.filter { $0.uploads.contains { $0.digest == tree.digest } }
+                return jobs.allSatisfy { machine.node?.hasEnded($0.id) == true }
+            case .outputs(let id):
+                return need(of: tree.digest, on: machine) == .outputs
+                    && status(of: id.task, on: machine)?.keeping.summary.tally.fate == .fetched
+            default: return false
+            }
+        }.reduce(0) { $0 + $1.diskBytes }
+        let rest = machine.blobs.usedBytes - evictable
+        return disk.freeBytes + evictable >= disk.floorBytes + rest / 4
+            && !(disk.isBudgetStrict && rest > files.budgetBytes)
+    }
+}

@@ -1,0 +1,71 @@
+package import Messaging
+package import Model
+
+/// Asks the members how full their blob stores are, for the clients that wait.
+package struct StoreSurvey: Sendable {
+    private struct Round: Sendable {
+        let id: UInt64
+        var requests: [RequestID]
+        var uses: [NodeID: StoreUse]
+        var unanswered: Set<NodeID>
+    }
+
+    /// How long peers have to answer; a silent one is left out.
+    private static let answerWait: Duration = .milliseconds(500)
+    /// How many clients may wait for one round; a further one learns what is known so far.
+    private static let requestsMax = 1_024
+
+    private var round: Round?
+
+    /// Begins a round, or joins the one that is under way; answered by `stores`.
+    package mutating func ask(
+        _ peers: [NodeID], own: [NodeID: StoreUse], for request: RequestID,
+        _ counter: inout QueryCounter, at now: Instant
+    ) -> [Action] {
+        if let round {
+            guard round.requests.count < StoreSurvey.requestsMax else {
+                return [.reply(request, .stores(round.uses))]
+            }
+            self.round?.requests.append(request)
+            return []
+        }
+        guard !peers.isEmpty else { return [.reply(request, .stores(own))] }
+        let id = counter.next()
+        round = Round(id: id, requests: [request], uses: own, unanswered: Set(peers))
+        return [.timer(.survey(id), due: now + StoreSurvey.answerWait)]
+            + peers.map {
+                .send(.blobs(BlobMessage.storeQuery(id).encoded[...]), to: $0, via: .datagram)
+            }
+    }
+
+    /// Answers a peer's query, or takes in its answer; other messages are ignored.
+    package mutating func received(_ message: BlobMessage, from peer: NodeID, own: StoreUse)
+        -> [Action]
+    {
+        switch message {
+        case .storeQuery(let id):
+            let answer = BlobMessage.storeAnswer(id, own)
+            return [.send(.blobs(answer.encoded[...]), to: peer, via: .datagram)]
+        case .storeAnswer(let id, let use) where id == round?.id:
+            if round?.unanswered.remove(peer) != nil { round?.uses[peer] = use }
+            return round?.unanswered.isEmpty == true ? finish(id) : []
+        default: return []
+        }
+    }
+
+    /// Answers the clients of a round, unless it is over.
+    mutating func finish(_ id: UInt64) -> [Action] {
+        guard let ended = round, ended.id == id else { return [] }
+        round = nil
+        return ended.requests.map { .reply($0, .stores(ended.uses)) }
+    }
+}
+
+extension StoreRoom {
+    /// What other nodes and clients are told.
+    package var use: StoreUse {
+        StoreUse(
+            usedBytes: usedBytes, unfetchedBytes: unfetchedBytes, budgetBytes: budgetBytes ?? 0,
+            freeBytes: disk?.freeBytes ?? 0)
+    }
+}

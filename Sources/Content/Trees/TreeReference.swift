@@ -1,0 +1,97 @@
+import Model
+import Table
+
+/// One use of a file tree by a record.
+struct TreeReference: Equatable, Sendable {
+    /// What the tree is to the task.
+    enum Role: Sendable {
+        /// The inputs or entries of a task that has not ended, its checkpoints, or outputs whose close is pending.
+        case pinned
+        /// The inputs of a task that has ended.
+        case inputs
+        /// Any other outputs; they are pinned while an open task takes them as inputs.
+        case files
+        /// Any other log.
+        case log
+    }
+
+    /// Whether the task's owner may still come for the tree.
+    enum Demand: Sendable {
+        case unknown
+        /// It is a result that nobody has fetched, or goes with one, as its log does.
+        case unfetched
+        /// The task's results are at home, or given up.
+        case over
+    }
+
+    /// A reference, the node that made or used its tree, and when.
+    typealias Found = (reference: TreeReference, node: NodeID?, time: WallTime?)
+
+    let tree: BlobDigest
+    let role: Role
+    var isCheckpoint = false
+    var demand = Demand.unknown
+
+    /// All that a record names.
+    static func all(in record: TaskRecord, _ table: TaskTable) -> [Found] {
+        guard !record.isResultPage else {
+            return record.results.entries.flatMap { position, result in
+                var found = all(in: result.outputs, isPending: false, result.node, result.ended)
+                if let tree = result.outputs.checkpoint?.tree.digest {
+                    let reference = TreeReference(tree: tree, role: .files, isCheckpoint: true)
+                    found.append((reference, result.node, result.ended))
+                }
+                return rate(found, by: record.keptResults(of: result, at: position))
+            }
+        }
+        let (outcome, attempts) = (record.outcome, record.attempts)
+        var found: [Found] = record.spec.submittedTrees.map { tree in
+            let reference = TreeReference(tree: tree, role: outcome == nil ? .pinned : .inputs)
+            return (reference, attempts.last { $0.started != nil }?.node, nil)
+        }
+        // Those of an ended task, and folders that are set aside, are kept like its outputs.
+        let kept = record.checkpoints.prefix(CheckpointRegister.countMax)
+        let checkpoints =
+            (kept + (record.finalPart.map { [$0] } ?? [])).map { ($0, outcome == nil) }
+            + record.setAside.map { ($0.checkpoint, false) }
+        for (checkpoint, isPinned) in checkpoints {
+            let reference = TreeReference(
+                tree: checkpoint.tree.digest, role: isPinned ? .pinned : .files, isCheckpoint: true)
+            found.append((reference, attempts.last { $0.token == checkpoint.token }?.node, nil))
+        }
+        for row in attempts where row.phase.isTerminal {
+            let isPending = outcome == nil && row.token == attempts.last?.token
+            found += all(in: row.outputs, isPending: isPending, row.node, nil)
+        }
+        if let outcome, outcome.reason != attempts.last?.reason {
+            found += all(in: outcome.reason.outputs, isPending: false, nil, nil)
+        }
+        return rate(found, by: table.keptResults(of: record))
+    }
+
+    private static func all(
+        in outputs: AttemptOutputs, isPending: Bool, _ node: NodeID?, _ time: WallTime?
+    ) -> [Found] {
+        [(outputs.files, Role.files), (outputs.marks, .files), (outputs.log, .log)].compactMap {
+            guard let tree = $0?.digest else { return nil }
+            return (TreeReference(tree: tree, role: isPending ? .pinned : $1), node, time)
+        }
+    }
+
+    /// Logs, marks and the files of earlier attempts stay while any result is awaited.
+    private static func rate(_ found: [Found], by results: [KeptResult]) -> [Found] {
+        guard !results.isEmpty else { return found }
+        let isAwaited = results.contains(where: \.fate.isAwaited)
+        return found.map { reference, node, time in
+            var rated = reference
+            if let fate = results.filter({ $0.tree.digest == reference.tree }).map(\.fate).min() {
+                rated.demand = fate.isAwaited ? .unfetched : .over
+            } else if isAwaited, reference.role != .inputs, !reference.isCheckpoint {
+                rated.demand = .unfetched
+            } else if !isAwaited, reference.role == .files {
+                rated.demand = .over
+            }
+            return (rated, node, time)
+        }
+    }
+}

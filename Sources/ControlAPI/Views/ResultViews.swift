@@ -1,0 +1,106 @@
+/// What has become of a task's results: its outputs, and its last checkpoint unless it completed.
+package struct ResultsView: Codable, Hashable, Sendable {
+    /// `unfetched`, `removed`, `outdated`, `discarded` or `fetched`: the first that holds for any.
+    package var state: String
+    /// All results; each chunk and each rank has its own.
+    package var total: Amount
+    /// Those that nobody has fetched, and that no node has removed.
+    package var unfetched: Amount
+    /// The latest removal, if a node has removed any before it was fetched.
+    package var removal: Removal?
+
+    /// Some results together.
+    package struct Amount: Codable, Hashable, Sendable {
+        /// How many there are.
+        package var count: Int
+        /// How many of them are checkpoints.
+        package var checkpoints: Int
+        /// The size of their files.
+        package var sizeBytes: UInt64
+        /// How many files, folders and links they have.
+        package var entries: UInt64
+
+        enum CodingKeys: String, CodingKey {
+            case count, checkpoints, entries
+            case sizeBytes = "size_bytes"
+        }
+
+        /// Makes a view.
+        package init(count: Int, checkpoints: Int, sizeBytes: UInt64, entries: UInt64) {
+            (self.count, self.checkpoints) = (count, checkpoints)
+            (self.sizeBytes, self.entries) = (sizeBytes, entries)
+        }
+    }
+
+    /// When, where and why results went.
+    package struct Removal: Codable, Hashable, Sendable {
+        /// How many results are removed, by all removals together.
+        package var count: Int
+        /// When the latest was.
+        package var time: String
+        /// The name of the node that had the last copy.
+        package var node: String
+        /// `full_disk` or `files_max`.
+        package var cause: String
+
+        /// Makes a view.
+        package init(count: Int, time: String, node: String, cause: String) {
+            (self.count, self.time, self.node, self.cause) = (count, time, node, cause)
+        }
+    }
+
+    /// Whether the owner may still come for any of them.
+    package var isAwaited: Bool { state == "unfetched" || state == "removed" }
+
+    /// Makes a view.
+    package init(state: String, total: Amount, unfetched: Amount, removal: Removal? = nil) {
+        (self.state, self.total, self.unfetched, self.removal) = (state, total, unfetched, removal)
+    }
+}
+
+/// The body of `POST /v1/tasks/{id}/fetched`.
+package struct FetchedRequest: Codable, Hashable, Sendable {
+    /// The digests of the outputs and checkpoints that are whole on the caller's disk.
+    package var trees: [String]
+    /// For an array, the numbers of the chunks that have left them.
+    package var chunks: [Int]?
+
+    /// The most trees, and the most chunks, in one request.
+    package static let countMax = 1_024
+
+    /// Makes a request.
+    package init(trees: [String], chunks: [Int]? = nil) {
+        (self.trees, self.chunks) = (trees, chunks)
+    }
+}
+
+extension FetchedRequest: KnownFields {
+    /// The names of its fields.
+    package static var fieldNames: Set<String> { ["trees", "chunks"] }
+}
+
+/// How full a node's blob store is.
+package struct StoreView: Codable, Hashable, Sendable {
+    /// The disk space that inputs, outputs, checkpoints and logs take.
+    package var usedBytes: UInt64
+    /// How much of that nobody has fetched.
+    package var unfetchedBytes: UInt64
+    /// The node's `--files-max`.
+    package var budgetBytes: UInt64
+    /// What is free on its disk.
+    package var freeBytes: UInt64
+
+    enum CodingKeys: String, CodingKey {
+        case usedBytes = "used_bytes"
+        case unfetchedBytes = "unfetched_bytes"
+        case budgetBytes = "budget_bytes"
+        case freeBytes = "free_bytes"
+    }
+
+    /// Makes a view.
+    package init(usedBytes: UInt64, unfetchedBytes: UInt64, budgetBytes: UInt64, freeBytes: UInt64)
+    {
+        (self.usedBytes, self.unfetchedBytes) = (usedBytes, unfetchedBytes)
+        (self.budgetBytes, self.freeBytes) = (budgetBytes, freeBytes)
+    }
+}

@@ -1,0 +1,117 @@
+package import Model
+
+/// A tree that a task's owner may come for: its outputs, or its last checkpoint unless it completed.
+package struct KeptResult: Hashable, Sendable {
+    /// The files.
+    package let tree: FileTree
+    /// Whether they are a checkpoint.
+    package let isCheckpoint: Bool
+    /// What has become of them.
+    package let fate: ResultFate
+    let place: ResultMarks.Place
+}
+
+/// How many results have which fate, and how large they are.
+package struct ResultTally: Hashable, Sendable {
+    /// By the raw values of the fates; empty while all are zero.
+    private var parts: [SIMD4<UInt64>] = []
+
+    /// Some results together.
+    package struct Sum: Hashable, Sendable {
+        /// How many there are.
+        package let count: Int
+        /// How many of them are checkpoints.
+        package let checkpointCount: Int
+        /// The size of their files.
+        package let sizeBytes: UInt64
+        /// How many files, folders and links they have.
+        package let entryCount: UInt64
+    }
+
+    init() {}
+
+    init(_ results: some Sequence<KeptResult>) {
+        for result in results {
+            let tree = result.tree
+            if parts.isEmpty { parts = ResultTally.zeros }
+            parts[Int(result.fate.rawValue)] &+= [
+                1, result.isCheckpoint ? 1 : 0, tree.sizeBytes, tree.entryCount,
+            ]
+        }
+    }
+
+    private static let zeros = ResultFate.allCases.map { _ in SIMD4<UInt64>() }
+
+    /// The results that have one of some fates.
+    package func sum(where isWanted: (ResultFate) -> Bool = { _ in true }) -> Sum {
+        let sum = zip(ResultFate.allCases, parts).filter { isWanted($0.0) }
+            .reduce(SIMD4<UInt64>()) { $0 &+ $1.1 }
+        return Sum(
+            count: Int(clamping: sum[0]), checkpointCount: Int(clamping: sum[1]), sizeBytes: sum[2],
+            entryCount: sum[3])
+    }
+
+    /// The fate of the results that have come least far; `nil` if there are none.
+    package var fate: ResultFate? { zip(ResultFate.allCases, parts).first { $1[0] > 0 }?.0 }
+
+    /// Whether the owner may still come for any of them.
+    package var isAwaited: Bool { fate?.isAwaited == true }
+
+    static func += (left: inout ResultTally, right: ResultTally) { left.combine(right, &+) }
+
+    static func -= (left: inout ResultTally, right: ResultTally) { left.combine(right, &-) }
+
+    private mutating func combine(
+        _ other: ResultTally, _ operation: (SIMD4<UInt64>, SIMD4<UInt64>) -> SIMD4<UInt64>
+    ) {
+        guard !other.parts.isEmpty else { return }
+        parts = zip(parts.isEmpty ? ResultTally.zeros : parts, other.parts).map(operation)
+        if parts == ResultTally.zeros { parts = [] }
+    }
+}
+
+extension TaskRecord {
+    var marks: ResultMarks { content.marks?.content ?? ResultMarks() }
+
+    /// Whether its containers have a `/work`; a rank's dependencies are in its task's record.
+    var mayLeaveFiles: Bool {
+        spec.files != nil || spec.dependencies.contains { $0.upload != nil }
+            || !kind.standsForItself
+    }
+
+    /// The results of a task or rank, whose end need not be confirmed yet.
+    var ownResults: [KeptResult] {
+        guard mayLeaveFiles, spec.arrayRole == nil else { return [] }
+        let row = attempts.last { $0.started != nil }
+        let outputs = kind.standsForItself ? outcomeWithOutputs?.reason.outputs : nil
+        let checkpoint = state == .complete ? nil : knownCheckpoints.checkpoints.first
+        return results(files: (outputs ?? row?.outputs)?.files, checkpoint) { tree, _ in
+            ResultMarks.Place(tree.digest)
+        }
+    }
+
+    /// The results of one chunk, with their fates by this result page.
+    package func keptResults(of chunk: ChunkResult, at position: Int) -> [KeptResult] {
+        guard chunk.hasResults else { return [] }
+        let outputs = chunk.outputs
+        return results(files: outputs.files, chunk.end == .complete ? nil : outputs.checkpoint) {
+            ResultMarks.Place(position: position, isCheckpoint: $1)
+        }
+    }
+
+    /// The results of all chunks on this result page.
+    var pagedResults: [[KeptResult]] {
+        results.hasResults ? results.entries.map { keptResults(of: $1, at: $0) } : []
+    }
+
+    private func results(
+        files: FileTree?, _ checkpoint: Checkpoint?, place: (FileTree, Bool) -> ResultMarks.Place
+    ) -> [KeptResult] {
+        [(files, false), (checkpoint?.tree, true)].compactMap { tree, isCheckpoint in
+            guard let tree, !isCheckpoint || tree.entryCount > 0 else { return nil }
+            let place = place(tree, isCheckpoint)
+            return KeptResult(
+                tree: tree, isCheckpoint: isCheckpoint, fate: marks.fate(of: place), place: place)
+        }
+    }
+}

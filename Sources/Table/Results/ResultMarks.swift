@@ -1,0 +1,174 @@
+package import Model
+
+/// What has become of a result; of several marks, the last case counts.
+package enum ResultFate: UInt8, Comparable, CaseIterable, Sendable {
+    /// Nobody has fetched it.
+    case unfetched
+    /// Nobody has, and a node has removed the last copy that it could find.
+    case removed
+    /// Newer runs of its schedule have taken its place.
+    case outdated
+    /// Its owner has given it up.
+    case discarded
+    /// All of it is on a disk of its owner's.
+    case fetched
+
+    /// Whether its owner may still come for it.
+    package var isAwaited: Bool { self <= .removed }
+
+    /// Orders by precedence.
+    package static func < (left: ResultFate, right: ResultFate) -> Bool {
+        left.rawValue < right.rawValue
+    }
+}
+
+/// When, where and why an unfetched result was removed.
+package struct ResultRemoval: Hashable, Sendable {
+    /// What there was no room in.
+    package enum Cause: UInt8, Sendable {
+        case fullDisk = 1
+        case filesMax = 2
+    }
+
+    /// By that node's clock.
+    package let time: WallTime
+    /// The node that had the last copy.
+    package let node: NodeID
+    /// Why it could not keep it.
+    package let cause: Cause
+
+    fileprivate var bytes: [UInt8] {
+        var writer = ByteWriter()
+        writer.fixed64(UInt64(clamping: time.milliseconds))
+        writer.raw(node.value.bytes)
+        writer.byte(cause.rawValue)
+        return writer.bytes
+    }
+}
+
+/// The fates of a record's results; they only grow.
+///
+/// A node of an earlier release keeps the larger of two encodings of a field that it does not know. So
+/// every part is ordered by its bytes, which makes a join at least as large as its parts.
+struct ResultMarks: Hashable, Sendable {
+    /// Names one result: a task's by its digest, and a chunk's by its position on the page.
+    struct Place: Hashable, Sendable {
+        fileprivate let word: UInt64
+        fileprivate let bit: UInt64
+
+        /// Stands for all results of the record, also for later ones.
+        static let all = Place(word: .max, bit: 2)
+    }
+
+    private struct Entry: Hashable, Sendable {
+        let fate: ResultFate
+        let word: UInt64
+        var bits: UInt64
+
+        var key: (ResultFate, UInt64) { (fate, word) }
+    }
+
+    /// How many entries are kept; a page needs 18 at most, and a task far fewer.
+    private static let entriesMax = 32
+
+    /// When the owner last fetched or gave up something, in milliseconds; 0 for never.
+    private var releasedMilliseconds: UInt64 = 0
+    /// The latest removal.
+    private(set) var removal: ResultRemoval?
+    /// In falling order of their keys.
+    private var entries: [Entry] = []
+
+    init() {}
+
+    /// Gives some results a fate.
+    init(_ fate: ResultFate, of places: [Place], at time: WallTime, removal: ResultRemoval? = nil) {
+        if !fate.isAwaited { releasedMilliseconds = UInt64(clamping: time.milliseconds) }
+        self.removal = removal
+        add(places.map { Entry(fate: fate, word: $0.word, bits: $0.bit) })
+    }
+
+    /// When a result last ceased to be awaited.
+    var released: WallTime? {
+        releasedMilliseconds == 0 ? nil : WallTime(milliseconds: Int64(releasedMilliseconds))
+    }
+
+    func fate(of place: Place) -> ResultFate {
+        entries.first {
+            $0.word == place.word && $0.bits & place.bit != 0
+                || $0.word == Place.all.word && $0.bits & Place.all.bit != 0
+        }?.fate ?? .unfetched
+    }
+
+    @discardableResult
+    mutating func join(_ other: ResultMarks) -> Bool {
+        let before = self
+        releasedMilliseconds = max(releasedMilliseconds, other.releasedMilliseconds)
+        if (removal?.bytes ?? []).lexicographicallyPrecedes(other.removal?.bytes ?? []) {
+            removal = other.removal
+        }
+        add(other.entries)
+        return self != before
+    }
+
+    private mutating func add(_ more: [Entry]) {
+        for entry in more {
+            let index = entries.firstIndex { $0.key <= entry.key } ?? entries.count
+            if index < entries.count, entries[index].key == entry.key {
+                entries[index].bits |= entry.bits
+            } else {
+                entries.insert(entry, at: index)
+            }
+        }
+        entries.removeLast(max(entries.count - ResultMarks.entriesMax, 0))
+    }
+}
+
+extension ResultMarks.Place {
+    init(_ tree: BlobDigest) {
+        self.init(word: tree.bytes.prefix(8).reduce(0) { $0 << 8 | UInt64($1) }, bit: 1)
+    }
+
+    init(position: Int, isCheckpoint: Bool) {
+        let index = position + (isCheckpoint ? ResultPage.chunkCount : 0)
+        self.init(word: UInt64(index / 64), bit: 1 << UInt64(index % 64))
+    }
+}
+
+extension ResultMarks: WireCodable {
+    /// Writes the time, the removal, and then the entries without their count.
+    func encode(into writer: inout ByteWriter) {
+        writer.fixed64(releasedMilliseconds)
+        writer.bool(removal != nil)
+        writer.raw(removal?.bytes ?? [])
+        for entry in entries {
+            writer.byte(entry.fate.rawValue)
+            writer.fixed64(entry.word)
+            writer.fixed64(entry.bits)
+        }
+    }
+
+    init(from reader: inout ByteReader) throws(CodecError) {
+        // Far beyond any clock, and low enough for sums of times.
+        func milliseconds() throws(CodecError) -> UInt64 {
+            let value = try reader.fixed64()
+            guard value < 1 << 62 else { throw .outOfBounds }
+            return value
+        }
+        releasedMilliseconds = try milliseconds()
+        if try reader.bool() {
+            let time = WallTime(milliseconds: Int64(try milliseconds()))
+            let node = try NodeID(from: &reader)
+            guard let cause = ResultRemoval.Cause(rawValue: try reader.byte()) else {
+                throw .malformed
+            }
+            removal = ResultRemoval(time: time, node: node, cause: cause)
+        }
+        while reader.remaining > 0 {
+            guard entries.count < ResultMarks.entriesMax else { throw .outOfBounds }
+            guard let fate = ResultFate(rawValue: try reader.byte()) else { throw .malformed }
+            let entry = Entry(fate: fate, word: try reader.fixed64(), bits: try reader.fixed64())
+            guard entries.last.map({ entry.key < $0.key }) ?? true else { throw .notCanonical }
+            entries.append(entry)
+        }
+    }
+}

@@ -1,0 +1,101 @@
+import Foundation
+import TestSupport
+import Testing
+
+/// Results that nobody has fetched, with real daemons, disks and the real client.
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
+struct UnfetchedResultTests {
+    /// `detach NAME WORD…` runs a task to its end, and `fate TASK STATE` checks its results.
+    private static let helpers = #"""
+        detach() { client run -d --name "$@"; client wait "$1" || true; }
+        fate() { [ "$(client status "$1" -o json | jq -r .results.state)" = "$2" ]; }
+        waiting() { [ "$(client list --unfetched -o json | jq -r '.[].name' | xargs)" = "$*" ]; }
+
+        """#
+
+    private func shell(_ cluster: TestCluster) -> UserShell {
+        UserShell(folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[0])
+    }
+
+    @Test func `a result counts as fetched once all of it is at home`() async throws {
+        try await TestCluster.run(of: 2, options: ["--allow-host-network"]) { cluster in
+            try await shell(cluster).run(
+                Self.helpers + #"""
+                    detach thesis --here sh -c 'mkdir out; echo 1 >out/a; echo 2 >b'
+                    await fate thesis unfetched
+                    client status thesis | grep '^Outputs: .*, not fetched; kept until [0-9]* [A-Z]'
+                    days=$(( $(date +%s -d "$(client status thesis -o json | jq -r .kept_until)") - $(date +%s) ))
+                    [ $(( (days + 43200) / 86400 )) = 90 ]
+                    client nodes -o wide | grep 'STORE  *UNFETCHED'
+                    stored() { client nodes -o json | jq -e "map(.store.unfetched_bytes $1) == [true, true]"; }
+                    await stored '> 0'
+                    client cp thesis:out part/
+                    client cp thesis:b -
+                    waiting thesis
+                    client cp thesis: ../whole
+                    fate thesis fetched
+                    await stored '== 0'
+
+                    client run --name attached --download x touch x
+                    client run --name sweep --array 1-3 --download 'y*' touch y{}
+                    client run --name pair --nodes 2 --download 'z*' sh -c 'touch z$MAGPIE_RANK'
+                    for task in attached sweep pair; do await fate $task fetched; done
+
+                    detach later --array 1-3 --chunk 1 --download 'l*' sh -c 'echo {} >l{}'
+                    detach failed --checkpoint state --download none sh -c 'echo 1 >state/step; exit 3'
+                    detach unwanted --download u touch u
+                    await waiting later failed unwanted
+                    client cp "$(client list --name later -o name)_2:" .
+                    client status later | grep '^Outputs: .*, 4 *B not fetched; kept until'
+                    client cp later: .
+                    client cp failed:state .
+                    client discard unwanted
+                    fate unwanted discarded
+                    waiting
+                    """#)
+        }
+    }
+
+    @Test func `attached runs pass through a small disk, and only a full one costs a result`()
+        async throws
+    {
+        let mount = MountPoint()
+        defer { mount.remove() }
+        try await TestCluster.run(
+            of: 1, options: TestCluster.shortLease,
+            preparing: { try mount.make(at: $0.nodes[0].dataDirectory, megabytes: 256) },
+            afterwards: { mount.remove() }
+        ) { cluster in
+            var shell = shell(cluster)
+            shell.variables["DATA"] = cluster.nodes[0].dataDirectory.path
+            try await shell.run(
+                Self.helpers + #"""
+                    write='head -c $0 /dev/urandom >out'
+                    detach small --download out sh -c "$write" 1K
+                    detach large --download out sh -c "$write" 40M
+                    detach medium --download out sh -c "$write" 30M
+                    gone() { client status "$1" -o json | jq -e .outputs.lost; }
+                    for round in 1 2 3 4 5 6; do client run --name "run$round" --download out sh -c "$write" 12M; done
+                    await gone run1
+                    exits 1 client cp run1: again
+                    said 'they were fetched'
+                    if gone large || gone medium; then exit 1; fi
+
+                    free() { df --output=avail -BM "$DATA" | tail -1 | tr -dc 0-9; }
+                    await gone run5
+                    warned() { client health | grep 'will remove results'; }
+                    fallocate -l $(( $(free) - 100 ))M "$DATA/foreign"
+                    await warned
+                    await gone large
+                    client status large | grep '^Outputs: *removed: node node1 .* disk was nearly full'
+                    exits 1 client cp large: .
+                    said 'disk was nearly full'
+                    grep "$(client list --name large -o name).*nobody has fetched" "$DATA.log"
+                    client run true
+                    client cp small: small
+                    client cp medium: medium
+                    [ "$(stat -c %s small/out medium/out | xargs)" = '1024 31457280' ]
+                    """#)
+        }
+    }
+}
