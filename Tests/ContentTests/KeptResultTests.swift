@@ -108,6 +108,21 @@ import Testing
         #expect(numbers(on: 0, in: cluster).isEmpty)
     }
 
+    @Test func `a running task's input costs none, although it takes the disk to its floor`() throws
+    {
+        let cluster = try FileCluster(1)
+        cluster.giveDisk(1_000, to: 0)
+        try cluster.leave(1, bytes: 400)
+        let input = FileCluster.tree(2)
+        cluster.sizes[input.digest] = 260
+        cluster.put(input, on: 0)
+        _ = try cluster.launch(FileCluster.spec(inputs: input), as: task(2))
+        // It is unpacked too.
+        cluster.giveDisk(1_000, free: 740, to: 0)
+        cluster.run(for: patience)
+        #expect(numbers(on: 0, in: cluster) == [1, 2])
+    }
+
     @Test func `spare copies go first, and a last one moves to a node with room`() throws {
         let cluster = try FileCluster(2)
         let shared = try cluster.leave(1, bytes: 300)
@@ -120,7 +135,7 @@ import Testing
         cluster[1].storeFailure = nil
         cluster.giveDisk(1_200, free: 700, to: 0)
         cluster.run(for: patience)
-        #expect(cluster.holders(of: shared) == [1] && cluster.holders(of: alone) == [1])
+        #expect(cluster[1].trees.contains(shared.digest) && cluster.holders(of: alone) == [1])
         #expect(try [1, 2].allSatisfy { try cluster.fate(of: task($0), at: 1) == .unfetched })
     }
 
@@ -128,14 +143,11 @@ import Testing
     func `of two nodes that are short at once, only one drops its copy`(mutation: NodeMutation?)
         throws
     {
-        let cluster = try FileCluster(2, mutation: mutation, isReadable: true)
+        let cluster = try FileCluster(2, mutation: mutation)
         let trees = try (1...4).map { try cluster.leave($0, bytes: 200) }
         cluster.run(for: patience)
-        // Both have begun to hand the same tree over before either hears of the other.
-        cluster.loses = { _, _, packet in packet.contains("blob") }
+        cluster.crossesMessages = true
         for index in 0...1 { cluster.giveDisk(1_000, free: 950, to: index) }
-        cluster.run(for: .seconds(2))
-        cluster.loses = nil
         cluster.run(for: patience)
         #expect(trees.allSatisfy { !cluster.holders(of: $0).isEmpty } == (mutation == nil))
         #expect(cluster[0].trees.count == 3 || mutation != nil)

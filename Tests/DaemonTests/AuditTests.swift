@@ -87,7 +87,7 @@ import Testing
             #expect(
                 unlogged == [
                     "blobs.missing", "blobs.put", "trees", "trees.copies", "calls.input",
-                    "calls.resize",
+                    "calls.resize", "tasks.fetched",
                 ])
         }
     }

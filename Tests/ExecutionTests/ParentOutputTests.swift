@@ -54,10 +54,9 @@ import Testing
         let fetches = try cluster.node(1) { $0.content.trees.fetches.count }
         #expect(fetches == CreationWaits.requestsMax && cluster.createdSpec(of: child) == nil)
         cluster[1].stallsFetches = false
-        for case .fetch(let root, _) in cluster[1].blobCommands {
-            guard case .tree(let digest) = root else { continue }
+        for case .fetchResult(let digest, _) in cluster[1].blobCommands {
             cluster.put(FileTree(digest: digest, sizeBytes: 1, entryCount: 1), on: 1)
-            cluster.tell(1, .blobs(.fetched(root, .complete)))
+            cluster.tell(1, .blobs(.fetched(.tree(digest), .complete)))
         }
         let parts = zip(trees, 1...).map { OutputPart(tree: $0.digest, firstIndex: $1) }
         let imported = ImportedFiles(parent: parent, parts: parts, path: "out")
@@ -130,6 +129,7 @@ import Testing
         cluster.submit(2, upload(on: 9))
         try cluster.finish(isArray ? chunk(0) : parent, AttemptOutputs(files: files, log: log))
         cluster.run(for: .seconds(5))
+        cluster.fetch(files, of: parent)
         try cluster.start(0)
         cluster.run(for: FileCluster.timing.unnamedGrace * 2)
         #expect(cluster[0].trees.count == 2 && !hasRow(0, at: 0, in: cluster))

@@ -51,6 +51,7 @@ import Testing
     }
 
     private func fillStore(in cluster: FileCluster) {
+        cluster.discard(FileCluster.task(1), retry)
         cluster.run(for: FileCluster.timing.unnamedGrace * 2)
         cluster.tell(0, .blobs(.usage(usedBytes: 10_000, budgetBytes: 100)))
         cluster.run(for: .seconds(5))

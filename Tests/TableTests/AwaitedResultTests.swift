@@ -88,18 +88,19 @@ import Testing
         throws
     {
         var random = SeededGenerator(seed: 1)
+        func number(below limit: Int) -> Int { Int(random.next() % UInt64(limit)) }
         func draw() -> ResultMarks {
             let place: ResultMarks.Place =
-                switch random.index(below: 3) {
+                switch number(below: 3) {
                 case 0: .all
-                case 1: .init(FileCluster.tree(UInt8(random.index(below: 40))).digest)
+                case 1: .init(FileCluster.tree(UInt8(number(below: 40))).digest)
                 default:
-                    .init(position: random.index(below: 256), isCheckpoint: random.next() % 2 == 0)
+                    .init(position: number(below: 256), isCheckpoint: random.next() % 2 == 0)
                 }
-            let time = WallTime(milliseconds: Int64(random.index(below: 3)))
-            let fate = ResultFate.allCases[1 + random.index(below: 4)]
+            let time = WallTime(milliseconds: Int64(number(below: 3)))
+            let fate = ResultFate.allCases[1 + number(below: 4)]
             let removal = ResultRemoval(
-                time: time, node: ImageBench.id(random.index(below: 3)), cause: .fullDisk)
+                time: time, node: ImageBench.id(number(below: 3)), cause: .fullDisk)
             return ResultMarks(
                 fate, of: [place], at: time, removal: fate == .removed ? removal : nil)
         }

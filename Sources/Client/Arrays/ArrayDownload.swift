@@ -24,6 +24,8 @@ final class ArrayDownload: @unchecked Sendable {
     var omissions: [Int: PathOmission] = [:]
     /// Whether the files are final, and no snapshots.
     var hasEnded = true
+    /// Whether the user watches the run, so that what a local run would not share counts as fetched.
+    var isAttached = false
     /// The patterns by which the nodes have chosen the files, if `request` lacks them.
     var patterns: [String]?
     var comparison: LocalComparison?
@@ -38,6 +40,7 @@ final class ArrayDownload: @unchecked Sendable {
     private let unchangedSince: Int64?
     private var retried = PathTally()
     private var fetched: FetchedResults
+    private var hasLeftOut = false
     /// The chunks of an array mostly have the same ones.
     private var latestMarks: (tree: TreeView?, marks: OutputMarks) = (nil, OutputMarks())
     /// Held while files are written.
@@ -107,6 +110,7 @@ final class ArrayDownload: @unchecked Sendable {
     func finish() async {
         await fetched.report()
         writing.withLock { _ in local.report() }
+        if hasLeftOut, hasEnded { Output.error(LocalMerge.leftOutMessage(for: fetched.task)) }
         if let files = retried.text {
             Output.error(
                 "client: took the retry's version, and not its failed chunk's, of \(files)")
@@ -178,7 +182,13 @@ final class ArrayDownload: @unchecked Sendable {
         let selection = try FileSelection(
             request, in: manifest, from: source, omitting: omissions[chunk.number] ?? .init())
         if selection.omitsGit { local.noteOmittedGit() }
-        guard selection.entryCount > 0 else { return selection.isWhole }
+        let untouchedCount = local.untouchedCount
+        var isAtHome: Bool {
+            let isCopied = !selection.omitsGit && local.untouchedCount == untouchedCount
+            if selection.isWhole, !isCopied, !isAttached { hasLeftOut = true }
+            return selection.isWhole && (isCopied || isAttached)
+        }
+        guard selection.entryCount > 0 else { return isAtHome }
         var options = local.options(for: selection, into: destination, hasEnded: hasEnded)
         options.group = options.author
         options.author += " \(chunk.indices)"
@@ -193,7 +203,7 @@ final class ArrayDownload: @unchecked Sendable {
         options.conflict = { self.report($0, chunk) }
         chunkCount += 1
         try TreeUnpacker.merge(tree, from: source, into: destination, options: options)
-        return selection.isWhole
+        return isAtHome
     }
 
     /// The cache, if the chunk may replace a local file: each use reads and writes all of it.

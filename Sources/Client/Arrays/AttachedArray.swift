@@ -41,6 +41,7 @@ final class AttachedArray {
                 .all(patterns: files.patterns), of: array.id, into: files.folder, files.api,
                 cache: files.cache) : nil
         download?.comparison = files.comparison
+        download?.isAttached = true
     }
 
     /// Follows the array to its end.

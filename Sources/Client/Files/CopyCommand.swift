@@ -142,14 +142,22 @@ struct CopyCommand: AsyncParsableCommand {
                 Output.error(LocalMerge.gitMessage(for: name))
             }
             // Outputs that are only bytecode leave nothing to wait for.
-            guard selection.entryCount > 0 else { return (selection.isWhole, true) }
+            guard selection.entryCount > 0 else {
+                return (selection.isWhole && !selection.omitsGit, true)
+            }
             if let notice = found.notice { Output.error(notice) }
             guard destination != "-" else {
                 try CopyCommand.show(selection, of: manifest, from: source)
                 return (false, false)
             }
-            try download.merge(selection, from: source, into: destination)
+            let isCopied = try download.merge(selection, from: source, into: destination)
             try comparison?.finish()
+            guard isCopied, !selection.omitsGit else {
+                if selection.isWhole, task.results?.isAwaited == true {
+                    Output.error(LocalMerge.leftOutMessage(for: task.id))
+                }
+                return (false, false)
+            }
             return (selection.isWhole, false)
         }
         // With --attempt, a checkpoint folder is left out.

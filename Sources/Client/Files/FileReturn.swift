@@ -111,7 +111,7 @@ struct FileReturn: Sendable {
     private func download(_ ranks: RankFiles, of task: TaskView) async throws {
         let download = ArrayDownload(
             .all(patterns: patterns), of: task.id, into: folder, api, cache: cache)
-        download.comparison = comparison
+        (download.comparison, download.isAttached) = (comparison, true)
         var ranks = ranks
         try await ranks.takeMergedFolders(of: task, api)
         if catchesSignals { download.interruption.begin() }

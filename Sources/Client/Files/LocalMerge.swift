@@ -21,6 +21,8 @@ final class LocalMerge {
     }
 
     var conflicts = ConflictLines()
+    /// How often a local folder has stayed as it was, so that the task's files in it were not copied.
+    private(set) var untouchedCount = 0
 
     private let task: String
     private let author: String
@@ -116,6 +118,12 @@ final class LocalMerge {
         "client: skipped the task's .git; to copy it, run: client cp \(task):.git FOLDER"
     }
 
+    /// Says that a copy of everything has left some files in the cluster.
+    static func leftOutMessage(for task: String) -> String {
+        "client: some files were not copied, so the results still count as unfetched; to get them, "
+            + "copy to a new folder; once you have what you need, run: client discard \(task)"
+    }
+
     /// A local path without a leading `./`.
     static func shown(_ path: String) -> String {
         path.utf8.starts(with: "./".utf8) ? String(path.unicodeScalars.dropFirst(2)) : path
@@ -144,6 +152,7 @@ final class LocalMerge {
         case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
         case .backdated: isBackdated = true
         case .untouched(let local, let kind, let path):
+            untouchedCount += 1
             guard untouched.count <= Self.untouchedCountMax, let kind = Self.words(for: kind)
             else { return }
             untouched[path] =

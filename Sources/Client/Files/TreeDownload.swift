@@ -37,8 +37,11 @@ struct TreeDownload: Sendable {
     }
 
     /// Writes the selected entries, and reports the local files that were kept; blocks.
+    ///
+    /// - Returns: Whether no local folder has kept some of them out.
+    @discardableResult
     func merge(_ selection: FileSelection, from source: BlobDownloader, into destination: String)
-        throws
+        throws -> Bool
     {
         let local = desk?.local ?? LocalMerge(of: task.id, records: records())
         var options = local.options(for: selection, into: destination, hasEnded: task.isTerminal)
@@ -61,6 +64,7 @@ struct TreeDownload: Sendable {
         options.isCanceled = { interruption.signal != nil }
         options.conflict = { if desk?.isNews($0) != false { local.conflicts.add($0) } }
         try TreeUnpacker.merge(tree, from: source, into: destination, options: options)
+        return local.untouchedCount == 0
     }
 
     /// The Unix time at which a task's ID was drawn; `nil` for an ID that holds none.

@@ -9,7 +9,8 @@ struct DiscardCommand: AsyncParsableCommand {
         discussion: """
             The results then count as fetched: nodes remove them when they need room, and the \
             task is kept only as long as one without results. Until then 'client cp' still works. \
-            --name, --label, --mine and --submitter select the tasks with unfetched results.
+            --name, --label and --mine select your tasks with unfetched results, and --submitter \
+            those of another.
 
             Examples:
               client discard thesis
@@ -22,9 +23,11 @@ struct DiscardCommand: AsyncParsableCommand {
     func run() async throws {
         let connection = try await reporting { try Connection(common.node) }
         var tasks = targets.ids
-        if targets.selector.isGiven {
+        var selector = targets.selector
+        if selector.isGiven {
+            if !selector.owner.isGiven { selector.owner.mine = true }
             _ = try await reporting {
-                try await targets.selector.forEachTask(in: [], isUnfetched: true, connection) {
+                try await selector.forEachTask(in: [], isUnfetched: true, connection) {
                     tasks.append($0.id)
                 }
             }
@@ -45,6 +48,13 @@ struct DiscardCommand: AsyncParsableCommand {
     /// Returns the task's ID.
     private func discard(_ name: String, _ connection: Connection) async throws -> String {
         let task = try await connection.findTask(name)
+        if name == task.name, let owner = task.submitter,
+            try await connection.access().name != owner
+        {
+            throw ClientFailure(
+                "the newest task named \(name) belongs to \(owner); for yours, use --name; for that "
+                    + "one, give its ID, \(task.id)")
+        }
         do {
             _ = try await connection.ask(.POST, "\(APIPaths.task(task.id))/discard")
         } catch let error as ServerError where error.status == 404 && task.keptUntil == nil {
@@ -52,6 +62,9 @@ struct DiscardCommand: AsyncParsableCommand {
         }
         if !task.isTerminal {
             Output.error("client: task \(task.id) has not ended; what it leaves is given up")
+        } else if task.results?.isAwaited != true, task.array?.retryOf == nil {
+            Output.error(
+                "client: task \(task.id) had no unfetched results; see: client list --unfetched")
         }
         return task.id
     }

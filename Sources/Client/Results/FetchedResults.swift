@@ -7,7 +7,7 @@ import NIOHTTP1
 ///
 /// A report that fails only keeps them longer, so it is not repeated, and nobody is told.
 struct FetchedResults: Sendable {
-    private let task: String
+    let task: String
     private let connection: Connection
     private var trees: [BlobDigest] = []
     private var chunks: [Int] = []

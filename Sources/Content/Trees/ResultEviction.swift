@@ -5,8 +5,8 @@ import Table
 /// Makes room among unfetched results, when nothing else can (decision 106).
 ///
 /// A copy goes once a peer has promised to keep the tree: first those that a peer has already, then
-/// those that a peer has room for. A last copy goes only after the shortage has lasted, largest first,
-/// and after its task's record says so on this node's disk.
+/// those that a peer has room for. Last copies go only after the shortage has lasted: those of a schedule's
+/// older runs, then the largest, each after its task's record says so on this node's disk.
 struct ResultEviction: Sendable {
     /// Last copies whose tasks are being told.
     private struct Removal: Sendable {
@@ -57,13 +57,17 @@ struct ResultEviction: Sendable {
         guard handing.isEmpty else { return ([], []) }
         let offers = offer(movable, covering: shortage, repair)
         guard offers.isEmpty, now - since >= timing.shortageWait else { return ([], offers) }
+        let runs = ScheduleResults.bound(trees, toBytes: .max, shortage: shortage, table)
+        guard runs.isEmpty else { return ([], runs) }
         let last = movable.prefix(ResultEviction.batchMax).taking(shortage, size: \.diskBytes)
         guard !last.isEmpty else { return ([], []) }
         removal = Removal(trees: last.map(\.digest))
         guard !mutation.isOn(.removesResultsSilently) else { return ([], []) }
         let cause: ResultRemoval.Cause = ofDisk >= ofBudget ? .fullDisk : .filesMax
         let markings = index.markings(ofRemoving: Set(last.map(\.digest)), because: cause)
-        return ([], markings.flatMap { [.markResults($0), ResultEviction.notice(of: $0)] })
+        return (
+            [], markings.flatMap { [.markResults($0), ResultEviction.notice(of: $0, last, table)] }
+        )
     }
 
     /// There is no shortage.
@@ -121,13 +125,17 @@ struct ResultEviction: Sendable {
         return movable.map(\.digest).filter(trees.contains)
     }
 
-    private static func notice(of marking: ResultMarking) -> Action {
+    private static func notice(of marking: ResultMarking, _ trees: [StoredTree], _ table: TaskTable)
+        -> Action
+    {
+        let bytes = trees.filter { marking.trees?.contains($0.digest) == true }.map(\.diskBytes)
+        let owner = table.record(marking.task)?.spec.submitter.map { " of \($0)" } ?? ""
         let cause =
             marking.cause == .filesMax
             ? "unfetched results take more than --files-max" : "this node's disk is nearly full"
         return .warning(
             about: marking.task,
-            "removing \(counted(marking.trees?.count ?? 0, "file tree")) that nobody has fetched: "
+            "removing results\(owner) that nobody has fetched (\(bytes.reduce(0, +)) bytes): "
                 + "\(cause), and no other node has room")
     }
 }

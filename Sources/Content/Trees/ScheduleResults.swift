@@ -14,8 +14,11 @@ enum ScheduleResults {
     private static let batchMax = 256
 
     /// Outdates the oldest runs of the largest schedules until the rest fits; each keeps its newest.
+    ///
+    /// With a shortage, at least that much goes.
     static func bound(
-        _ trees: [TreeRetention.Unfetched], toBytes limit: UInt64, _ table: TaskTable
+        _ trees: [TreeRetention.Unfetched], toBytes limit: UInt64, shortage: UInt64 = 0,
+        _ table: TaskTable
     ) -> [Action] {
         var runs: [TaskID: [TaskID: Run]] = [:]
         for tree in trees {
@@ -26,7 +29,7 @@ enum ScheduleResults {
                 tree.stored.diskBytes
         }
         var sizes = runs.mapValues { $0.values.reduce(0) { $0 + $1.bytes } }
-        var excess = sizes.values.reduce(0, +).less(limit)
+        var excess = max(sizes.values.reduce(0, +).less(limit), shortage)
         var older = runs.mapValues {
             $0.values.sorted { ($0.ended, $0.id) < ($1.ended, $1.id) }.dropLast()
         }
@@ -41,8 +44,11 @@ enum ScheduleResults {
                 .markResults(ResultMarking(.outdated, of: run.id)),
                 .warning(
                     about: run.id,
-                    "its results are no longer kept, although nobody has fetched them: the runs "
-                        + "of schedules take more than half of this node's --files-max"),
+                    "its results are no longer kept, although nobody has fetched them: "
+                        + (shortage > 0
+                            ? "this node is short of room, and its schedule has newer runs"
+                            : "the runs of schedules take more than half of this node's --files-max")
+                ),
             ]
         }
         return actions

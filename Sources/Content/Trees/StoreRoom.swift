@@ -30,6 +30,8 @@ package struct StoreRoom: Sendable {
     struct Passing {
         /// Those that may be evicted once their grace period is over.
         var evictableBytes: UInt64 = 0
+        /// Those that open tasks need.
+        var pinnedBytes: UInt64 = 0
         /// Unfetched results so new that their owner may be fetching them.
         var newBytes: UInt64 = 0
     }
@@ -109,10 +111,10 @@ package struct StoreRoom: Sendable {
     /// How much has to go of the unfetched results, so that tasks have room; none goes in vain.
     func diskShortage(_ passing: Passing) -> UInt64 {
         guard let disk, unfetchedBytes >= disk.significantBytes else { return 0 }
-        // Above the floor, what running tasks have pinned is room that they are using.
-        let coming =
-            isBelowFloor ? passing.evictableBytes : usedBytes - unfetchedBytes + passing.newBytes
-        let free = disk.freeBytes + coming
+        var free = disk.freeBytes + passing.evictableBytes
+        // While any task can run, inputs are room that tasks are using: here, and once more unpacked.
+        if disk.freeBytes >= disk.leastBytes { free += 2 * passing.pinnedBytes }
+        if !isBelowFloor { free += passing.newBytes }
         let floor = [disk.floorBytes, disk.leastBytes].first { free + unfetchedBytes > $0 }
         guard let floor else { return 0 }
         // What goes both frees room, and lowers the need for it.

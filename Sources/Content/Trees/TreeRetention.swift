@@ -68,7 +68,10 @@ package struct TreeRetention: Sendable {
         var (found, passing): ([Unfetched], _) = ([], StoreRoom.Passing())
         for (tree, entry) in trees {
             let (use, bytes) = (index[tree], entry.stored.diskBytes)
-            guard use?.isPinned != true else { continue }
+            guard use?.isPinned != true else {
+                if use?.isUnfetched != true { passing.pinnedBytes += bytes }
+                continue
+            }
             guard let use, use.isUnfetched else {
                 passing.evictableBytes += bytes
                 continue

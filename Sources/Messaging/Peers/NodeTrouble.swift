@@ -88,14 +88,15 @@ extension NodeTrouble {
         case .containersStuck: "look for a mount or a container runtime that hangs on \(node)"
         case .memoryLow: "free memory on \(node)"
         case .blobStoreFull:
-            "restart \(node) with a larger --files-max, or cancel queued tasks with large inputs"
+            "restart \(node) with a larger --files-max, cancel queued tasks with large inputs, or "
+                + "fetch what 'client list --unfetched --all' shows"
         case .voteLost:
             "to make \(node) a voter again, run 'daemon leave' there, which hands its tasks and "
                 + "files to other nodes, and join with a new --data-dir; keep the old directory "
                 + "until the cluster is healthy"
         case .resultsAtRisk:
             "fetch or discard what 'client list --unfetched --all' shows, or give \(node) more "
-                + "disk space or a larger --files-max"
+                + "disk space, and a larger --files-max if it has one"
         case .leaving: nil
         case .duplicateKey:
             "find its address in the daemon's log on \(node), and have that machine join with a "

@@ -112,6 +112,17 @@ final class BlobSpace: @unchecked Sendable {
         return presentShortage(for: diskBytes)
     }
 
+    /// Waits a while for the disk to take this much, if the store has trees that could make room; blocks.
+    func awaitRoom(for diskBytes: UInt64) {
+        let end = ContinuousClock.now + limits.roomWait
+        while let disk, blobs.usage.durableBytes >= disk.significantBytes,
+            ContinuousClock.now < end,
+            presentShortage(for: diskBytes) != nil
+        {
+            usleep(100_000)
+        }
+    }
+
     private func presentShortage(for diskBytes: UInt64) -> BlobError? {
         guard let disk = DiskSpace(of: directory),
             disk.sizeBytes < limits.reserveBytes + diskBytes

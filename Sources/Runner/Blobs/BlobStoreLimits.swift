@@ -14,6 +14,8 @@ struct BlobStoreLimits: Sendable {
     ///
     /// It is more than a node needs to accept tasks, so that an upload cannot stop those.
     var reserveBytes = DiskSpace.sizeBytesMin + (8 << 20)
+    /// How long a blob of outputs waits for the core to drop other trees when the disk is full.
+    var roomWait: Duration = .seconds(15)
     /// How many times its budget the store may hold before it refuses transfers.
     ///
     /// A full store must take a tree as large as its budget: the core drops others only afterwards.

@@ -64,6 +64,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         } catch {
             guard purpose == .outputs, error.code == .noSpace else { throw error }
             store.space.relieve()
+            store.space.awaitRoom(for: BlobDirectory.diskBytes(for: UInt64(bytes.count)))
             try write(bytes, as: digest)
         }
     }
@@ -88,7 +89,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         } else if purpose == .result || totalBytes > TreeWriter.smallSizeBytesMax,
             let error = store.space.diskShortage(for: diskBytes)
         {
-            lock.withLock { isRefused = true }
+            lock.withLock { isRefused = purpose == .result }
             throw error
         }
         return try IncomingBlob(digest, in: store, verifies: purpose != .outputs)

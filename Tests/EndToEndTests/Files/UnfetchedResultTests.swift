@@ -37,11 +37,11 @@ struct UnfetchedResultTests {
                     await stored '== 0'
 
                     client run --name attached --download x touch x
-                    client run --name sweep --array 1-3 --download 'y*' touch y{}
+                    client run --name sweep --array 1-3 --download 'y*' sh -c 'touch y$0' {}
                     client run --name pair --nodes 2 --download 'z*' sh -c 'touch z$MAGPIE_RANK'
                     for task in attached sweep pair; do await fate $task fetched; done
 
-                    detach later --array 1-3 --chunk 1 --download 'l*' sh -c 'echo {} >l{}'
+                    detach later --array 1-3 --chunk 1 --download 'l*' sh -c 'echo $0 >l$0' {}
                     detach failed --checkpoint state --download none sh -c 'echo 1 >state/step; exit 3'
                     detach unwanted --download u touch u
                     await waiting later failed unwanted
@@ -49,7 +49,15 @@ struct UnfetchedResultTests {
                     client status later | grep '^Outputs: .*, 4 *B not fetched; kept until'
                     client cp later: .
                     client cp failed:state .
-                    client discard unwanted
+                    mkdir target
+                    echo 'Signature: 8a477f597d28d172789f06886806bc55' >target/CACHEDIR.TAG
+                    echo target >.gitignore
+                    detach built --here sh -c 'mkdir target; echo app >target/app'
+                    await fate built unfetched
+                    exits 0 client cp built: .
+                    said 'still count as unfetched'
+                    waiting unwanted built
+                    client discard unwanted built
                     fate unwanted discarded
                     waiting
                     """#)
@@ -81,12 +89,12 @@ struct UnfetchedResultTests {
                     said 'they were fetched'
                     if gone large || gone medium; then exit 1; fi
 
-                    free() { df --output=avail -BM "$DATA" | tail -1 | tr -dc 0-9; }
-                    await gone run5
                     warned() { client health | grep 'will remove results'; }
-                    fallocate -l $(( $(free) - 100 ))M "$DATA/foreign"
-                    await warned
+                    # Leaves 100 MiB once the fetched results have gone.
+                    room=$(client nodes -o json | jq '.[0].store | .free_bytes + .used_bytes - .unfetched_bytes')
+                    fallocate -l $(( room - (100 << 20) )) "$DATA/foreign"
                     await gone large
+                    await warned
                     client status large | grep '^Outputs: *removed: node node1 .* disk was nearly full'
                     exits 1 client cp large: .
                     said 'disk was nearly full'

@@ -54,6 +54,8 @@ final class FileCluster {
     private(set) var replies: [RequestID: NodeReply] = [:]
     /// Decides by its sender, receiver and description whether a packet is lost; needs `isReadable`.
     var loses: ((_ sender: Int, _ receiver: Int, _ packet: String) -> Bool)?
+    /// Whether all nodes with the same deadline act before any hears of the others.
+    var crossesMessages = false
     /// The trees that take other than `treeBytes`.
     var sizes: [BlobDigest: UInt64] = [:]
     private let isReadable: Bool
@@ -228,8 +230,10 @@ final class FileCluster {
             guard let due = deadlines.compactMap({ $0 }).min(), due <= end else { return now = end }
             now = max(now, due)
             for index in machines.indices where deadlines[index] == due {
-                tell(index, .deadlineReached)
+                events.append((index, .deadlineReached))
+                if !crossesMessages { settle() }
             }
+            settle()
         }
     }
 

@@ -108,7 +108,7 @@ struct TableBench {
             case .submitFailed(let task, _): submitFailures.append(task)
             case .cloneSuspected: cloneSuspicions += 1
             case .peerStalled(let peer): stalls[index, default: []].append(peer)
-            case .changed, .storedLocally, .refusedLocally, .collected: break
+            case .changed, .storedLocally, .refusedLocally, .collected, .resultsLapsed: break
             }
         }
     }
