@@ -23,7 +23,7 @@ enum ScheduleResults {
         var runs: [TaskID: [TaskID: Run]] = [:]
         for tree in trees {
             guard let run = tree.use.owner.flatMap(table.record), let ended = run.closed,
-                let schedule = run.spec.owningSchedule
+                let schedule = run.spec.owningSchedule, table.awaitedTasks.contains(run.id)
             else { continue }
             runs[schedule, default: [:]][run.id, default: Run(id: run.id, ended: ended)].bytes +=
                 tree.stored.diskBytes
