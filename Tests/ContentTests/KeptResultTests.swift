@@ -168,6 +168,49 @@ import Testing
         #expect(try numbers(on: 0, in: cluster).isEmpty && cluster.fate(of: task(1)) == .fetched)
     }
 
+    @Test func `a schedule that nobody fetches from keeps its newest results, and costs no others`()
+        throws
+    {
+        let cluster = try FileCluster(1)
+        cluster.giveDisk(4_000, to: 0)
+        try cluster.leave(99, bytes: 300)
+        var spec = FileCluster.scheduled()
+        spec.files = TaskFiles(inputs: nil)
+        cluster.add(spec)
+        for minute in 1...40 as ClosedRange<UInt8> {
+            cluster.jump(to: Int64(minute) + 1)
+            try cluster.finish(
+                FileCluster.run(Int64(minute) + 1), AttemptOutputs(files: FileCluster.tree(minute)))
+        }
+        cluster.run(for: patience)
+        let kept = numbers(on: 0, in: cluster)
+        #expect(kept.count <= 15 && kept.suffix(6) == [36, 37, 38, 39, 40, 99], "\(kept)")
+        #expect(try cluster.fate(of: FileCluster.run(36)) == .outdated)
+        #expect(try cluster.fate(of: FileCluster.run(37)) == .unfetched)
+        #expect(cluster[0].warnings.count { $0.contains("no longer kept") } == 35)
+    }
+
+    @Test func `an array is fetched chunk by chunk, also where a failed chunk keeps its row`()
+        throws
+    {
+        let cluster = try FileCluster(1)
+        cluster.giveDisk(100_000, to: 0)
+        cluster[0].space?.budgetBytes = 10
+        cluster.submit(1, FileCluster.array(3, on: 0))
+        let trees = (0...2).map(FileCluster.tree)
+        for (number, tree) in trees.enumerated() {
+            let chunk = PartNames(array: task(1)).id(ofChunk: number)
+            try cluster.finish(chunk, code: number == 2 ? 1 : 0, AttemptOutputs(files: tree))
+        }
+        cluster.fetch(trees[0], trees[2], of: task(1))
+        cluster.run(for: patience)
+        #expect(try numbers(on: 0, in: cluster) == [1] && cluster.fate(of: task(1)) == .unfetched)
+        try cluster.start(0)
+        #expect(try cluster.node(0) { $0.table.awaitedTasks } == [task(1)])
+        cluster.fetch(trees[1], of: task(1))
+        #expect(try cluster.node(0) { $0.table.awaitedTasks }.isEmpty)
+    }
+
     @Test func `a node does not leave with the only copy of one`() throws {
         let cluster = try FileCluster(2)
         cluster[1].storeFailure = "no space left"

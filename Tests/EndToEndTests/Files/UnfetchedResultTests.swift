@@ -18,7 +18,10 @@ struct UnfetchedResultTests {
     }
 
     @Test func `a result counts as fetched once all of it is at home`() async throws {
-        try await TestCluster.run(of: 2, options: ["--allow-host-network"]) { cluster in
+        let api = LoopbackAddresses.draw(1)[0]
+        try await TestCluster.run(
+            of: 2, options: ["--allow-host-network"], ownOptions: [0: ["--api", api]]
+        ) { cluster in
             try await shell(cluster).run(
                 Self.helpers + #"""
                     detach thesis --here sh -c 'mkdir out; echo 1 >out/a; echo 2 >b'
@@ -31,6 +34,12 @@ struct UnfetchedResultTests {
                     await stored '> 0'
                     client cp thesis:out part/
                     client cp thesis:b -
+                    (umask 077; daemon api-token --role admin --name colleague \
+                        --data-dir '\#(cluster.nodes[0].dataDirectory.path)' >"$OWN/token" 2>"$OWN/made")
+                    client login \#(api) --token-file "$OWN/token" \
+                        --fingerprint "$(grep . "$OWN/made" | tail -n1 | awk '{print $NF}')"
+                    client cp --node \#(api) thesis: ../colleague
+                    exits 1 client discard --node \#(api) thesis
                     waiting thesis
                     client cp thesis: ../whole
                     fate thesis fetched
