@@ -84,7 +84,7 @@ import Testing
         let options = [
             "--nodes", "4", "--tasks", "25", "--faults", "crash,drift", "--span", "20",
             "--long-tasks", "0.25", "--profile", "lan", "--signatures", "ed25519", "--mutation",
-            "repeatsToken", "--unguarded", "--untimed", "--unpaused", "--ranks",
+            "repeatsToken", "--unguarded", "--untimed", "--unpaused", "--ranks", "--small-disks",
         ]
         let help = try await simulate(["run", "--help"]).output
         let isOfWord = { (letter: Character) in letter.isLetter || letter == "-" }
