@@ -32,7 +32,7 @@ struct StatusCommand: AsyncParsableCommand {
     func run() async throws {
         try await reporting {
             let connection = try Connection(common.node)
-            let task = try await connection.findTask(id)
+            let task = try await connection.findTask(id, orScript: true)
             switch list.output {
             case .json: Output.line(try json(task))
             case .name: Output.line(task.id)

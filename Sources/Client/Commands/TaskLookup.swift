@@ -7,8 +7,9 @@ extension Connection {
     /// The task that a person means by an ID, a part of one, or a name.
     ///
     /// An ID wins over a name. Of several tasks with the name it is the newest, and a note on standard
-    /// error says so. For the role `user`, its own tasks come before those of others.
-    func findTask(_ idOrName: String) async throws -> TaskView {
+    /// error says so. For the role `user`, its own tasks come before those of others. With
+    /// `orScript`, the word may also be the script of an unfinished task.
+    func findTask(_ idOrName: String, orScript: Bool = false) async throws -> TaskView {
         var failure = Connection.noTask(idOrName)
         if idOrName.isEmpty || (try? Connection.task(idOrName)) != nil {
             do {
@@ -19,7 +20,16 @@ extension Connection {
             }
         }
         guard let named = try await newestTask(named: idOrName) else {
-            throw await suggestion(for: idOrName) ?? failure
+            guard let (id, script) = await task(running: idOrName) else { throw failure }
+            guard orScript else {
+                throw ServerError(
+                    status: 404, code: "not_found",
+                    message: "there is no task with the name or ID \(idOrName); task \(id) runs "
+                        + "\(script); to name a task, use: client run --name \(idOrName)")
+            }
+            Output.error(
+                "client: no task is named \(idOrName); showing \(id), which runs \(script)")
+            return try await ask(.GET, try Connection.task(id), as: TaskView.self)
         }
         named.announce()
         return try await ask(.GET, try Connection.task(named.id), as: TaskView.self)
@@ -101,7 +111,7 @@ extension Connection {
     }
 
     /// People call a task after its script, as `train` for `python train.py`.
-    private func suggestion(for word: String) async -> ServerError? {
+    private func task(running word: String) async -> (id: String, script: String)? {
         guard (try? Connection.task(word)) == nil else { return nil }
         let open = try? await tasks(
             in: TaskState.open, TaskFilter(), window: TaskWindow(limit: Self.suggestionScanMax)
@@ -111,11 +121,7 @@ extension Connection {
             }
             return script.map { (id: task.id, script: $0) }
         }
-        guard let match = open?.items.compactMap({ $0 }).last else { return nil }
-        return ServerError(
-            status: 404, code: "not_found",
-            message: "there is no task with the name or ID \(word); task \(match.id) runs "
-                + "\(RunLine.quoted(match.script)); to name a task, use: client run --name \(word)")
+        return open?.items.compactMap { $0 }.last.map { ($0.id, RunLine.quoted($0.script)) }
     }
 
     private static func noTask(_ idOrName: String) -> ServerError {

@@ -120,8 +120,9 @@ final class LocalMerge {
 
     /// Says that a copy of everything has left some files in the cluster.
     static func leftOutMessage(for task: String) -> String {
-        "client: some files were not copied, so the results still count as unfetched; to get them, "
-            + "copy to a new folder; once you have what you need, run: client discard \(task)"
+        "client: skipped a build folder, an environment or .git, so the results still count as "
+            + "unfetched; name it in 'client cp' to get it; when you have what you need, run: "
+            + "client discard \(task)"
     }
 
     /// A local path without a leading `./`.

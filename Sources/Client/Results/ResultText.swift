@@ -5,8 +5,7 @@ import Model
 enum ResultText {
     /// What bounds the results of a schedule's runs.
     static let scheduleBound =
-        "kept for 'client cp' for the newest 100 runs at most, and for fewer once schedules take "
-        + "half of a node's --files-max"
+        "kept for the newest 100 runs, or fewer if they are large; get them with 'client cp'"
 
     private static let months = [
         "January", "February", "March", "April", "May", "June", "July", "August", "September",

@@ -129,7 +129,7 @@ struct ScheduleAddCommand: AsyncParsableCommand {
                 + "; first run: \(ScheduleText.time(reply.schedule.nextRun, now: .now) ?? "unknown")"
         )
         if reply.schedule.spec?.files != nil {
-            Output.error("client: the files that runs write are \(ResultText.scheduleBound)")
+            Output.error("client: output files are \(ResultText.scheduleBound)")
         }
         Output.line(reply.schedule.id)
     }

@@ -103,7 +103,7 @@ struct TaskHistory: Sendable {
         timers.insert(record.id, due: entry.nextCheck(after: now))
     }
 
-    /// Notes whether an ended task's results are awaited; returns whether its retention begins anew.
+    /// Notes whether an ended task's results are awaited; returns whether its retention restarts.
     @discardableResult
     mutating func set(_ record: TaskRecord, isAwaited: Bool, at now: Instant) -> Bool {
         guard let closed = record.closed, isAwaited != awaited.contains(record.id) else {
@@ -221,7 +221,7 @@ struct TaskHistory: Sendable {
 
     /// The oldest tasks with awaited results that are in the last tenth of their time.
     ///
-    /// Whoever has given a task a retention of its own knows its end.
+    /// Tasks with their own retention are left out: their submitter chose the time.
     func expiring(atMost count: Int, at now: Instant) -> [TaskID] {
         var found: [TaskID] = []
         self[.awaited].forEach(from: .lowest, to: nil) { rank, entry in

@@ -60,6 +60,15 @@ struct FileScenario: Sendable {
             exits 1 grep -aP '\x00|\\u0000|\\x00|[0-9a-f]{64}:' status.json
             """#),
         FileScenario(
+            "status finds an unfinished task by its script, and cancel does not",
+            #"""
+            echo 'exec sleep 600' >marathon.sh
+            id=$(client run -d --here sh marathon.sh)
+            [ "$(client status marathon -o name)" = "$id" ]
+            exits 1 client cancel marathon
+            client cancel $id
+            """#),
+        FileScenario(
             "ignore files and the working directory are honoured",
             #"""
             mkdir sub
