@@ -74,17 +74,17 @@ note_failed_tests() {
     return "$status"
 }
 
-# failed_tests LOG: prints the first issue of each failed test, or else the end of LOG.
+# failed_tests LOG: prints the first issue of each failed test with its comments, or else the end of LOG.
 #
 # It knows the lines of Swift Testing, of a crash, of pytest and of `check` in harness.sh.
 failed_tests() {
-    awk -v shown_max=8 '
-        is_shown && /^↳/ { print }
-        { is_shown = 0 }
+    awk -v shown_max=8 -v comment_lines_max=20 '
+        lines_left && /^(↳|  )/ { print; lines_left--; next }
+        { lines_left = 0 }
         /^✘ .* recorded an issue|Fatal error|Program crashed|^(FAILED|ERROR) |^the daemons. logs are in / {
             name = $0
             sub(/ recorded an issue.*/, "", name)
-            if (!seen[name]++ && ++count <= shown_max) { print; is_shown = 1 }
+            if (!seen[name]++ && ++count <= shown_max) { print; lines_left = comment_lines_max }
         }
         END {
             if (count > shown_max) print "and " count - shown_max " more"

@@ -52,7 +52,8 @@ import Testing
         let result = try await run(
             """
             MAGPIE_PHASE_TIMES=$PWD/times
-            issues() { printf '✘ Test %s recorded an issue at %s\\n' a 1 a 2 b 3; echo '↳ why'; false; }
+            issues() { printf '✘ Test %s recorded an issue at %s\\n' a 1 a 2 b 3; why; false; }
+            why() { printf '%s\\n' '↳ logs' '↳ why' '  and more' '✔ other' '  its own'; }
             many() { seq -f 'FAILED %g' 9; false; }
             try_tests first issues
             try_tests second echo "FAILED as expected"
@@ -64,7 +65,9 @@ import Testing
             == failed tests
               ✘ Test a recorded an issue at 1
               ✘ Test b recorded an issue at 3
+              ↳ logs
               ↳ why
+                and more
               last words
               FAILED 1
             """
