@@ -164,9 +164,11 @@ let package = Package(
 
         // The surroundings of a real node.
         .target(
+            name: "OperatingSystem", dependencies: ["Model", "CShims"], swiftSettings: settings),
+        .target(
             name: "FileTrees",
             dependencies: [
-                "Model", "Secrets", "Zstd", "CShims",
+                "Model", "Secrets", "Zstd", "CShims", "OperatingSystem",
                 .product(name: "Crypto", package: "swift-crypto"),
             ], swiftSettings: settings),
         .target(
@@ -290,6 +292,7 @@ let package = Package(
         tests("AdministrationTests", ["ClusterHarness"]),
         tests("ReportsTests", ["ClusterHarness"]),
         tests("ClusterTests", ["ClusterHarness"]),
+        tests("OperatingSystemTests", ["OperatingSystem"]),
         harness("TreeFixtures", ["Model", "FileTrees"]),
         tests("FileTreesTests", ["Model", "FileTrees", "TreeFixtures"]),
         tests(

@@ -1,4 +1,4 @@
-import CShims
+import OperatingSystem
 import Foundation
 import Glibc
 
@@ -35,28 +35,19 @@ struct HandMade: Sendable {
     func monitored(_ id: String) throws {
         let bundle = try bundle(id, isCompiled: true)
         defer { try? FileManager.default.removeItem(atPath: bundle) }
-        var ends: [Int32] = [0, 0]
-        guard magpie_pipe(&ends) == 0 else { throw BenchFailure("no pipe") }
-        let launcher: pid_t
-        do {
-            defer { close(ends[1]) }
-            launcher = try HandMade.spawn(
-                entrance[0], Array(entrance.dropFirst()) + [conmon] + monitorOptions(id, bundle),
-                inherited: ends[1], environment: ["_OCI_SYNCPIPE=3"])
-        }
-        var report = [UInt8](repeating: 0, count: 4_096)
-        let count = read(ends[0], &report, report.count)
-        let text = String(decoding: report.prefix(max(count, 0)), as: UTF8.self)
-        guard HandMade.wait(for: launcher) == 0, text.contains("\"data\":"),
-            !text.contains("-1")
-        else {
-            close(ends[0])
+        var monitor = Invocation(
+            helper: entrance[0],
+            Array(entrance.dropFirst()) + [conmon] + monitorOptions(id, bundle),
+            environment: ["_OCI_SYNCPIPE=3"])
+        let report = try monitor.pipe(\.extra)
+        let launcher = try monitor.start()
+        let text = String(decoding: report.read() ?? [], as: UTF8.self)
+        guard launcher.wait().code == 0, text.contains("\"data\":"), !text.contains("-1") else {
             throw BenchFailure("conmon: \(text)")
         }
         try HandMade.run(runtime, options + ["start", id])
         // The monitor holds the pipe until it ends, its exit file written.
-        while read(ends[0], &report, report.count) > 0 {}
-        close(ends[0])
+        while report.read() != nil {}
         try HandMade.run(runtime, options + ["delete", "--force", id])
     }
 
@@ -120,33 +111,10 @@ struct HandMade: Sendable {
     }
 
     private static func run(_ path: String, _ arguments: [String]) throws {
-        let code = wait(for: try spawn(path, arguments, inherited: -1, environment: []))
+        let code = try Invocation(helper: path, arguments).start().wait().code
         guard code == 0 else {
             throw BenchFailure("\(path) \(arguments.prefix(12)): ended with \(code)")
         }
     }
 
-    private static func spawn(
-        _ path: String, _ arguments: [String], inherited: Int32, environment: [String]
-    ) throws -> pid_t {
-        let null = open("/dev/null", O_RDWR | O_CLOEXEC)
-        defer { close(null) }
-        var argv: [UnsafeMutablePointer<CChar>?] = ([path] + arguments).map { strdup($0) }
-        var envp: [UnsafeMutablePointer<CChar>?] =
-            (["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"] + environment)
-            .map { strdup($0) }
-        argv.append(nil)
-        envp.append(nil)
-        defer { for pointer in argv + envp { free(pointer) } }
-        var id: pid_t = 0
-        let status = magpie_spawn(&id, path, argv, envp, nil, null, null, null, inherited)
-        guard status == 0 else { throw BenchFailure("can't start \(path): errno \(status)") }
-        return id
-    }
-
-    private static func wait(for id: pid_t) -> Int32 {
-        var status: Int32 = 0
-        while waitpid(id, &status, 0) < 0, errno == EINTR {}
-        return status & 0x7F == 0 ? status >> 8 & 0xFF : 128 + status & 0x7F
-    }
 }

@@ -57,10 +57,11 @@ let package = Package(
             name: "NodeInspection", dependencies: ["Cluster", "ProtocolInspection"],
             path: "NodeInspection", swiftSettings: settings),
         .target(name: "Secrets", path: "Core/Secrets", swiftSettings: settings),
+        core("OperatingSystem", ["Model", "CShims"]),
         core(
             "FileTrees",
             [
-                "Model", "Secrets", "Zstd", "CShims",
+                "Model", "Secrets", "Zstd", "CShims", "OperatingSystem",
                 .product(name: "Crypto", package: "swift-crypto"),
             ]),
         core(

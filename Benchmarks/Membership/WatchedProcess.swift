@@ -1,11 +1,14 @@
+import OperatingSystem
 import CShims
 import Foundation
 import Glibc
 
 /// A program whose lines are handed over as it writes them.
 struct WatchedProcess: Sendable {
+    private let child: Child
+
     /// The process.
-    let id: pid_t
+    var id: pid_t { child.id }
 
     /// Starts a program in a network namespace; `heed` gets each line of its output and its errors, on a
     /// thread of its own.
@@ -14,54 +17,33 @@ struct WatchedProcess: Sendable {
     static func start(
         _ command: [String], in namespace: String, heed: @escaping @Sendable (String) -> Void
     ) throws -> WatchedProcess {
-        var ends: [Int32] = [-1, -1]
-        guard magpie_pipe(&ends) == 0 else { throw BenchFailure("no pipe can be made") }
-        let (reader, writer) = (ends[0], ends[1])
-        let null = open("/dev/null", O_RDWR | O_CLOEXEC)
-        defer {
-            close(writer)
-            close(null)
-        }
-        var argv: [UnsafeMutablePointer<CChar>?] = command.map { strdup($0) }
-        var envp: [UnsafeMutablePointer<CChar>?] = [strdup("PATH=/usr/sbin:/usr/bin:/sbin:/bin")]
-        argv.append(nil)
-        envp.append(nil)
-        defer { for pointer in argv + envp { free(pointer) } }
-        var id: pid_t = 0
-        let status = within(namespace) {
-            magpie_spawn(&id, command[0], argv, envp, nil, null, writer, writer, -1)
-        }
-        guard status == 0 else {
-            close(reader)
-            throw BenchFailure("can't start \(command[0]): \(String(cString: strerror(status)))")
-        }
+        var program = Invocation(
+            helper: command[0], Array(command.dropFirst()),
+            environment: ["PATH=/usr/sbin:/usr/bin:/sbin:/bin"])
+        let reader = try program.pipe(\.output)
+        program.errors = program.output
+        let child = try within(namespace) { try program.start() }
         Thread.detachNewThread { follow(reader, heed) }
-        return WatchedProcess(id: id)
+        return WatchedProcess(child: child)
     }
 
-    /// Does something in a network namespace; returns its status, or the errno of why it could not be entered.
-    private static func within(_ namespace: String, _ body: () -> Int32) -> Int32 {
-        let own = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC)
-        let other = open(namespace, O_RDONLY | O_CLOEXEC)
-        defer {
-            close(own)
-            close(other)
+    /// Starts something in a network namespace.
+    private static func within(_ namespace: String, _ body: () throws -> Child) throws -> Child {
+        let (own, other) = (try Files.open("/proc/thread-self/ns/net"), try Files.open(namespace))
+        guard magpie_enter_network(other.number) == 0 else {
+            throw Files.failure("enter", namespace)
         }
-        guard own >= 0, other >= 0, magpie_enter_network(other) == 0 else { return errno }
         // The thread is everybody's again.
-        defer { precondition(magpie_enter_network(own) == 0, "no way back from \(namespace)") }
-        return body()
+        defer {
+            precondition(magpie_enter_network(own.number) == 0, "no way back from \(namespace)")
+        }
+        return try body()
     }
 
-    private static func follow(_ reader: Int32, _ heed: (String) -> Void) {
-        defer { close(reader) }
+    private static func follow(_ reader: Descriptor, _ heed: (String) -> Void) {
         var rest: [UInt8] = []
-        var buffer = [UInt8](repeating: 0, count: 4_096)
-        while true {
-            let count = read(reader, &buffer, buffer.count)
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { return }
-            rest += buffer[..<count]
+        while let part = reader.read() {
+            rest += part
             while let end = rest.firstIndex(of: UInt8(ascii: "\n")) {
                 heed(String(decoding: rest[..<end], as: UTF8.self))
                 rest.removeFirst(end + 1)
@@ -72,10 +54,7 @@ struct WatchedProcess: Sendable {
     func send(_ signal: Int32) { kill(id, signal) }
 
     /// Waits for its end.
-    func reap() {
-        var status: Int32 = 0
-        while waitpid(id, &status, 0) < 0, errno == EINTR {}
-    }
+    func reap() { child.wait() }
 
     /// What the process has used up so far, and what its network namespace has sent.
     var usage: Usage {

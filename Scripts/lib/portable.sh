@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The portable build: one folder without links that runs tasks wherever it is copied. Sourced, not run.
-# Sources/Runner/System/PortableBuild.swift reads this layout.
+# Sources/OperatingSystem/Processes/PortableBuild.swift reads this layout.
 # shellcheck source=Scripts/lib/layout.sh
 source "$(dirname "${BASH_SOURCE[0]}")/layout.sh"
 

@@ -14,7 +14,6 @@
 #include <pthread.h>
 #include <sched.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
@@ -34,40 +33,6 @@
 #include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
-
-int magpie_spawn(pid_t *pid, const char *path, char *const argv[], char *const envp[],
-                 const char *directory, int input, int output, int error, int inherited) {
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attributes;
-    sigset_t none, defaults;
-    int status = posix_spawn_file_actions_init(&actions);
-    if (status != 0) return status;
-    status = posix_spawnattr_init(&attributes);
-    if (status != 0) {
-        posix_spawn_file_actions_destroy(&actions);
-        return status;
-    }
-    // The daemon blocks and ignores signals of its own; a child starts with none of that.
-    sigemptyset(&none);
-    sigfillset(&defaults);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setsigdefault(&attributes, &defaults);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF |
-                                              POSIX_SPAWN_SETSID);
-    if (status == 0 && inherited >= 0)
-        status = posix_spawn_file_actions_adddup2(&actions, inherited, 3);
-    if (status == 0) status = posix_spawn_file_actions_adddup2(&actions, input, 0);
-    if (status == 0) status = posix_spawn_file_actions_adddup2(&actions, output, 1);
-    if (status == 0) status = posix_spawn_file_actions_adddup2(&actions, error, 2);
-    if (status == 0)
-        status = posix_spawn_file_actions_addclosefrom_np(&actions, inherited >= 0 ? 4 : 3);
-    if (status == 0 && directory != NULL)
-        status = posix_spawn_file_actions_addchdir_np(&actions, directory);
-    if (status == 0) status = posix_spawn(pid, path, &actions, &attributes, argv, envp);
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&actions);
-    return status;
-}
 
 int magpie_pidfd_open(pid_t pid) { return (int)syscall(SYS_pidfd_open, pid, 0); }
 
@@ -380,22 +345,6 @@ int magpie_set_status(int descriptor, int64_t user, int64_t group, uint32_t mode
 }
 
 int magpie_sync_filesystem(int descriptor) { return syncfs(descriptor); }
-
-uint64_t magpie_inode(const char *path) {
-    struct stat status;
-    return stat(path, &status) == 0 ? status.st_ino : 0;
-}
-
-int magpie_mode(const char *path) {
-    struct stat status;
-    return stat(path, &status) == 0 ? (int)(status.st_mode & 07777) : -1;
-}
-
-int64_t magpie_changed(const char *path) {
-    struct stat status;
-    if (lstat(path, &status) != 0) return 0;
-    return (int64_t)status.st_mtim.tv_sec * 1000000000 + status.st_mtim.tv_nsec;
-}
 
 int magpie_rename_new(int directory, const char *from, const char *to) {
     if (renameat2(directory, from, directory, to, RENAME_NOREPLACE) == 0) return 0;

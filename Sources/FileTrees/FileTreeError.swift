@@ -41,7 +41,7 @@ package struct FileTreeError: Error, Hashable, Sendable, CustomStringConvertible
     /// The failure of the last system call; `path` is evaluated after `errno` is read.
     static func system(_ action: String, _ path: @autoclosure () -> String) -> FileTreeError {
         let number = errno
-        let text = "cannot \(action) \(quoted(path())): \(String(cString: strerror(number)))"
+        let text = "cannot \(action) \(quoted(path())): \(errorText(number))"
         switch number {
         case ENOENT: return FileTreeError(.notFound, text)
         case ENOSPC, EDQUOT: return FileTreeError(.noSpace, text + "; free some disk space")

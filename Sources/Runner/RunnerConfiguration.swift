@@ -56,7 +56,7 @@ package struct RunnerConfiguration: Sendable {
     var callSilenceMax = ExecSessionCommand.silenceMax
 
     /// How long the runtime may take to make a container; one that takes longer is as good as hung.
-    var makeTimeMax = Spawner.stepTimeMax
+    var makeTimeMax = Programs.stepTimeMax
 
     /// Where the seccomp profile is.
     static let seccompProfileUsual = PortableBuild.hostOrBundled(
@@ -146,12 +146,4 @@ package struct RunnerConfiguration: Sendable {
 }
 
 /// Why the runner could not do something: subject, operation and cause, for people.
-package struct RunnerError: Error, Sendable, CustomStringConvertible {
-    /// The whole sentence.
-    package var description: String
-
-    /// Makes an error.
-    package init(_ description: String) {
-        self.description = description
-    }
-}
+package typealias RunnerError = SystemError

@@ -1,3 +1,4 @@
+import OperatingSystem
 import ControlAPI
 import Glibc
 import Model

@@ -31,12 +31,11 @@ import Testing
         try file.write(to: members) { add in
             for (index, entry) in zip(chunk.indices, entries) { try add(index, Array(entry.utf8)) }
         }
-        let output = open(log, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-        defer { close(output) }
-        let process = try Spawner.spawn(
-            try Programs.own("magpie-chunk"), [members] + command, directory: folder.path,
-            output: output, inherited: -1, environment: [])
-        return (Spawner.wait(for: process), Files.read(log) ?? [])
+        let output = try Files.open(log, O_WRONLY | O_CREAT | O_TRUNC)
+        var program = Invocation(helper: try Programs.own("magpie-chunk"), [members] + command)
+        (program.directory, program.output, program.errors) = (folder.path, output, output)
+        let process = try program.start()
+        return (process.wait().code, Files.read(log) ?? [])
     }
 
     /// Parses a log that arrives in pieces which ignore its lines.
@@ -148,7 +147,7 @@ import Testing
     @Test func `a list of members from another version is refused`() throws {
         try Files.write(Array("2\0".utf8), to: folder.path + "/members")
         let program = try Programs.own("magpie-chunk")
-        let result = try Spawner.run(program, [folder.path + "/members", "true"])
+        let result = try Programs.run(program, [folder.path + "/members", "true"])
         #expect(result.code == 125 && result.output.contains("another version"))
     }
 }

@@ -54,7 +54,7 @@ struct ChunkTests {
             // The only file of this root is a static program, which prints its usage.
             let (root, program) = (bench.folder + "/root", try Programs.own("magpie-chunk"))
             try Files.makeDirectory(root, mode: 0o755)
-            _ = try Spawner.run("/bin/cp", [program, root + "/a"])
+            _ = try Programs.run("/bin/cp", [program, root + "/a"])
             var bare = base
             bare.rootfs = .directory(root)
             bare.command = ["{}"]

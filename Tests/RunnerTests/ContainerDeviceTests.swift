@@ -79,7 +79,7 @@ struct ContainerDeviceTests {
         _ script: String = Self.script, _ body: (RunnerBench, _ folder: String) async throws -> Void
     ) async throws {
         let folder = try TemporaryFolder()
-        let made = try Spawner.run("/bin/sh", ["-ec", "cd '\(folder.path)'\n\(script)"])
+        let made = try Programs.run("/bin/sh", ["-ec", "cd '\(folder.path)'\n\(script)"])
         try #require(made.code == 0, "\(made.output)")
         try await RunnerBench.run(with: {
             let catalog = DeviceCatalog(folders: [folder.path + "/cdi"]) { Files.text($0) ?? "" }
@@ -209,20 +209,16 @@ struct ContainerDeviceTests {
             #expect(try await isDeclined("1"))
             #expect(try await !isDeclined("0"))
             // A process in the container's cgroup that survives the kill, as one does in a hung driver.
-            let survivor = try Spawner.spawn(
-                "/bin/sleep", ["300"], directory: nil, output: -1, inherited: -1, environment: [])
-            defer {
-                kill(survivor, SIGKILL)
-                _ = Spawner.wait(for: survivor)
-            }
+            let survivor = try Invocation(helper: "/bin/sleep", ["300"]).start()
+            defer { survivor.stop() }
             let hierarchy = Cgroups.root + (bench.cgroups.isUnified ? "" : "/pids")
             try Files.write(
-                Array("\(survivor)".utf8), to: "\(hierarchy)\(paths.group)/cgroup.procs")
+                Array("\(survivor.id)".utf8), to: "\(hierarchy)\(paths.group)/cgroup.procs")
             bench.runner.perform(holder, .kill)
             _ = try await bench.end(of: holder)
             bench.runner.perform(holder, .remove)
             #expect(try await isDeclined("1"))
-            kill(survivor, SIGKILL)
+            kill(survivor.id, SIGKILL)
             try await eventually("the holder is removed") { !Files.exists(paths.bundle) }
             #expect(try await !isDeclined("1"))
         }

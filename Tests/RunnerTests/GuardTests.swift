@@ -333,7 +333,7 @@ struct GuardTests {
             runner.shutdown()
             try bench.restart()
             #expect(bench.runner.recover().map(\.state) == [.created])
-            let late = try Spawner.run(
+            let late = try Programs.run(
                 runner.configuration.runtime, bench.runtime.options + ["start", "\(id)"])
             #expect(late.code != 0, "\(late.output)")
             bench.runner.perform(id, .kill)

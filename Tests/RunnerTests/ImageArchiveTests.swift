@@ -26,7 +26,7 @@ import Testing
         for layer in layers {
             try Files.write(layer, to: scratch)
             let stream = ByteStream(
-                file: open(scratch, O_RDONLY | O_CLOEXEC), subject: "the layer",
+                file: try Files.open(scratch), subject: "the layer",
                 until: .now + patience)
             var tar = TarReader(stream, needsEnd: false)
             try unpacker.apply(&tar)

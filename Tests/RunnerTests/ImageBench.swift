@@ -52,7 +52,7 @@ final class ImageBench: Sendable {
 
     /// Runs a shell command in the bench's directory.
     func shell(_ command: String) throws {
-        let result = try Spawner.run("/bin/sh", ["-ec", "cd '\(folder.path)'\n\(command)"])
+        let result = try Programs.run("/bin/sh", ["-ec", "cd '\(folder.path)'\n\(command)"])
         guard result.code == 0 else { throw RunnerError("\(command): \(result.output)") }
     }
 

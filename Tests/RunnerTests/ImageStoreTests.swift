@@ -71,7 +71,7 @@ import Testing
         #expect(ImageDigest(of: manifest) == image)
     }
 
-    @Test(.enabled(if: Programs.locate("skopeo", in: Programs.searchPath) != nil, "needs skopeo"))
+    @Test(.enabled(if: Programs.locate("skopeo") != nil, "needs skopeo"))
     func `what docker saved is read`() async throws {
         let bench = try ImageBench()
         let layout = try bench.layout(
@@ -363,9 +363,9 @@ import Testing
     @Test func `a tool ends with those that it started`() async throws {
         let folder = try TemporaryFolder()
         let mark = "\(folder.path)/pid"
-        let tool = try Spawner.spawn(
-            "/bin/sh", ["-c", "sleep 1000 &\necho $! > \(mark)\nwait"], directory: nil,
-            output: -1, inherited: -1, environment: [])
+        let tool = try Invocation(
+            helper: "/bin/sh", ["-c", "sleep 1000 &\necho $! > \(mark)\nwait"]
+        ).start()
         func child() -> pid_t? { Files.text(mark).flatMap { pid_t($0) } }
         func state(_ id: pid_t) -> String { Files.text("/proc/\(id)/stat") ?? "" }
         try await eventually("the child runs") { child() != nil }
@@ -373,8 +373,7 @@ import Testing
         // Until it is replaced, it is its parent's copy.
         let first = state(sleeper)
         #expect(first.contains("(sleep)") || first.contains("(sh)"))
-        ImageTools.kill(tool)
-        #expect(Spawner.wait(for: tool) == 137)
+        #expect(tool.stopGroup().code == 137)
         // Whoever inherits it reaps it in its own time.
         try await eventually("the child has ended") {
             state(sleeper).isEmpty || state(sleeper).contains(") Z")

@@ -110,7 +110,7 @@ struct MountedInputTests {
                 var spec = bench.task(Self.describe, inputs: inputs)
                 spec.options.hasUserNamespace = hasUserNamespace
                 let (_, text, outputs) = try await bench.complete(spec)
-                let local = try Spawner.run("/bin/sh", ["-ec", "cd \(source); \(Self.describe)"])
+                let local = try Programs.run("/bin/sh", ["-ec", "cd \(source); \(Self.describe)"])
                 #expect(
                     text.trimmingCharacters(in: .newlines)
                         == local.output.trimmingCharacters(in: .newlines), "\(change)")
@@ -197,7 +197,7 @@ struct MountedInputTests {
                     cache.tidy()
                     try #require(cache.usage.count == 1)
                     let free = try #require(DiskSpace(of: disk)).sizeBytes
-                    _ = try Spawner.run(
+                    _ = try Programs.run(
                         "/usr/bin/fallocate", ["-l", "\(free - sizeBytes)", "\(disk)/filler"])
                 }
                 try await fill(leaving: 100 << 20)

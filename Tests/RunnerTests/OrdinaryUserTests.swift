@@ -140,17 +140,15 @@ import Testing
     @Test(arguments: Remains.allCases)
     func `a daemon keeps its former users for a running container alone`(remains: Remains) throws {
         let run = try TemporaryFolder()
-        let zombie = try Spawner.spawn(
-            "/bin/true", [], directory: nil, output: -1, inherited: -1, environment: [])
-        defer { _ = Spawner.wait(for: zombie) }
-        var end = siginfo_t()
-        while waitid(P_PID, id_t(zombie), &end, WEXITED | WNOWAIT) < 0, errno == EINTR {}
+        let zombie = try Invocation(helper: "/bin/true", []).start()
+        defer { zombie.wait() }
+        #expect(zombie.hasEnded(waits: true))
         var generator = SystemRandomNumberGenerator()
         let task = TaskID(at: WallTime(milliseconds: 0), using: &generator)
         let id = ContainerID(task: task, token: .zero)
         let bundle = "\(run.path)/bundles/\(id)" + (remains == .halfRemoved ? ".removed" : "")
         for directory in [bundle, "\(run.path)/exits"] { try Files.makeDirectory(directory) }
-        let monitor = remains == .zombie ? zombie : getpid()
+        let monitor = remains == .zombie ? zombie.id : getpid()
         try Files.write(Array("\(monitor)".utf8), to: "\(bundle)/conmon.pid")
         if remains == .exited { try Files.write([], to: "\(run.path)/exits/\(id)") }
         try RootlessUser.leaveMark(in: run.path)

@@ -155,21 +155,21 @@ struct PauseTests {
         try await RunnerBench.run { bench in
             let (image, disk) = (bench.folder + "/disk.img", bench.folder + "/allowed")
             try Files.makeDirectory(disk)
-            let made = try Spawner.run(
+            let made = try Programs.run(
                 "/bin/sh",
                 ["-c", "/usr/sbin/mkfs.ext4 -q \(image) 64M && mount -o loop \(image) \(disk)"])
             if made.code != 0 { try Test.cancel("needs a loop device: \(made.output)") }
             defer {
-                _ = try? Spawner.run("/usr/sbin/fsfreeze", ["-u", disk])
+                _ = try? Programs.run("/usr/sbin/fsfreeze", ["-u", disk])
                 umount2(disk, Int32(MNT_DETACH))
             }
             let writer = try await Writer(in: bench, folder: disk)
-            try #require(try Spawner.run("/usr/sbin/fsfreeze", ["-f", disk]).code == 0)
+            try #require(try Programs.run("/usr/sbin/fsfreeze", ["-f", disk]).code == 0)
             let bound = bench.newID()
             try await bench.start(bound, TaskSpec(command: ["sleep", "1000"]))
             bench.arm(for: .seconds(2))
             _ = try await bench.end(of: bound)
-            try #require(try Spawner.run("/usr/sbin/fsfreeze", ["-u", disk]).code == 0)
+            try #require(try Programs.run("/usr/sbin/fsfreeze", ["-u", disk]).code == 0)
             _ = try await writer.stands(in: bench)
             bench.arm(for: .seconds(600))
             #expect(try await writer.answer(to: .resume, in: bench) == .resumed)

@@ -48,7 +48,7 @@ struct PodmanTests {
             "nproc=1024:1024", "-v", "/usr:/usr:ro", "--rootfs",
             root, "sh", "-c", script,
         ]
-        let result = try Spawner.run(bench.runner.configuration.launcher, arguments)
+        let result = try Programs.run(bench.runner.configuration.launcher, arguments)
         try #require(result.code == 0, "\(result.output)")
         return result.output
     }

@@ -8,11 +8,11 @@ import TestSupport
 final class RegistryBench: @unchecked Sendable {
     let folder: TemporaryFolder
     let host: String
-    private let process: pid_t
+    private let process: Child
     private var isRunning = true
 
     static let isPossible = ["docker-registry", "skopeo", "openssl"].allSatisfy {
-        Programs.locate($0, in: Programs.searchPath) != nil
+        Programs.locate($0) != nil
     }
 
     /// The password is `secret`.
@@ -24,7 +24,7 @@ final class RegistryBench: @unchecked Sendable {
         self.folder = folder
         let path = folder.path
         try Files.makeDirectory("\(path)/certificates")
-        let made = try Spawner.run(
+        let made = try Programs.run(
             Programs.find("openssl", package: "openssl"),
             [
                 "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1",
@@ -45,18 +45,17 @@ final class RegistryBench: @unchecked Sendable {
             auth: {htpasswd: {realm: test, path: \(path)/users}}
             """
         try Files.write(Array(settings.utf8), to: "\(path)/config.yml")
-        let log = open("\(path)/log", O_WRONLY | O_CREAT | O_CLOEXEC | O_APPEND, 0o600)
-        defer { close(log) }
-        let process = try Spawner.spawn(
-            Programs.find("docker-registry", package: "docker-registry"),
-            ["serve", "\(path)/config.yml"], directory: path, output: log, inherited: -1,
-            environment: ["OTEL_TRACES_EXPORTER=none"])
+        let log = try Files.open("\(path)/log", O_WRONLY | O_CREAT | O_APPEND)
+        var registry = Invocation(
+            helper: try Programs.find("docker-registry", package: "docker-registry"),
+            ["serve", "\(path)/config.yml"], environment: ["OTEL_TRACES_EXPORTER=none"])
+        (registry.directory, registry.output, registry.errors) = (path, log, log)
+        let process = try registry.start()
         self.process = process
         do {
             host = try Self.address(in: "\(path)/log")
         } catch {
-            Glibc.kill(process, SIGKILL)
-            _ = Spawner.wait(for: process)
+            process.stop()
             throw error
         }
     }
@@ -66,8 +65,7 @@ final class RegistryBench: @unchecked Sendable {
     func stop() {
         guard isRunning else { return }
         isRunning = false
-        Glibc.kill(process, SIGKILL)
-        _ = Spawner.wait(for: process)
+        process.stop()
     }
 
     /// The port is the system's choice, and stands in the log.
@@ -103,7 +101,7 @@ final class RegistryBench: @unchecked Sendable {
 
     /// Puts an image layout into the registry.
     func push(_ layout: String, as name: String, options: [String] = []) throws {
-        let result = try Spawner.run(
+        let result = try Programs.run(
             Programs.find("skopeo", package: "skopeo"),
             [
                 "copy", "-q", "--dest-authfile", credentials(), "--dest-cert-dir",

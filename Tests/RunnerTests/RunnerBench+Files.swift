@@ -20,7 +20,7 @@ extension RunnerBench {
     /// Stores a folder, which stays, after a shell script has changed it.
     func upload(_ script: String, in source: String) throws -> FileTree {
         try Files.makeDirectory(source)
-        let result = try Spawner.run("/bin/sh", ["-ec", "cd '\(source)'; umask 022\n\(script)"])
+        let result = try Programs.run("/bin/sh", ["-ec", "cd '\(source)'; umask 022\n\(script)"])
         guard result.code == 0 else { throw NeverHappened(description: result.output) }
         let writer = blobs.writer(for: .outputs)
         let tree = try TreePacker.pack([PackSource(path: source)], into: writer).tree

@@ -25,7 +25,7 @@ final class ScriptedRegistry: Sendable {
     private let script: @Sendable (String, Int) -> Answer
     private let heard = Mutex<[String]>([])
 
-    static let isPossible = Programs.locate("skopeo", in: Programs.searchPath) != nil
+    static let isPossible = Programs.locate("skopeo") != nil
 
     /// Every tag of the repository is the layout's only manifest, or else its `index.json`.
     init(

@@ -178,7 +178,7 @@ extension RunnerBench {
         let id = newID()
         try await start(id, spec)
         try await wrote(id)
-        let pause = try Spawner.run(
+        let pause = try Programs.run(
             runner.configuration.runtime, runtime.options + ["pause", "\(id)"])
         #expect(pause.code == 0, "\(pause.output)")
         return (id, allowed + "/woke")

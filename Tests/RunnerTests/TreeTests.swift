@@ -7,9 +7,9 @@ import Testing
 /// What tasks and images have left on the disk can be removed, whatever it is called.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct TreeTests {
     private func makeDirectory(_ name: [UInt8], in place: Int32) throws -> Int32 {
-        let made = Tree.withPath(name) { mkdirat(place, $0, 0o700) }
+        let made = mkdirat(place, FileName(name).text, 0o700)
         try #require(made == 0)
-        let inner = Tree.withPath(name) { openat(place, $0, O_RDONLY | O_DIRECTORY | O_CLOEXEC) }
+        let inner = openat(place, FileName(name).text, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         try #require(inner >= 0)
         return inner
     }

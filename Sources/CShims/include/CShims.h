@@ -1,35 +1,31 @@
 #ifndef MAGPIE_CSHIMS_H
 #define MAGPIE_CSHIMS_H
+#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
-/// Starts a program; returns 0, or an errno. Descriptors from 3 on are closed, except that
-/// `inherited` (if not negative) becomes descriptor 3.
-int magpie_spawn(pid_t *pid, const char *path, char *const argv[], char *const envp[],
-                 const char *directory, int input, int output, int error, int inherited);
+enum magpie_group { magpie_callers_group, magpie_own_group, magpie_foreground_group, magpie_own_session };
+enum magpie_ignored { magpie_ignores_as_caller, magpie_ignores_nothing, magpie_ignores_terminating };
+struct magpie_limit { int resource; uint64_t value; };
 
-/// What a process of a Slurm job leads.
-enum magpie_job_group { magpie_same_group, magpie_own_group, magpie_foreground_group, magpie_own_session };
+/// Swift's `Invocation`, which describes the fields. The first of `paths` that exists is executed.
+struct magpie_launch {
+    char **paths, **arguments, **environment, *directory, *id_variable;
+    int streams[4];
+    enum magpie_group group;
+    enum magpie_ignored ignored;
+    int death_signal;
+    bool closes_others, runs_scripts;
+};
 
-/// Starts a process of a Slurm job with default signals, searching the PATH of `envp`; -1 and errno on
-/// failure. `streams` become its descriptors 0 to 3, the last one unless it is negative. `limits` has a soft
-/// limit for each of `limit_count` `resources`. The variable SLURM_TASK_PID is added.
-pid_t magpie_start_job_process(char *const argv[], char *const envp[], const int streams[4],
-                               enum magpie_job_group group, const int *resources, const uint64_t *limits,
-                               size_t limit_count);
+/// Starts a program with these soft limits; -1 and errno on failure.
+pid_t magpie_start(const struct magpie_launch *launch, const struct magpie_limit *limits, size_t limit_count);
 
 /// Catches signals, and returns a descriptor that gives one byte with the number of each; -1 on failure.
 int magpie_catch_signals(const int *numbers, size_t count);
 
 /// Makes this process the parent of its descendants' orphans.
 void magpie_adopt_orphans(void);
-
-/// The exit code of a companion whose program could not be executed.
-enum { magpie_companion_not_started = 98 };
-
-/// Starts a program with `link` as its standard input and output, or returns -1. It gets SIGALRM when
-/// the calling thread ends, and no signal that is sent to end the caller's process group.
-pid_t magpie_start_companion(char *const argv[], int link, int errors, int keeps_terminal);
 
 /// Opens a descriptor that becomes readable when the process ends; -1 and errno on failure.
 int magpie_pidfd_open(pid_t pid);
@@ -144,15 +140,6 @@ int magpie_set_status(int descriptor, int64_t user, int64_t group, uint32_t mode
 
 /// Has the file system that holds an open file write everything to disk; 0, or -1 and errno.
 int magpie_sync_filesystem(int descriptor);
-
-/// The number of a file in its file system; 0 when it is not there.
-uint64_t magpie_inode(const char *path);
-
-/// Who may do what with a file, as in `chmod`; -1 and errno when it is not there.
-int magpie_mode(const char *path);
-
-/// When a file was changed, in nanoseconds since 1970; 0 when it is not there.
-int64_t magpie_changed(const char *path);
 
 /// Renames within a directory unless the new name exists (EEXIST); 0, or -1 and errno.
 int magpie_rename_new(int directory, const char *from, const char *to);

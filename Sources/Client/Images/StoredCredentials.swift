@@ -1,3 +1,4 @@
+import OperatingSystem
 import Foundation
 import Glibc
 import Model
@@ -98,39 +99,34 @@ struct StoredCredentials {
     private func ask(_ helper: String, about registry: String) -> [String: String]? {
         let program = "docker-credential-\(helper)"
         let server = registry == ImageName.dockerHub ? StoredCredentials.dockerHubKey : registry
-        let (process, input, output) = (Process(), Pipe(), Pipe())
-        process.executableURL = URL(filePath: "/usr/bin/timeout")
-        process.arguments = ["-k", "1", "\(StoredCredentials.helperSecondsMax)", program, "get"]
-        process.environment = environment
-        process.standardInput = input
-        process.standardOutput = output
-        process.standardError = FileHandle.nullDevice
-        var answer = Data()
-        do {
-            try input.fileHandleForWriting.write(contentsOf: Data(server.utf8))
-            try input.fileHandleForWriting.close()
-            try process.run()
-            answer =
-                try output.fileHandleForReading.read(upToCount: StoredCredentials.sizeBytesMax)
-                ?? Data()
-            process.waitUntilExit()
-        } catch {
+        guard let result = try? run(program, input: server) else {
             warn("ignoring the credential helper \(program): it cannot be started")
             return nil
         }
-        guard process.terminationStatus == 0, let fields = StoredCredentials.object(answer),
+        let answer = Data(result.output)
+        guard result.code == 0, let fields = StoredCredentials.object(answer),
             let user = fields["Username"] as? String, let secret = fields["Secret"] as? String
         else {
             if !String(decoding: answer, as: UTF8.self).contains("credentials not found") {
                 warn(
                     "ignoring the credential helper \(program): it is missing or gave no "
-                        + "credentials (exit code \(process.terminationStatus))")
+                        + "credentials (exit code \(result.end.signal ?? result.code))")
             }
             return nil
         }
         guard !secret.isEmpty else { return nil }
         guard user == "<token>" else { return ["auth": StoredCredentials.auth(user, secret)] }
         return ["auth": StoredCredentials.auth(user, ""), "identitytoken": secret]
+    }
+
+    private func run(_ program: String, input: String) throws -> ProgramResult {
+        let words = ["/usr/bin/timeout", "-k", "1", "\(Self.helperSecondsMax)", program, "get"]
+        var helper = Invocation(words, environment: environment)
+        helper.closesOthers = true
+        _ = try helper.pipe(\.input).write(input.utf8)
+        return try ProgramResult(
+            of: helper, within: .seconds(2 * Self.helperSecondsMax), sizeBytesMax: Self.sizeBytesMax
+        )
     }
 
     /// The registry, or the namespace in it, that a key stands for; a URL stands for its host.

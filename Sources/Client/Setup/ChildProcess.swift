@@ -1,10 +1,10 @@
-import Foundation
+import OperatingSystem
 import Glibc
 
 /// A program that is talked to in lines; it keeps the terminal, at which `ssh` asks its questions.
 final class ChildProcess {
     private let name: String
-    private var id: pid_t = 0
+    private let child: Child
     private let input: Descriptor
     private let output: Descriptor
     private var errors: Descriptor?
@@ -18,37 +18,20 @@ final class ChildProcess {
     private static let errorLinesShown = 2
 
     init(_ words: [String]) throws {
-        let pipes = try (0..<3).map { _ in try Descriptor.pipe() }
-        (name, input, output, errors) = (
-            words[0], pipes[0].writer, pipes[1].reader, pipes[2].reader
-        )
-        var (actions, attributes) = (posix_spawn_file_actions_t(), posix_spawnattr_t())
-        posix_spawn_file_actions_init(&actions)
-        posix_spawnattr_init(&attributes)
-        let arguments = words.map { strdup($0) }
-        let variables = ProcessInfo.processInfo.environment.map { strdup("\($0.key)=\($0.value)") }
-        defer {
-            posix_spawn_file_actions_destroy(&actions)
-            posix_spawnattr_destroy(&attributes)
-            for text in arguments + variables { free(text) }
-            withExtendedLifetime(pipes) {}
+        name = words[0]
+        var program = Invocation(searching: words)
+        do throws(SystemError) {
+            input = try program.pipe(\.input)
+            output = try program.pipe(\.output)
+            errors = try program.pipe(\.errors)
+            child = try program.start()
+        } catch {
+            throw ClientFailure(errno: error.code, to: "run \(words[0])")
         }
-        for (number, end) in [pipes[0].reader, pipes[1].writer, pipes[2].writer].enumerated() {
-            posix_spawn_file_actions_adddup2(&actions, end.number, Int32(number))
-        }
-        // Worker threads block signals; the mask of new attributes is empty.
-        posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK))
-        let code = posix_spawnp(
-            &id, name, &actions, &attributes, arguments + [nil], variables + [nil])
-        guard code == 0 else { throw ClientFailure(errno: code, to: "run \(name)") }
-        _ = fcntl(input.number, F_SETFL, O_NONBLOCK)
+        input.setNonBlocking()
     }
 
-    deinit {
-        guard id > 0 else { return }
-        kill(id, SIGTERM)
-        waitpid(id, nil, 0)
-    }
+    deinit { child.stop(with: SIGTERM) }
 
     func send(_ line: String) throws { try send(bytes: Array("\(line)\n".utf8)) }
 
@@ -79,9 +62,7 @@ final class ChildProcess {
     /// Explains its end by its last words.
     private func failure() -> ClientFailure {
         let deadline = ContinuousClock.now + .seconds(1)
-        while let errors, ContinuousClock.now < deadline,
-            !Descriptor.ready(reading: [errors], until: deadline).isEmpty
-        {
+        while .now < deadline, errors?.awaitInput(until: deadline) == true {
             readErrors()
         }
         let lines = String(decoding: errorBytes, as: UTF8.self).split(whereSeparator: \.isNewline)
@@ -93,12 +74,12 @@ final class ChildProcess {
         let deadline = ContinuousClock.now + time
         while ContinuousClock.now < deadline {
             let ready = Descriptor.ready(
-                reading: [errors, end === output ? end : nil].compactMap { $0 },
+                reading: [errors, end === output ? end : nil],
                 writing: end === input ? [end] : [], until: deadline)
             if let errors, ready.contains(errors.number) { readErrors() }
             if ready.contains(end.number) { return }
         }
-        kill(id, SIGTERM)
+        kill(child.id, SIGTERM)
         throw ClientFailure("no answer for \(time.components.seconds) s")
     }
 

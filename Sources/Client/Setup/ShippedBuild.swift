@@ -1,3 +1,4 @@
+import OperatingSystem
 import ControlAPI
 import FileTrees
 import Foundation
@@ -30,8 +31,7 @@ final class ShippedBuild: Sendable {
         }
         (self.folder, self.stamp) = (folder, stamp)
         sizeBytes = try FileManager.default.subpathsOfDirectory(atPath: folder).reduce(0) {
-            var status = stat()
-            return stat("\(folder)/\($1)", &status) == 0 ? $0 + status.st_size : $0
+            $0 + Int(Files.size("\(folder)/\($1)") ?? 0)
         }
     }
 
@@ -67,7 +67,7 @@ final class ShippedBuild: Sendable {
 
     private func pack(_ arguments: String) throws -> [UInt8] {
         let script = #"cd "$0" && tar --mode=a+rX,u+w,go-w -chf - "# + arguments
-        let tar = try LocalProgram(
+        let tar = try ProgramResult(
             running: ["/bin/sh", "-c", script, folder], environment: ["PATH": "/usr/bin:/bin"])
         guard tar.code == 0 else {
             throw ClientFailure("cannot pack \(folder): \(tar.errors.joined(separator: " "))")

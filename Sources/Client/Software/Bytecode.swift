@@ -1,3 +1,4 @@
+import OperatingSystem
 import FileTrees
 import Glibc
 
@@ -83,7 +84,7 @@ enum Bytecode {
         _ cache: SoftwareCache, for files: [TreePath], in folder: String, with interpreter: String
     ) -> String? {
         guard let listing = cache.write(listing: files.flatMap { $0.bytes + [0] }) else {
-            return "cannot write to the client's cache: \(String(cString: strerror(errno)))"
+            return "cannot write to the client's cache: \(errorText())"
         }
         // No user site, no `.pth` files, and no writing to the environment.
         let words = [interpreter, "-I", "-S", "-B", "-c", script]
@@ -91,7 +92,7 @@ enum Bytecode {
         var variables: [String: String] = [:]
         variables["LD_LIBRARY_PATH"] = getenv("LD_LIBRARY_PATH").map { String(cString: $0) }
         do {
-            let python = try LocalProgram(
+            let python = try ProgramResult(
                 running: words + [folder, cache.bytecodePath, listing, cores],
                 environment: variables)
             return python.code == 0 ? nil : python.errors.last ?? "no message"

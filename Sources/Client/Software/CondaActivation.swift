@@ -1,3 +1,4 @@
+import OperatingSystem
 import ControlAPI
 import FileTrees
 import Glibc
@@ -32,7 +33,7 @@ struct CondaActivation {
         var start = variables
         (start["PATH"], start["HOME"]) = (ownPath.joined(separator: ":"), home)
         let shell = access("/bin/bash", X_OK) == 0 ? ["/bin/bash", "--norc"] : ["/bin/sh"]
-        let run = try? LocalProgram(running: shell + ["-c", Self.script], environment: start)
+        let run = try? ProgramResult(running: shell + ["-c", Self.script], environment: start)
         let lists = (run?.output ?? []).split(separator: 0, omittingEmptySubsequences: false)
             .split(whereSeparator: \.isEmpty)
         guard lists.count == 2 else {

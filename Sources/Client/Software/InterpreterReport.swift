@@ -1,3 +1,4 @@
+import OperatingSystem
 import ControlAPI
 import FileTrees
 
@@ -98,9 +99,9 @@ struct InterpreterReport {
     private init(running words: [String], _ variables: [String: String], separator: UInt8)
         throws(InvalidInput)
     {
-        let run: LocalProgram
+        let run: ProgramResult
         do {
-            run = try LocalProgram(running: words, environment: variables)
+            run = try ProgramResult(running: words, environment: variables)
         } catch {
             throw InvalidInput("\(words[0]) does not start: \(error.cause)")
         }

@@ -1,3 +1,4 @@
+import OperatingSystem
 import ControlAPI
 import FileTrees
 import Glibc
@@ -151,7 +152,8 @@ struct LeftBehind: Sendable {
         else { return false }
         let script = "import importlib.util as u, sys; sys.exit(not u.find_spec(sys.argv[1]))"
         let top = String(module.prefix { $0 != "." })
-        let run = try? LocalProgram(running: [python, "-IBc", script, top], environment: variables)
+        let run = try? ProgramResult(
+            running: [python, "-IBc", script, top], environment: variables)
         return run?.code == 0
     }
 

@@ -1,3 +1,4 @@
+import OperatingSystem
 import ControlAPI
 import FileTrees
 
@@ -41,7 +42,7 @@ struct ProjectRunner {
         }
         guard start < words.count else { return nil }
         let prefix = words[..<start].map(RunLine.quoted).joined(separator: " ")
-        let run = try? LocalProgram(
+        let run = try? ProgramResult(
             running: [tool] + words[1..<start] + ["/usr/bin/env", "-0"], environment: shell)
         guard let run, run.code == 0 else {
             throw ClientFailure(

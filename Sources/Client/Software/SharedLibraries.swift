@@ -1,3 +1,4 @@
+import OperatingSystem
 import ControlAPI
 import FileTrees
 
@@ -9,7 +10,7 @@ enum SharedLibraries {
             LocalPath($0).content(sizeBytesMax: 4) == [0x7F] + "ELF".utf8
         }
         guard !programs.isEmpty,
-            let run = try? LocalProgram(
+            let run = try? ProgramResult(
                 running: ["/usr/bin/ldd"] + programs,
                 environment: variables.filter { $0.key == "LD_LIBRARY_PATH" })
         else { return [] }

@@ -1,3 +1,4 @@
+import OperatingSystem
 import ControlAPI
 import FileTrees
 import Foundation
@@ -19,7 +20,7 @@ final class SoftwareCache: Sendable {
     static let countMax = 32
 
     private let path: String
-    private let lock: Int32
+    private let lock: Descriptor
 
     /// Opens or creates the cache in this directory, waiting for other clients; blocks.
     init?(at path: String) {
@@ -27,10 +28,8 @@ final class SoftwareCache: Sendable {
         mkdir(path, 0o700)
         guard let lock = Self.lock(path, waits: true) else { return nil }
         self.lock = lock
-        futimens(lock, nil)
+        futimens(lock.number, nil)
     }
-
-    deinit { close(lock) }
 
     /// The folder of `.pyc` files.
     var bytecodePath: String { "\(path)/bytecode" }
@@ -58,14 +57,13 @@ final class SoftwareCache: Sendable {
 
     /// Enforces the limit among the caches in a directory; those in use stay.
     static func prune(in directory: String) {
-        let caches = LocalPath(directory).entries.map { path in
-            var status = stat()
-            return (path: path, seconds: stat(path, &status) == 0 ? status.st_mtim.tv_sec : 0)
+        let caches = LocalPath(directory).entries.map {
+            (path: $0, time: Files.target($0)?.modifiedNanoseconds ?? 0)
         }
-        for cache in caches.sorted(by: { $0.seconds > $1.seconds }).dropFirst(countMax) {
+        for cache in caches.sorted(by: { $0.time > $1.time }).dropFirst(countMax) {
             guard let lock = lock(cache.path, waits: false) else { continue }
             try? FileManager.default.removeItem(atPath: cache.path)
-            close(lock)
+            lock.close()
         }
     }
 
@@ -74,14 +72,10 @@ final class SoftwareCache: Sendable {
         return (try? Data(bytes).write(to: URL(filePath: file), options: .atomic)).map { file }
     }
 
-    private static func lock(_ path: String, waits: Bool) -> Int32? {
-        let folder = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard folder >= 0 else { return nil }
+    private static func lock(_ path: String, waits: Bool) -> Descriptor? {
+        guard let folder = Descriptor(path: path, O_DIRECTORY) else { return nil }
         // On a file system without locks, clients may do the same work twice.
-        guard flock(folder, waits ? LOCK_EX : LOCK_EX | LOCK_NB) != 0, errno == EWOULDBLOCK else {
-            return folder
-        }
-        close(folder)
-        return nil
+        let isLocked = flock(folder.number, waits ? LOCK_EX : LOCK_EX | LOCK_NB) == 0
+        return isLocked || errno != EWOULDBLOCK ? folder : nil
     }
 }

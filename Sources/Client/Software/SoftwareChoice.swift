@@ -1,3 +1,4 @@
+import OperatingSystem
 import ControlAPI
 import FileTrees
 import Glibc
@@ -215,7 +216,7 @@ struct SoftwareChoice {
         let subject = "--with \(RunLine.quoted(word))"
         guard let type = path.type, access(path.path, R_OK) == 0 else {
             throw ClientFailure(
-                run: "\(subject): cannot read it: \(String(cString: strerror(errno)))")
+                run: "\(subject): cannot read it: \(errorText())")
         }
         guard type == S_IFDIR else {
             throw ClientFailure(run: "\(subject): not a folder; name its folder, or use --upload")

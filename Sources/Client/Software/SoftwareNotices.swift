@@ -1,3 +1,4 @@
+import OperatingSystem
 import ControlAPI
 import FileTrees
 import Glibc
@@ -85,7 +86,7 @@ struct SoftwareNotices {
             }
             if Self.uvOptions.contains(word), let value = rest.popFirst() { options.append(value) }
         }
-        let check = try? LocalProgram(
+        let check = try? ProgramResult(
             running: [uv, "sync", "--check", "--inexact", "--offline"] + options,
             environment: choice.variables)
         guard check?.code == 1 else { return nil }

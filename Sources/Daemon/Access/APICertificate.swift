@@ -1,4 +1,4 @@
-import CShims
+import OperatingSystem
 import ControlAPI
 import Crypto
 import Foundation
@@ -27,8 +27,7 @@ struct APICertificate: Sendable {
 
     /// Those of the operator's own files.
     static func load(certificate: String, key: String) throws -> APICertificate {
-        let mode = magpie_mode(key)
-        guard mode >= 0 else {
+        guard let mode = Files.permissions(key) else {
             throw StartFailure("--api-key \(key): the file is missing or unreadable")
         }
         guard mode & 0o007 == 0 else {

@@ -60,7 +60,7 @@ struct UserSocket: Sendable {
         guard lchown(path, .max, group) != 0 || chmod(path, 0o660) != 0 else { return }
         throw StartFailure(
             "--user-group \(groupName): could not give the socket \(path) to the group "
-                + "(\(String(cString: strerror(errno)))); run the daemon as root, or as a member")
+                + "(\(errorText())); run the daemon as root, or as a member")
     }
 
     /// Who is behind a connection.

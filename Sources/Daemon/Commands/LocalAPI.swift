@@ -1,3 +1,4 @@
+import OperatingSystem
 import AsyncHTTPClient
 import ControlAPI
 import Foundation
@@ -145,6 +146,6 @@ struct LocalAPI {
             }
         return StartFailure(
             "--data-dir \(dataDirectory): could not connect to the daemon "
-                + "(\(String(cString: strerror(code)))); \(remedy)")
+                + "(\(errorText(code))); \(remedy)")
     }
 }

@@ -1,3 +1,4 @@
+import OperatingSystem
 import ControlAPI
 import Glibc
 import NodeIO
@@ -5,7 +6,7 @@ import Synchronization
 
 /// Writes lines to standard output at once: scripts wait for them.
 enum StandardOutput {
-    static func line(_ text: String) { Stream.write(text + "\n", to: 1) }
+    static func line(_ text: String) { Stream.write(text + "\n", to: .output) }
 
     /// Writes what `print` has buffered.
     ///
@@ -13,7 +14,7 @@ enum StandardOutput {
     static func flush() throws {
         guard fflush(nil) != 0, errno != EPIPE else { return }
         throw StartFailure(
-            "can't write to standard output: \(String(cString: strerror(errno)))")
+            "can't write to standard output: \(errorText())")
     }
 }
 
@@ -21,20 +22,14 @@ enum StandardOutput {
 enum StandardError {
     private static let logLock = Mutex(())
 
-    static func line(_ text: String) { Stream.write(text + "\n", to: 2) }
+    static func line(_ text: String) { Stream.write(text + "\n", to: .errors) }
 
     /// The same for any thread: a pipe would mix the long lines of several.
     static func logLine(_ text: String) { logLock.withLock { _ in line(text) } }
 }
 
 private enum Stream {
-    static func write(_ text: String, to descriptor: Int32) {
-        let bytes = Array(TerminalText.escapedLines(text).utf8)
-        var rest = bytes[...]
-        while !rest.isEmpty {
-            let count = rest.withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
-            guard count > 0 || count < 0 && errno == EINTR else { return }
-            rest = rest.dropFirst(max(count, 0))
-        }
+    static func write(_ text: String, to stream: Descriptor) {
+        _ = stream.write(TerminalText.escapedLines(text).utf8)
     }
 }

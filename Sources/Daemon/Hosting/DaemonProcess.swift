@@ -1,5 +1,4 @@
 import ArgumentParser
-import CShims
 import ControlAPI
 import Foundation
 import Model
@@ -19,7 +18,7 @@ struct DaemonProcess {
         let lock = Files.realPath("\(directory)/lock")
         guard let id = Files.text(lock).flatMap({ pid_t($0) }),
             Files.names(in: "/proc/\(id)/fd").contains(where: {
-                Self.target(of: "/proc/\(id)/fd/\($0)") == lock
+                Files.linkTarget("/proc/\(id)/fd/\($0)") == lock
             })
         else { return nil }
         (self.id, self.directory) = (id, directory)
@@ -58,13 +57,11 @@ struct DaemonProcess {
 
     /// Ends the daemon; its tasks run on.
     func stop() throws {
-        var ended = pollfd(fd: magpie_pidfd_open(id), events: Int16(POLLIN), revents: 0)
-        guard ended.fd >= 0 else { return }
-        defer { close(ended.fd) }
+        guard let ending = Descriptor(process: id) else { return }
         for signal in [SIGTERM, SIGKILL] {
             kill(id, signal)
             kill(id, SIGCONT)
-            if poll(&ended, 1, Int32(Self.stopTimeMax / .milliseconds(1))) > 0 { return }
+            if ending.awaitInput(until: .now + Self.stopTimeMax) { return }
         }
         throw StartFailure("the daemon (process \(id)) does not stop; check the host's disk")
     }
@@ -76,10 +73,7 @@ struct DaemonProcess {
     }
 
     private static func folder(of id: pid_t) -> String {
-        ((target(of: "/proc/\(id)/exe") ?? "") as NSString).deletingLastPathComponent
+        ((Files.linkTarget("/proc/\(id)/exe") ?? "") as NSString).deletingLastPathComponent
     }
 
-    private static func target(of link: String) -> String? {
-        try? FileManager.default.destinationOfSymbolicLink(atPath: link)
-    }
 }

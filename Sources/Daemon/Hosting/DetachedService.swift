@@ -1,4 +1,3 @@
-import CShims
 import FileTrees
 import Foundation
 import NodeIO
@@ -7,7 +6,7 @@ import Runner
 /// The node as a process in a session of its own, which cron starts again after a reboot.
 struct DetachedService: NodeService {
     private let layout: HostLayout
-    private var child: pid_t?
+    private var child: Child?
 
     private static let mark = " # client cluster up"
 
@@ -15,7 +14,7 @@ struct DetachedService: NodeService {
 
     var starter: String? { crontab?.contains { $0.hasSuffix(Self.mark) } == true ? "cron" : nil }
 
-    var isAlive: Bool { child.map { waitpid($0, nil, WNOHANG) == 0 } ?? false }
+    var isAlive: Bool { child?.hasEnded() == false }
 
     var lastWords: String {
         "\(Files.text(layout.log)?.split(separator: "\n").last ?? "") (see \(layout.log))"
@@ -27,29 +26,20 @@ struct DetachedService: NodeService {
 
     mutating func start() throws {
         rename(layout.log, "\(layout.log).1")
-        let null = open("/dev/null", O_RDONLY | O_CLOEXEC)
-        let log = open(layout.log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
+        let log = try Files.open(layout.log, O_WRONLY | O_CREAT | O_APPEND, to: "write")
         // As under cron, nothing else of the login's environment counts.
         let home = "HOME=\(ProcessInfo.processInfo.environment["HOME"] ?? "/")"
-        let (words, variables) = (layout.serve.map { strdup($0) }, [strdup(home)])
-        defer {
-            for descriptor in [null, log] { close(descriptor) }
-            for text in words + variables { free(text) }
+        var daemon = Invocation(helper: layout.serve[0], Array(layout.serve.dropFirst()))
+        daemon.environment = [Array(home.utf8)]
+        (daemon.directory, daemon.output, daemon.errors) = ("/", log, log)
+        do {
+            child = try daemon.start()
+        } catch {
+            throw StartFailure("could not run \(layout.serve[0]): \(error.cause)")
         }
-        guard log >= 0 else { throw HostLayout.failure(to: "write \(layout.log)") }
-        var id: pid_t = 0
-        errno = magpie_spawn(
-            &id, layout.serve[0], words + [nil], variables + [nil], "/", null, log, log, -1)
-        guard errno == 0 else { throw HostLayout.failure(to: "run \(layout.serve[0])") }
-        child = id
     }
 
-    mutating func stop() {
-        guard let child, isAlive else { return }
-        kill(child, SIGKILL)
-        waitpid(child, nil, 0)
-        self.child = nil
-    }
+    mutating func stop() { child.take()?.stop() }
 
     func enable() throws {
         guard starter == nil, let crontab else { return }

@@ -43,6 +43,6 @@ struct HostLayout {
 
     /// The failure of the last system call.
     static func failure(to action: String) -> StartFailure {
-        StartFailure("could not \(action): \(String(cString: strerror(errno)))")
+        StartFailure("could not \(action): \(errorText())")
     }
 }

@@ -1,14 +1,11 @@
-import FileTrees
+import OperatingSystem
 import Foundation
 import NodeIO
 
 /// Runs the host's own programs, such as `systemctl`.
 enum HostTool {
     /// A daemon finds the same programs, whether ssh, sudo, cron or systemd has started it.
-    private static let folders = [
-        "/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin",
-    ]
-    static let searchPath = folders.joined(separator: ":")
+    private static let folders = Programs.usualPath.split(separator: ":")
 
     static func find(_ name: String) -> String? {
         name.hasPrefix("/")
@@ -16,13 +13,13 @@ enum HostTool {
     }
 
     /// Runs a program to its end, whatever its exit code.
-    static func attempt(_ words: [String]) throws -> LocalProgram {
+    static func attempt(_ words: [String]) throws -> ProgramResult {
         guard let path = find(words[0]) else { throw StartFailure("\(words[0]) is missing") }
         var environment = ProcessInfo.processInfo.environment
-        (environment["PATH"], environment["LC_ALL"]) = (searchPath, "C")
+        (environment["PATH"], environment["LC_ALL"]) = (Programs.usualPath, "C")
         if geteuid() != 0 { environment["XDG_RUNTIME_DIR"] = "/run/user/\(geteuid())" }
         do {
-            return try LocalProgram(running: [path] + words.dropFirst(), environment: environment)
+            return try ProgramResult(running: [path] + words.dropFirst(), environment: environment)
         } catch {
             throw StartFailure("could not run \(path): \(error.cause)")
         }

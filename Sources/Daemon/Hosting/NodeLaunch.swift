@@ -29,7 +29,7 @@ struct NodeLaunch {
         for name in StoredOptions.clearEnvironment() where file.variables[name] == nil {
             StandardError.line("daemon: ignoring \(name); set it in \(layout.optionsFile)")
         }
-        setenv("PATH", HostTool.searchPath, 1)
+        setenv("PATH", Programs.usualPath, 1)
         for (name, value) in file.variables { setenv(name, value, 1) }
         let directory = DataDirectoryOption.path(nil)
         let words = ["\(DataMarks.programFolder)/daemon"] + (try arguments(directory))
@@ -39,8 +39,7 @@ struct NodeLaunch {
         var none = sigset_t()
         sigemptyset(&none)
         pthread_sigmask(SIG_SETMASK, &none, nil)
-        execv(words[0], words.map { strdup($0) } + [nil])
-        throw HostLayout.failure(to: "run \(words[0])")
+        throw StartFailure(Invocation(words).replaceCaller().description)
     }
 
     private func arguments(_ directory: String) throws -> [String] {

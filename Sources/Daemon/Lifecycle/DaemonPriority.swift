@@ -1,3 +1,4 @@
+import OperatingSystem
 import CShims
 import Foundation
 import Logging
@@ -30,16 +31,14 @@ enum DaemonPriority {
     /// Leaves a score that the operator has set as it is.
     private static func lowerOutOfMemoryScore(_ logger: Logger) {
         guard (try? String(contentsOfFile: scorePath, encoding: .utf8)) == "0\n" else { return }
-        let file = open(scorePath, O_WRONLY | O_CLOEXEC)
-        guard file >= 0 else { return note("open \(scorePath)", errno, logger) }
-        defer { close(file) }
-        let text = "\(outOfMemoryScore)"
-        if write(file, text, text.utf8.count) < 0 {
+        let file = Descriptor(path: scorePath, O_WRONLY)
+        guard let file else { return note("open \(scorePath)", errno, logger) }
+        if !file.write("\(outOfMemoryScore)".utf8) {
             note("lower the daemon's OOM score", errno, logger)
         }
     }
 
     private static func note(_ operation: String, _ code: Int32, _ logger: Logger) {
-        logger.debug("could not \(operation): \(String(cString: strerror(code)))")
+        logger.debug("could not \(operation): \(errorText(code))")
     }
 }

@@ -1,3 +1,4 @@
+import OperatingSystem
 import Cluster
 import Dispatch
 import Foundation
@@ -143,7 +144,7 @@ struct ServerLifecycle: Sendable {
     /// daemon's umask of 022 withholds.
     private func restrictSocket() throws {
         guard chmod(socket, 0o600) != 0 else { return }
-        let cause = String(cString: strerror(errno))
+        let cause = errorText()
         throw StartFailure(
             "socket \(socket): could not set its mode (\(cause)); check its directory")
     }
@@ -155,7 +156,7 @@ struct ServerLifecycle: Sendable {
         do {
             try await body()
         } catch let error as IOError {
-            let cause = String(cString: strerror(error.errnoCode))
+            let cause = errorText(error.errnoCode)
             throw StartFailure("\(subject): could not listen (\(cause)); \(remedy)")
         } catch is UnixDomainSocketPathWrongType {
             throw StartFailure("\(subject): could not listen (the path is in use); \(remedy)")

@@ -1,4 +1,3 @@
-import CShims
 import NodeIO
 import Runner
 import Secrets
@@ -64,8 +63,8 @@ struct ServiceStart {
     private var leavesNodeBehind: Bool {
         // A link or a bind mount may make both the same directory.
         Self.hasNode(Self.usual)
-            && magpie_inode("\(directory)/state.sqlite")
-                != magpie_inode("\(Self.usual)/state.sqlite")
+            && Files.inode("\(directory)/state.sqlite")
+                != Files.inode("\(Self.usual)/state.sqlite")
     }
 
     private static func hasNode(_ directory: String) -> Bool {

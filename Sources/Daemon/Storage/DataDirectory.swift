@@ -1,4 +1,3 @@
-import CShims
 import Foundation
 import Glibc
 import Model
@@ -11,7 +10,7 @@ struct DataDirectory: ~Copyable {
     let path: String
     /// What the daemon makes of an empty directory; `nil` when it was none.
     let fresh: FreshDirectory?
-    private let lock: Int32
+    private let lock: Descriptor
 
     /// Opens the directory and locks it against other daemons.
     init(_ path: String) throws {
@@ -24,29 +23,27 @@ struct DataDirectory: ~Copyable {
         }
         let made = try DataDirectory.make(path)
         lock = try DataDirectory.lock(path)
-        ftruncate(lock, 0)
-        let id = Array("\(getpid())".utf8)
-        _ = pwrite(lock, id, id.count, 0)
+        ftruncate(lock.number, 0)
+        _ = lock.write("\(getpid())".utf8)
         fresh = FreshDirectory(path, made: made)
     }
 
-    deinit { close(lock) }
+    deinit { lock.close() }
 
     /// How often the lock is tried, 20 ms apart.
     private static let lockTriesMax = 25
 
     /// A child of a daemon that was just killed holds its lock from its fork to its exec.
-    private static func lock(_ path: String) throws -> Int32 {
+    private static func lock(_ path: String) throws -> Descriptor {
         for attempt in 1...lockTriesMax {
-            let descriptor = open("\(path)/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
-            guard descriptor >= 0 else { throw unusable(path, "could not write to the directory") }
+            let descriptor = Descriptor(path: "\(path)/lock", O_RDWR | O_CREAT)
+            guard let descriptor else { throw unusable(path, "could not write to the directory") }
             // A start that failed has perhaps removed the file meanwhile: then the lock is on nothing.
-            if flock(descriptor, LOCK_EX | LOCK_NB) == 0,
-                magpie_inode("\(path)/lock") == magpie_inode("/proc/self/fd/\(descriptor)")
+            if flock(descriptor.number, LOCK_EX | LOCK_NB) == 0,
+                Files.inode("\(path)/lock") == Files.inode("/proc/self/fd/\(descriptor.number)")
             {
                 return descriptor
             }
-            close(descriptor)
             if attempt < lockTriesMax { usleep(20_000) }
         }
         let holder = (try? String(contentsOfFile: "\(path)/lock", encoding: .utf8)) ?? ""
@@ -71,9 +68,8 @@ struct DataDirectory: ~Copyable {
 
     /// - Returns: The directories that had to be made, outermost first.
     private static func make(_ path: String) throws -> [String] {
-        var isDirectory = ObjCBool(false)
-        if FileManager.default.fileExists(atPath: path, isDirectory: &isDirectory) {
-            guard isDirectory.boolValue else {
+        if Files.exists(path) {
+            guard Files.isDirectory(path) else {
                 throw StartFailure(
                     "--data-dir \(path): not a directory; choose another path, or move the file "
                         + "away"
@@ -104,12 +100,12 @@ struct DataDirectory: ~Copyable {
             case EROFS: "the file system is read-only; choose another directory with --data-dir"
             default: "choose another directory with --data-dir"
             }
-        return StartFailure("--data-dir \(path): \(what) (\(cause(code))); \(remedy)")
+        return StartFailure("--data-dir \(path): \(what) (\(errorText(code))); \(remedy)")
     }
 
     /// A directory that is no node's must stay as it is.
     private static func refuseStrangers(_ path: String) throws {
-        let names = (try? FileManager.default.contentsOfDirectory(atPath: path)) ?? []
+        let names = Files.names(in: path)
         guard !names.contains("state.sqlite"), let stranger = names.filter({ !isOurs($0) }).min()
         else { return }
         throw StartFailure(
@@ -167,7 +163,7 @@ struct DataDirectory: ~Copyable {
     ///
     /// A copy of a whole disk in another (virtual) machine differs by the hardware's identity.
     var machineID: MachineID {
-        var text = "\(magpie_inode(path))"
+        var text = "\(Files.inode(path))"
         for file in ["/etc/machine-id", "/sys/class/dmi/id/product_uuid"] {
             text += "\n" + ((try? String(contentsOfFile: file, encoding: .utf8)) ?? "")
         }
@@ -185,27 +181,16 @@ struct DataDirectory: ~Copyable {
     /// - Returns: What it holds; `nil` when there is none, so that one may be made.
     /// - Throws: `StartFailure` when it is there and can't be read: it must stay as it is.
     static func read(_ file: String, remedy: String) throws -> Data? {
-        let descriptor = open(file, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else {
-            if errno == ENOENT { return nil }
-            throw unreadable(file, remedy)
-        }
-        defer { close(descriptor) }
-        var data = Data()
-        var part = [UInt8](repeating: 0, count: 16 << 10)
-        while true {
-            let count = Glibc.read(descriptor, &part, part.count)
-            guard count >= 0 else { throw unreadable(file, remedy) }
-            if count == 0 { return data }
-            data.append(contentsOf: part.prefix(count))
-        }
+        if let bytes = Descriptor(path: file)?.read(limit: .max) { return Data(bytes) }
+        guard errno == ENOENT else { throw unreadable(file, remedy) }
+        return nil
     }
 
     private static func unreadable(_ file: String, _ remedy: String) -> StartFailure {
         let code = errno
         let isForeign = code == EACCES || code == EPERM
         let help = isForeign ? "make the daemon's user its owner (chown)" : remedy
-        return StartFailure("\(file): could not read the file (\(cause(code))); \(help)")
+        return StartFailure("\(file): could not read the file (\(errorText(code))); \(help)")
     }
 
     /// Writes a small file, for its owner's eyes alone, so that after a crash it is there whole or not
@@ -218,18 +203,10 @@ struct DataDirectory: ~Copyable {
     static func write(_ bytes: [UInt8], to file: String) throws {
         let folder = URL(fileURLWithPath: file).deletingLastPathComponent().path
         let temporary = file + ".new"
-        let descriptor = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else {
-            throw DataDirectory.unusable(file, "could not write the file")
-        }
-        let isWritten = Glibc.write(descriptor, bytes, bytes.count) == bytes.count
-        let isDone = isWritten && fsync(descriptor) == 0
-        let failure = errno
-        close(descriptor)
-        errno = failure
-        guard isDone, rename(temporary, file) == 0, DurableStore.isSynced(folder)
+        guard let draft = Descriptor(path: temporary, O_WRONLY | O_CREAT | O_TRUNC),
+            draft.write(bytes), fsync(draft.number) == 0, rename(temporary, file) == 0,
+            DurableStore.isSynced(folder)
         else { throw DataDirectory.unusable(file, "could not write the file") }
     }
 
-    private static func cause(_ code: Int32) -> String { String(cString: strerror(code)) }
 }

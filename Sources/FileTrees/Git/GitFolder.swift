@@ -30,7 +30,7 @@ struct GitFolder {
 
     /// The content of a regular file; `nil` if there is none that can be read whole.
     static func text(at path: [UInt8]) -> [UInt8]? {
-        guard let file = OpenFile.workingDirectory.openFile(FileName(path), follows: true),
+        guard let file = Descriptor.workingDirectory.openFile(FileName(path), follows: true),
             let status = file.status, status.kind == .file, status.sizeBytes <= textSizeBytesMax
         else { return nil }
         return file.read(count: Int(status.sizeBytes))

@@ -1,8 +1,6 @@
-import Glibc
-
 /// The user's Git, for questions that only read.
 struct GitProgram: Sendable {
-    typealias Failure = LocalProgram.Failure
+    typealias Failure = SystemError
 
     private let path: String
     private var environment: [String: String]
@@ -16,11 +14,8 @@ struct GitProgram: Sendable {
     /// Finds Git in the absolute folders of `PATH`; `nil` if it is not installed.
     init?(environment: [String: String]) {
         let folders = (environment["PATH"] ?? "/usr/bin:/bin").split(separator: ":")
-        let found = folders.filter { $0.first == "/" }.map { "\($0)/git" }.first {
-            OpenFile.workingDirectory.status(of: FileName($0), follows: true)?.kind == .file
-                && access($0, X_OK) == 0
-        }
-        guard let found else { return nil }
+        let absolute = folders.filter { $0.first == "/" }.map(String.init)
+        guard let found = Programs.locate("git", in: absolute) else { return nil }
         path = found
         // A task may have written a nested repository, so its settings must start no program: neither
         // a transport, as a partial clone does, nor the file system monitor.
@@ -38,12 +33,11 @@ struct GitProgram: Sendable {
     func output(
         of command: [String], in folder: [UInt8], codes: [Int32] = [0]
     ) throws(Failure) -> [UInt8] {
-        let words =
-            [FileName(path), FileName("-C"), FileName(folder)]
-            + (["-c", "core.fsmonitor="] + command).map { FileName($0) }
-        let git = try LocalProgram(running: words, environment: environment)
-        if let code = git.code, codes.contains(code) { return git.output }
+        var words = ([path, "-C", "-c", "core.fsmonitor="] + command).map { Array($0.utf8) }
+        words.insert(folder, at: 2)
+        let git = try ProgramResult(of: Invocation(bytes: words, environment: environment))
+        if codes.contains(git.code) { return git.output }
         throw Failure(
-            cause: git.errors.first { $0.hasPrefix("fatal:") } ?? git.errors.last ?? "no message")
+            git.errors.first { $0.hasPrefix("fatal:") } ?? git.errors.last ?? "no message")
     }
 }

@@ -66,7 +66,7 @@ package struct RepositoryUpload {
         try MergedWalk(sources, isUntrusted: false).run { item in
             guard item.status.kind == .folder, item.path.name != .git else { return false }
             let local = item.localBytes + [.slash] + [UInt8].git
-            if let status = OpenFile.workingDirectory.status(of: FileName(local)),
+            if let status = Descriptor.workingDirectory.status(of: FileName(local)),
                 status.kind != .folder || item.source.usesIgnoreRules
             {
                 let destination = item.path.appending([UInt8].git[...])

@@ -163,7 +163,7 @@ struct IgnoreRules {
     }
 
     private func content(of name: String, follows: Bool) throws(FileTreeError) -> [UInt8]? {
-        let (top, local) = (OpenFile.workingDirectory, path + [.slash] + name.utf8)
+        let (top, local) = (Descriptor.workingDirectory, path + [.slash] + name.utf8)
         let kind = top.status(of: FileName(local))?.kind
         guard kind == .file || (kind == .link && follows) else { return nil }
         guard let file = top.openFile(FileName(local), follows: follows), let status = file.status
@@ -185,6 +185,6 @@ struct IgnoreRules {
     }
 
     private static func has(_ name: [UInt8], in folder: [UInt8]) -> Bool {
-        OpenFile.workingDirectory.rawStatus(of: FileName(folder + [.slash] + name)) != nil
+        Descriptor.workingDirectory.rawStatus(of: FileName(folder + [.slash] + name)) != nil
     }
 }

@@ -28,7 +28,7 @@ struct PythonModules {
 
     private func isSearched(_ folder: [UInt8]) -> Bool {
         folders.contains(folder)
-            || OpenFile.workingDirectory.status(of: FileName(folder + "/__init__.py".utf8)) != nil
+            || Descriptor.workingDirectory.status(of: FileName(folder + "/__init__.py".utf8)) != nil
     }
 
     /// A package's build compiles its translations into `locale/de/LC_MESSAGES`.

@@ -32,6 +32,6 @@ struct ReceivedFolder: Sendable {
     }
 
     private static func status(_ path: [UInt8]) -> stat? {
-        OpenFile.workingDirectory.rawStatus(of: FileName(path))
+        Descriptor.workingDirectory.rawStatus(of: FileName(path))
     }
 }

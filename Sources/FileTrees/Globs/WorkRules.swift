@@ -12,8 +12,8 @@ package final class WorkRules {
     private struct Level {
         var path = TreePath.root
         /// The folder among the task's own files, and among the inputs of an overlay.
-        var own: OpenFile?
-        var inputs: OpenFile?
+        var own: Descriptor?
+        var inputs: Descriptor?
         var gitFiles: [IgnoreFile] = []
         var magpieFiles: [IgnoreFile] = []
         var rest = Rest.whatGitKeeps

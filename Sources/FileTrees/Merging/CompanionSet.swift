@@ -18,10 +18,10 @@ struct CompanionSet {
     /// The companions that exist.
     let companions: [Companion]
     private let main: (name: [UInt8], status: FileStatus)
-    private let folder: OpenFile
+    private let folder: Descriptor
 
     /// The set that a name belongs to, or would join; `nil` if the file has nothing beside it.
-    init?(around name: [UInt8], in folder: OpenFile) {
+    init?(around name: [UInt8], in folder: Descriptor) {
         func status(of name: [UInt8]) -> FileStatus? {
             folder.status(of: FileName(name)).flatMap { $0.kind == .file ? $0 : nil }
         }
@@ -54,7 +54,7 @@ struct CompanionSet {
         var lock = flock()
         lock.l_type = Int16(F_WRLCK)
         return withExtendedLifetime(file) {
-            fcntl(file.descriptor, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK
+            fcntl(file.number, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK
         }
     }
 }

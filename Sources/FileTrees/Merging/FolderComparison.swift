@@ -110,7 +110,7 @@ package final class FolderComparison {
     /// A local file that was not sent has been replaced with other content.
     ///
     /// Compiled code is the same whether or not its old version was there.
-    func noteUnsent(_ path: TreePath, _ file: OpenFile?) {
+    func noteUnsent(_ path: TreePath, _ file: Descriptor?) {
         guard isWhole, !path.isBytecode, !Self.compiledMarks.contains(file?.read(count: 4) ?? [])
         else { return }
         var top = path
@@ -224,7 +224,7 @@ package final class FolderComparison {
 
     // MARK: Leftovers
 
-    private func findLeftovers(at path: TreePath, in parent: OpenFile) {
+    private func findLeftovers(at path: TreePath, in parent: Descriptor) {
         searchedCount += 1
         guard searchedCount <= Self.searchedCountMax, !path.isBytecode,
             let status = parent.status(of: FileName(path.name))
@@ -245,7 +245,7 @@ package final class FolderComparison {
         MergeHistory.exists(path.appending(ArraySlice("CACHEDIR.TAG".utf8)), in: folder)
     }
 
-    private static func content(of folder: OpenFile, at path: TreePath) -> [TreePath] {
+    private static func content(of folder: Descriptor, at path: TreePath) -> [TreePath] {
         var listing = FolderListing(folder, countMax: Int(TreeLimits.entryCountMax))
         var paths: [TreePath] = []
         while let name = listing?.next() { paths.append(path.appending(name)) }

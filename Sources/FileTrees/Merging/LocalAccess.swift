@@ -38,28 +38,27 @@ struct LocalAccess {
     }
 
     /// Gives a folder that was created with `creationMode`, and open to its owner, its mode and time.
-    static func settle(folder: OpenFile, as entry: TreeEntry) -> Bool {
-        var status = stat()
-        guard fstat(folder.descriptor, &status) == 0 else { return false }
+    static func settle(folder: Descriptor, as entry: TreeEntry) -> Bool {
+        guard let status = folder.rawStatus else { return false }
         let present = status.st_mode & 0o7777
         let mode =
             isChosen(entry.mode)
             ? entry.mode | present & S_ISGID : present & ~0o700 | entry.mode & 0o700
-        return (mode == present || fchmod(folder.descriptor, mode) == 0)
-            && futimens(folder.descriptor, FileClock.times(modified: entry.modifiedNanoseconds))
+        return (mode == present || fchmod(folder.number, mode) == 0)
+            && futimens(folder.number, FileClock.times(modified: entry.modifiedNanoseconds))
                 == 0
     }
 
     /// Sets the mode, and the owner as far as this user may.
-    func apply(to file: OpenFile) -> Bool {
+    func apply(to file: Descriptor) -> Bool {
         var mode = mode
-        if let owner, fchown(file.descriptor, owner.user, owner.group) != 0,
-            fchown(file.descriptor, .max, owner.group) != 0
+        if let owner, fchown(file.number, owner.user, owner.group) != 0,
+            fchown(file.number, .max, owner.group) != 0
         {
             // The rights of the file's group must not go to another one.
             mode = mode & ~0o070 | mode & (mode << 3) & 0o070
         }
-        return fchmod(file.descriptor, mode) == 0
+        return fchmod(file.number, mode) == 0
     }
 
     /// Whether only `chmod` can have given a task's file this mode.

@@ -29,10 +29,10 @@ package enum LocalOnlyFolder: Hashable, Sendable {
     /// The kind of a local folder; `nil` for an ordinary one, and for one that was sent or downloaded.
     init?(at path: [UInt8], origins: FileOrigins) {
         let name = Array(path[TreePath(unchecked: path).nameStart...])
-        guard let folder = OpenFile.workingDirectory.openFolder(FileName(path), follows: true)
+        guard let folder = Descriptor.workingDirectory.openFolder(FileName(path), follows: true)
         else {
             guard name == Self.gitName,
-                let file = OpenFile.workingDirectory.status(of: FileName(path)),
+                let file = Descriptor.workingDirectory.status(of: FileName(path)),
                 !origins.wasDownloaded(file)
             else { return nil }
             self = .repository
@@ -56,7 +56,8 @@ package enum LocalOnlyFolder: Hashable, Sendable {
         }
     }
 
-    private static func hasFile(in folder: OpenFile, otherThan isOurs: (FileStatus) -> Bool) -> Bool
+    private static func hasFile(in folder: Descriptor, otherThan isOurs: (FileStatus) -> Bool)
+        -> Bool
     {
         guard var listing = FolderListing(folder, countMax: Int(TreeLimits.entryCountMax)) else {
             return true

@@ -15,7 +15,7 @@ struct MergeDestination {
         (self.path, subpath) = (path, options.subpath)
         let bytes = Array(path.utf8)
         let start = bytes.lastIndex(of: .slash).map { $0 + 1 } ?? 0
-        let kind = OpenFile.workingDirectory.status(of: FileName(path), follows: true)?.kind
+        let kind = Descriptor.workingDirectory.status(of: FileName(path), follows: true)?.kind
         if subpath.isRoot || kind == .folder || !TreePath.isValid(Array(bytes[start...])) {
             (folder, name) = (path, options.name ?? subpath.name)
         } else {

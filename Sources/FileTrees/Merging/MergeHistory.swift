@@ -79,7 +79,8 @@ package final class MergeHistory {
 
     /// Whether a local folder has anything at a path.
     package static func exists(_ path: TreePath, in folder: String) -> Bool {
-        OpenFile.workingDirectory.status(of: FileName(Array("\(folder)/".utf8) + path.bytes)) != nil
+        Descriptor.workingDirectory.status(of: FileName(Array("\(folder)/".utf8) + path.bytes))
+            != nil
     }
 
     // MARK: What the task has removed again
@@ -128,7 +129,7 @@ package final class MergeHistory {
 
     /// Whether a local file has that content, whatever has happened to its times and its name.
     func wasMerged(
-        _ local: FileStatus, named name: FileName, in folder: OpenFile, as path: TreePath
+        _ local: FileStatus, named name: FileName, in folder: Descriptor, as path: TreePath
     )
         -> Bool
     {

@@ -321,8 +321,8 @@ final class MergeWriter {
         try complete(incoming)
         guard local.kind == .file, let mode = folder.status(of: new.name)?.mode,
             let file = folder.openFile(FileName(name)), file.status == local,
-            mode == local.mode || fchmod(file.descriptor, mode) == 0,
-            futimens(file.descriptor, FileClock.times(modified: new.entry.modifiedNanoseconds))
+            mode == local.mode || fchmod(file.number, mode) == 0,
+            futimens(file.number, FileClock.times(modified: new.entry.modifiedNanoseconds))
                 == 0, let status = file.status
         else {
             if try replace(local, at: name, by: new, keeps: false) { updateCache(name, in: folder) }
@@ -361,7 +361,7 @@ final class MergeWriter {
         updateCache(name, in: new.folder.file)
     }
 
-    private func updateCache(_ name: [UInt8], in folder: OpenFile) {
+    private func updateCache(_ name: [UInt8], in folder: Descriptor) {
         if let cache, let status = folder.status(of: FileName(name)) { cache.replace(with: status) }
     }
 

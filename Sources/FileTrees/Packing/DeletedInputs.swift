@@ -29,7 +29,8 @@ package struct DeletedInputs {
         paths.sort()
     }
 
-    private mutating func compare(_ top: OpenFile, with baseline: StampReader) throws(FileTreeError)
+    private mutating func compare(_ top: Descriptor, with baseline: StampReader)
+        throws(FileTreeError)
     {
         var folders = [(path: TreePath.root, file: top)]
         while let input = baseline.next() {
@@ -50,7 +51,7 @@ package struct DeletedInputs {
 
     /// Only what `upper` names can differ, unless that is `nil` because a folder was renamed.
     private mutating func compare(
-        _ folder: OpenFile, at path: TreePath, with inputs: OpenFile, upper: OpenFile?
+        _ folder: Descriptor, at path: TreePath, with inputs: Descriptor, upper: Descriptor?
     ) throws(FileTreeError) {
         var (before, now) = (try Self.names(in: inputs, path), try Self.names(in: folder, path))
         var present = now.next()
@@ -70,7 +71,7 @@ package struct DeletedInputs {
         }
     }
 
-    private static func names(in folder: OpenFile, _ path: TreePath) throws(FileTreeError)
+    private static func names(in folder: Descriptor, _ path: TreePath) throws(FileTreeError)
         -> FolderListing
     {
         guard let listing = FolderListing(folder, countMax: Int(TreeLimits.entryCountMax)) else {

@@ -17,7 +17,7 @@ final class FileSplitter {
 
     /// Yields up to `sizeBytes` of a file, and returns how many bytes it had.
     func split(
-        _ file: OpenFile, sizeBytes: UInt64, path: @autoclosure () -> String,
+        _ file: Descriptor, sizeBytes: UInt64, path: @autoclosure () -> String,
         _ body: (UnsafeRawBufferPointer) throws -> Void
     ) throws -> UInt64 {
         var (filled, readBytes) = (0, UInt64(0))

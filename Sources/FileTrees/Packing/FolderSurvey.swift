@@ -70,7 +70,7 @@ package struct FolderSurvey: Sendable {
     }
 
     private mutating func open(_ path: TreePath, in top: String, isOneOfSeveral: Bool) throws
-        -> OpenFile?
+        -> Descriptor?
     {
         var parent = try OutputFolder.destination(top).file
         for name in path.names {
@@ -88,10 +88,10 @@ package struct FolderSurvey: Sendable {
         return parent
     }
 
-    private static func walk(_ folder: OpenFile, at path: TreePath, visit: (WalkItem) -> Bool)
+    private static func walk(_ folder: Descriptor, at path: TreePath, visit: (WalkItem) -> Bool)
         throws
     {
-        let source = PackSource(path: "/proc/self/fd/\(folder.descriptor)/.", destination: path)
+        let source = PackSource(path: "/proc/self/fd/\(folder.number)/.", destination: path)
         defer { withExtendedLifetime(folder) {} }
         do {
             try MergedWalk([source], isUntrusted: true).run { item in

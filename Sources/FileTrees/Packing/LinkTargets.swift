@@ -81,8 +81,8 @@ package struct LinkTargets {
     }
 
     /// Follows no link on the way, whatever a running task renames.
-    private static func parent(of path: TreePath, in folder: String) -> OpenFile? {
-        let top = OpenFile.workingDirectory.enterFolder(FileName(folder))
+    private static func parent(of path: TreePath, in folder: String) -> Descriptor? {
+        let top = Descriptor.workingDirectory.enterFolder(FileName(folder))
         return path.parent.names.reduce(top) { $0?.enterFolder(FileName($1)) }
     }
 }

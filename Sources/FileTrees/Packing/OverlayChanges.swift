@@ -8,8 +8,8 @@ import Glibc
 final class OverlayChanges {
     private struct Level {
         let path: TreePath
-        let inputs: OpenFile?
-        let upper: OpenFile?
+        let inputs: Descriptor?
+        let upper: Descriptor?
         /// Whether all that `upper` does not name is an input in its old place.
         let isInPlace: Bool
     }
@@ -28,7 +28,7 @@ final class OverlayChanges {
     }
 
     /// The folder whose names stand for those of the folder that was judged last, if fewer will do.
-    func listing(of path: TreePath) -> OpenFile? {
+    func listing(of path: TreePath) -> Descriptor? {
         levels.last.flatMap { $0.path == path && $0.isInPlace ? $0.upper : nil }
     }
 
@@ -84,7 +84,7 @@ extension PathTally {
 
 extension WalkItem {
     /// Compares a file or link with one of the same kind in another folder.
-    func hasSameContent(asNamesakeIn other: OpenFile) -> Bool {
+    func hasSameContent(asNamesakeIn other: Descriptor) -> Bool {
         if status.kind == .link { return folder.linkTarget(of: name) == other.linkTarget(of: name) }
         guard let ours = folder.openFile(name), let theirs = other.openFile(name) else {
             return false
@@ -93,9 +93,9 @@ extension WalkItem {
     }
 }
 
-extension OpenFile {
+extension Descriptor {
     /// Whether it has an extended attribute.
     func has(_ attribute: String) -> Bool {
-        magpie_has_attribute(descriptor, attribute) != 0
+        magpie_has_attribute(number, attribute) != 0
     }
 }

@@ -6,7 +6,7 @@ struct WalkItem {
     var status: FileStatus
     var device: dev_t
     /// The folder against which `name` is resolved.
-    var folder: OpenFile
+    var folder: Descriptor
     var name: FileName
     /// Whether `name` may be a link to the entry: a source itself, or one that `leadsElsewhere`.
     var follows: Bool
@@ -52,7 +52,7 @@ struct WalkItem {
 final class SourceWalker {
     private struct Level {
         let item: WalkItem
-        let folder: OpenFile
+        let folder: Descriptor
         var listing: FolderListing
         var rules: IgnoreRules?
         /// Whether the folder was yielded; one that is searched is not, until something in it is found.
@@ -73,7 +73,7 @@ final class SourceWalker {
     init(_ source: PackSource, isUntrusted: Bool, changes: OverlayChanges?) throws(FileTreeError) {
         self.changes = changes
         self.isUntrusted = isUntrusted
-        let (folder, name) = (OpenFile.workingDirectory, FileName(source.path))
+        let (folder, name) = (Descriptor.workingDirectory, FileName(source.path))
         guard let raw = folder.rawStatus(of: name, follows: !isUntrusted) else {
             throw .system("read", source.path)
         }

@@ -187,9 +187,9 @@ private final class EntryPacker {
 
     /// Reads a file again: its size does not tell one that was appended to from one that was rewritten.
     private func begins(
-        _ file: OpenFile, with pieces: [Piece], sizeBytes: UInt64, _ item: WalkItem
+        _ file: Descriptor, with pieces: [Piece], sizeBytes: UInt64, _ item: WalkItem
     ) throws -> Bool {
-        guard lseek(file.descriptor, 0, SEEK_SET) == 0 else { return false }
+        guard lseek(file.number, 0, SEEK_SET) == 0 else { return false }
         var again: [Piece] = []
         _ = try splitter.split(file, sizeBytes: sizeBytes, path: item.localPath) {
             let isPacked = sizeBytes <= TreeBuilder.packedSizeBytesMax

@@ -56,7 +56,7 @@ final class DownloadLedger {
     }
 
     private static func records(in path: String) -> [UInt8] {
-        guard let file = OpenFile.workingDirectory.openFile(FileName(path)),
+        guard let file = Descriptor.workingDirectory.openFile(FileName(path)),
             let sizeBytes = file.status?.sizeBytes
         else { return [] }
         let count = Int(min(sizeBytes, UInt64(2 * shardSizeBytesMax)))
@@ -64,14 +64,14 @@ final class DownloadLedger {
     }
 
     private static func append(_ records: [UInt8], to path: String) {
-        let sizeBytes = Int(OpenFile.workingDirectory.status(of: FileName(path))?.sizeBytes ?? 0)
+        let sizeBytes = Int(Descriptor.workingDirectory.status(of: FileName(path))?.sizeBytes ?? 0)
         var kept: ArraySlice<UInt8> = []
         // A write that was cut off would shift all later records.
         if sizeBytes + records.count > shardSizeBytesMax || sizeBytes % recordSizeBytes != 0 {
             kept = self.records(in: path).suffix(shardSizeBytesMax / 2)
             unlink(path)
         }
-        _ = OpenFile.workingDirectory.openToAppend(FileName(path))?.write(kept + records)
+        _ = Descriptor.workingDirectory.openToAppend(FileName(path))?.write(kept + records)
     }
 }
 

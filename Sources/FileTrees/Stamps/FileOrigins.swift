@@ -30,7 +30,7 @@ package final class FileOrigins {
 
     /// The earliest edit of a sent file, in a folder that corresponds to the top of the inputs.
     package func firstEdit(in path: String) -> Edit? {
-        guard let folder = OpenFile.workingDirectory.openFolder(FileName(path), follows: true)
+        guard let folder = Descriptor.workingDirectory.openFolder(FileName(path), follows: true)
         else { return nil }
         var first: Edit?
         forEachSent { stamp in
@@ -46,7 +46,7 @@ package final class FileOrigins {
 
     /// Whether there is a record of what was sent.
     package var knowsUpload: Bool {
-        upload.flatMap { OpenFile.workingDirectory.status(of: FileName($0.path)) } != nil
+        upload.flatMap { Descriptor.workingDirectory.status(of: FileName($0.path)) } != nil
     }
 
     /// The root, and the folders from which files were sent.

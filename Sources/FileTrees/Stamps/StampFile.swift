@@ -12,11 +12,11 @@ private enum StampFile {
 
 /// Reads stamps in order; a missing file has none, and a damaged one ends at the damage.
 final class StampReader {
-    private var file: OpenFile?
+    private var file: Descriptor?
     private var stamps: ArraySlice<Stamp> = []
 
     init(path: String) {
-        file = OpenFile.workingDirectory.openFile(FileName(path), follows: true)
+        file = Descriptor.workingDirectory.openFile(FileName(path), follows: true)
         if file?.read(count: StampFile.header.count) != StampFile.header { file = nil }
     }
 
@@ -38,7 +38,7 @@ final class StampReader {
         return !stamps.isEmpty
     }
 
-    private func frame(in file: OpenFile) throws(CodecError) -> [Stamp] {
+    private func frame(in file: Descriptor) throws(CodecError) -> [Stamp] {
         var header = ByteReader(file.read(count: StampFile.frameHeaderSizeBytes) ?? [])
         let sizeBytes = try header.fixed64()
         let digest = try BlobDigest(from: &header)
@@ -55,14 +55,14 @@ final class StampReader {
 final class StampWriter {
     private let path: String
     private let temporary: FileName
-    private var file: OpenFile?
+    private var file: Descriptor?
     private var frame = StampFrame()
     private var failure: FileTreeError?
 
     init(path: String) {
         self.path = path
         temporary = FileName("\(path).\(String(UInt64.random(in: 0 ... .max), radix: 36)).tmp")
-        file = OpenFile.workingDirectory.createFile(temporary)
+        file = Descriptor.workingDirectory.createFile(temporary)
         if file?.write(StampFile.header[...]) != true { failure = .system("write", path) }
     }
 

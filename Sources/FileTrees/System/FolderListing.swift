@@ -8,27 +8,15 @@ struct FolderListing {
     private var position = 0
 
     /// Reads a folder until it has more than `countMax` names; `nil` with `errno` on failure.
-    init?(_ folder: OpenFile, countMax: Int) {
-        let copy = fcntl(folder.descriptor, F_DUPFD_CLOEXEC, 0)
-        guard copy >= 0 else { return nil }
-        guard let stream = fdopendir(copy) else {
-            close(copy)
-            return nil
-        }
-        defer { closedir(stream) }
-        let nameOffset = MemoryLayout<dirent>.offset(of: \.d_name) ?? 19
-        while starts.count <= countMax {
-            errno = 0
-            guard let entry = readdir(stream) else {
-                guard errno == 0 else { return nil }
-                break
-            }
-            let start = (UnsafeRawPointer(entry) + nameOffset).assumingMemoryBound(to: CChar.self)
-            let name = UnsafeRawBufferPointer(start: start, count: strlen(start) + 1)
-            if name.count <= 3, name[0] == .dot, name[name.count - 2] == .dot { continue }
+    init?(_ folder: Descriptor, countMax: Int) {
+        let code = folder.forEachEntry { name, _ in
             starts.append(UInt32(text.count))
             text.append(contentsOf: name)
+            text.append(0)
+            return starts.count <= countMax
         }
+        errno = code
+        guard code == 0 else { return nil }
         sort()
     }
 

@@ -6,7 +6,7 @@ final class NewEntry {
     let folder: OutputFolder
     let name: FileName
     private(set) var sizeBytes: UInt64 = 0
-    private var file: OpenFile?
+    private var file: Descriptor?
     private var isKept = false
 
     /// Creates the entry under `name`, which must be free; the umask applies to `mode`.
@@ -14,7 +14,7 @@ final class NewEntry {
         _ entry: TreeEntry, in folder: OutputFolder, named name: FileName, mode: mode_t = 0o600
     ) throws(FileTreeError) {
         let isCreated: Bool
-        var file: OpenFile?
+        var file: Descriptor?
         if entry.kind == .link {
             isCreated =
                 symlinkat(FileName(entry.linkTarget).text, folder.descriptor, name.text) == 0
@@ -43,7 +43,7 @@ final class NewEntry {
         guard status.kind == entry.kind else { return false }
         guard let file else { return folder.file.linkTarget(of: other) == entry.linkTarget }
         guard status.sizeBytes == sizeBytes, let existing = folder.file.openFile(other),
-            lseek(file.descriptor, 0, SEEK_SET) == 0
+            lseek(file.number, 0, SEEK_SET) == 0
         else { return false }
         return file.hasSameContent(as: existing, sizeBytes: sizeBytes)
     }
@@ -66,13 +66,13 @@ final class NewEntry {
     func complete(access: LocalAccess?) throws(FileTreeError) {
         guard let file else { return try complete() }
         let times = FileClock.times(modified: entry.modifiedNanoseconds)
-        guard access?.apply(to: file) != false, futimens(file.descriptor, times) == 0, file.close()
+        guard access?.apply(to: file) != false, futimens(file.number, times) == 0, file.close()
         else { throw failure }
     }
 
     /// Waits until the content is on the disk; must come before `complete`.
     func synchronize() throws(FileTreeError) {
-        if let file, fsync(file.descriptor) != 0 { throw failure }
+        if let file, fsync(file.number) != 0 { throw failure }
     }
 
     /// Leaves the entry in place, or notes that it was renamed.

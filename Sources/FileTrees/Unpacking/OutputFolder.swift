@@ -13,18 +13,19 @@ struct OutputFolder {
         case restore(mode: mode_t)
     }
 
-    let file: OpenFile
+    let file: Descriptor
     /// Its path in the tree.
     let path: TreePath
     /// Its path for messages.
     var localPath: String
     var closing = Closing.nothing
 
-    var descriptor: Int32 { file.descriptor }
+    var descriptor: Int32 { file.number }
 
     /// Opens the destination, which the user named and which may therefore be a link.
     static func destination(_ path: String) throws(FileTreeError) -> OutputFolder {
-        guard let file = OpenFile.workingDirectory.openFolder(FileName(path), follows: true) else {
+        guard let file = Descriptor.workingDirectory.openFolder(FileName(path), follows: true)
+        else {
             throw .system("open the folder", path)
         }
         return OutputFolder(file: file, path: .root, localPath: path)
@@ -62,9 +63,8 @@ struct OutputFolder {
             throw .system("open the folder", localPath(of: name))
         }
         var folder = OutputFolder(file: opened, path: entry.path, localPath: localPath(of: name))
-        var status = stat()
-        if fstat(opened.descriptor, &status) == 0, status.st_mode & 0o300 != 0o300,
-            fchmod(opened.descriptor, status.st_mode & 0o7777 | 0o300) == 0
+        if let status = opened.rawStatus, status.st_mode & 0o300 != 0o300,
+            fchmod(opened.number, status.st_mode & 0o7777 | 0o300) == 0
         {
             folder.closing = .restore(mode: status.st_mode & 0o7777)
         }

@@ -19,7 +19,7 @@ struct BlobDirectory: Sendable {
     /// The size of a blob; `nil` when it is not here.
     func sizeBytes(of digest: ImageDigest) -> UInt64? {
         guard let status = Files.status(path(of: digest)) else { return nil }
-        return status.st_mode & S_IFMT == S_IFREG ? UInt64(status.st_size) : nil
+        return status.isFile ? UInt64(status.st_size) : nil
     }
 
     /// The disk space of a blob; `nil` when it is not here.
@@ -31,9 +31,8 @@ struct BlobDirectory: Sendable {
     func has(_ blob: BlobDescriptor) -> Bool { sizeBytes(of: blob.digest) == blob.sizeBytes }
 
     /// Opens a blob for reading.
-    func open(_ digest: ImageDigest) throws(ImageError) -> Int32 {
-        let descriptor = Glibc.open(path(of: digest), O_RDONLY | O_NOFOLLOW | O_CLOEXEC)
-        guard descriptor >= 0 else {
+    func open(_ digest: ImageDigest) throws(ImageError) -> Descriptor {
+        guard let descriptor = Descriptor(path: path(of: digest), O_NOFOLLOW) else {
             guard errno == ENOENT else { throw .system("open", path(of: digest)) }
             throw ImageError(.notFound, "blob \(digest) is not on this node")
         }

@@ -9,7 +9,7 @@ package final class IncomingBlob: @unchecked Sendable {
     private let digest: BlobDigest
     private let store: BlobStore
     private let path: String
-    private let descriptor: Int32
+    private let descriptor: Descriptor
     /// `nil` when the writer has just computed the digest itself.
     private var hasher: BlobHasher?
 
@@ -23,15 +23,12 @@ package final class IncomingBlob: @unchecked Sendable {
         hasher = verifies ? BlobHasher() : nil
     }
 
-    deinit {
-        close(descriptor)
-        unlink(path)
-    }
+    deinit { unlink(path) }
 
     /// Writes the next piece.
     package func append(_ bytes: [UInt8]) throws(BlobError) {
         hasher?.update(bytes)
-        try Files.writeAll(bytes, to: descriptor, path)
+        try descriptor.write(bytes, as: path)
     }
 
     /// Stages the blob for a commit.
@@ -43,7 +40,7 @@ package final class IncomingBlob: @unchecked Sendable {
         }
         // This starts the write-back without waiting for it, so the commit's sync finds little to do.
         // The pages are dirty, and so they stay cached.
-        posix_fadvise(descriptor, 0, 0, POSIX_FADV_DONTNEED)
+        posix_fadvise(descriptor.number, 0, 0, POSIX_FADV_DONTNEED)
         try store.trees.stage(path, as: digest, at: store.clock())
     }
 }

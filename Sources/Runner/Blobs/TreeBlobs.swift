@@ -187,8 +187,8 @@ final class TreeBlobs: @unchecked Sendable {
         guard usage.stagedBytes > 0 else { return }
         try? staged.forEachBlob { digest in
             lock.withLock {
-                var status = stat()
-                guard !isProtected(digest), lstat(staged.path(of: digest), &status) == 0 else {
+                guard !isProtected(digest), let status = Files.status(staged.path(of: digest))
+                else {
                     return
                 }
                 let (seconds, rest) = (status.st_mtim.tv_sec, status.st_mtim.tv_nsec)

@@ -7,8 +7,6 @@ struct BundleWriter {
     let cgroups: Cgroups
     let seccomp: SeccompProfile
 
-    static let path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-
     /// When the whole machine runs out of memory, tasks without a reservation are killed first.
     private static let unreservedOOMScore = 1_000
     /// How much `magpie-chunk` adds to its own score for each member, so that it outlives them.
@@ -70,7 +68,7 @@ struct BundleWriter {
     /// The directories in which a program is looked for, given the task's environment.
     static func searchPath(_ environment: [String]) -> [String] {
         let own = environment.last { $0.utf8.starts(with: "PATH=".utf8) }
-        return (own ?? "PATH=\(path)").utf8.dropFirst("PATH=".utf8.count)
+        return (own ?? "PATH=\(Programs.usualPath)").utf8.dropFirst("PATH=".utf8.count)
             .split(separator: UInt8(ascii: ":")).map { String(decoding: $0, as: UTF8.self) }
     }
 
@@ -182,7 +180,7 @@ struct BundleWriter {
 
     private func environment(_ spec: TaskSpec, _ id: ContainerID, home: String) -> [String] {
         var settings = [
-            "PATH=\(BundleWriter.path)", "HOME=\(home)", "MAGPIE_TASK_ID=\(id.task)",
+            "PATH=\(Programs.usualPath)", "HOME=\(home)", "MAGPIE_TASK_ID=\(id.task)",
             "MAGPIE_FENCING_TOKEN=\(id.token)", "MAGPIE_NODE_NAME=\(configuration.nodeName)",
         ]
         if let name = spec.name { settings.append("MAGPIE_TASK_NAME=\(name)") }

@@ -1,4 +1,3 @@
-import Glibc
 import Model
 
 /// Which `--ulimit` values a task can have: those up to the daemon's own hard limits.
@@ -7,11 +6,7 @@ package enum ProcessLimits {
     ///
     /// Locked pages count towards a task's memory, so this takes nothing from its neighbours. Other
     /// limits, such as those on priorities, would; they are the operator's to raise.
-    package static func allowLockedMemory() {
-        guard var limit = own(.memlock) else { return }
-        limit.rlim_max = .max
-        _ = setrlimit(resource(.memlock), &limit)
-    }
+    package static func allowLockedMemory() { Ulimit.Kind.memlock.own.hard = .max }
 
     /// - Throws: `RunnerError` that names the highest value, and how the operator raises it.
     static func check(_ limit: Ulimit) throws(RunnerError) {
@@ -19,7 +14,7 @@ package enum ProcessLimits {
         guard limit.soft <= limit.hard else {
             throw RunnerError("ulimit \(name): the soft limit must not be above the hard one")
         }
-        let highest = UInt64(own(limit.kind)?.rlim_max ?? 0)
+        let highest = limit.kind.own.hard
         guard limit.hard > highest else { return }
         // The kernel has no unlimited number of files.
         let isPossible = limit.kind != .nofile || limit.hard != .max
@@ -30,12 +25,4 @@ package enum ProcessLimits {
                 + (isPossible ? remedy : ""))
     }
 
-    private static func own(_ kind: Ulimit.Kind) -> rlimit? {
-        var limit = rlimit()
-        return getrlimit(resource(kind), &limit) == 0 ? limit : nil
-    }
-
-    private static func resource(_ kind: Ulimit.Kind) -> __rlimit_resource_t {
-        __rlimit_resource_t(UInt32(kind.rawValue))
-    }
 }

@@ -40,8 +40,8 @@ struct SeccompFilter {
         guard let file = tmpfile() else { return nil }
         defer { fclose(file) }
         guard seccomp_export_bpf(context, fileno(file)) == 0,
-            let bytes = Files.read(
-                from: fileno(file), offset: 0, limit: SeccompFilter.sizeBytesMax + 1),
+            let bytes = Descriptor(borrowing: fileno(file)).read(
+                limit: SeccompFilter.sizeBytesMax + 1),
             !bytes.isEmpty, bytes.count <= SeccompFilter.sizeBytesMax
         else { return nil }
         program = bytes

@@ -80,7 +80,7 @@ struct CheckpointUnpacker {
         let place = Self.place(of: entry.path, in: top)
         guard let mode = Self.mode(of: place) else { return }
         guard entry.kind == .folder, mode & S_IFMT == S_IFDIR else { return try Tree.remove(place) }
-        guard mode & 0o1777 == entry.mode || Tree.withPath(place, { chmod($0, entry.mode) }) == 0
+        guard mode & 0o1777 == entry.mode || chmod(FileName(place).text, entry.mode) == 0
         else { throw Files.failure("set the mode of", "\(entry.path)") }
     }
 
@@ -103,8 +103,7 @@ struct CheckpointUnpacker {
     }
 
     private static func mode(of place: [UInt8]) -> mode_t? {
-        var status = stat()
-        return Tree.withPath(place) { lstat($0, &status) } == 0 ? status.st_mode : nil
+        Descriptor.workingDirectory.rawStatus(of: FileName(place))?.st_mode
     }
 
 }

@@ -16,13 +16,13 @@ final class FolderActivity: Sendable {
         let quietTime: Duration
     }
 
-    private struct OpenFile {
+    private struct Descriptor {
         var status: FileStatus
         var since: ContinuousClock.Instant
     }
 
     private struct History {
-        var files: [TreePath: OpenFile] = [:]
+        var files: [TreePath: Descriptor] = [:]
         var record: OpenFileRecord
         var growing: GrowingFiles
         /// The last fingerprint, and since when it was seen.
@@ -104,7 +104,7 @@ final class FolderActivity: Sendable {
     private func follow(
         _ open: [TreePath: FileStatus], at now: ContinuousClock.Instant, _ history: inout History
     ) -> OpenFileRecord {
-        var files: [TreePath: OpenFile] = [:]
+        var files: [TreePath: Descriptor] = [:]
         var record = OpenFileRecord()
         for (path, status) in open.sorted(by: { $0.key < $1.key }) {
             var since = now
@@ -116,7 +116,7 @@ final class FolderActivity: Sendable {
                 // An earlier daemon has seen it.
                 since = now - folder.interval
             }
-            files[path] = OpenFile(status: status, since: since)
+            files[path] = Descriptor(status: status, since: since)
             if now - since >= folder.interval {
                 record.logs.insert(path)
             } else if !history.growing.isLog(path) {

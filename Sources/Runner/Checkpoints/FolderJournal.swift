@@ -1,4 +1,3 @@
-import CShims
 import Dispatch
 import FileTrees
 import Glibc
@@ -87,16 +86,14 @@ final class FolderJournal: @unchecked Sendable {
 
     /// Watches a folder and those below it; the task's links lead nowhere outside `/work`.
     private func watch(_ top: TreePath) {
-        let root = open(folder.work.root, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard root >= 0 else { return }
-        defer { Glibc.close(root) }
+        guard let root = Descriptor(path: folder.work.root, O_DIRECTORY) else { return }
         var pending = [top][...]
         while watches.count < Self.watchesMax, let path = pending.popFirst() {
-            guard matters(path) else { continue }
-            let opened = magpie_open_inside(root, "\(path)", O_RDONLY | O_DIRECTORY | O_NOFOLLOW, 0)
-            guard opened >= 0 else { continue }
-            defer { Glibc.close(opened) }
-            let name = "/proc/self/fd/\(opened)"
+            guard matters(path),
+                let opened = root.openInside(FileName("\(path)"), O_DIRECTORY | O_NOFOLLOW)
+            else { continue }
+            defer { opened.close() }
+            let name = "/proc/self/fd/\(opened.number)"
             let number = inotify_add_watch(inotify, name, Self.events)
             guard number >= 0 else { continue }
             watches[number] = path

@@ -1,4 +1,3 @@
-import CShims
 import FileTrees
 import Foundation
 import Glibc
@@ -90,18 +89,14 @@ struct GrowingFiles {
 
     /// The samples that the file gives if it is taken to end at each of two sizes.
     private func samples(of path: TreePath, _ old: UInt64, _ new: UInt64) -> (String, String)? {
-        let root = open(folder.work.root, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard root >= 0 else { return nil }
-        defer { close(root) }
+        let root = Descriptor(path: folder.work.root, O_DIRECTORY)
         // The task may have put a link or a pipe in its place.
-        let name = path.bytes.map { CChar(truncatingIfNeeded: $0) } + [0]
-        let file = magpie_open_inside(root, name, O_RDONLY | O_NONBLOCK | O_NOFOLLOW, 0)
-        guard file >= 0 else { return nil }
-        defer { close(file) }
+        let file = root?.openInside(FileName(path.bytes), O_NONBLOCK | O_NOFOLLOW)
+        guard let file else { return nil }
         func sample(upTo end: UInt64) -> String {
             let size = min(end, Self.sampleSizeBytes)
             let parts = [0, end - size].compactMap {
-                Files.read(from: file, offset: $0, limit: Int(size))
+                file.read(offset: $0, limit: Int(size))
             }
             return "\(BlobDigest(hashing: Array(parts.joined())))"
         }

@@ -38,11 +38,7 @@ struct OpenWriters {
 
     /// As bytes, since a name need not be valid UTF-8.
     private static func target(of link: String) -> [UInt8] {
-        withUnsafeTemporaryAllocation(of: CChar.self, capacity: Int(PATH_MAX)) { buffer in
-            guard let start = buffer.baseAddress else { return [] }
-            let count = max(readlink(link, start, buffer.count), 0)
-            return Array(UnsafeRawBufferPointer(start: start, count: count))
-        }
+        Descriptor.workingDirectory.linkTarget(of: FileName(link)) ?? []
     }
 
     /// Reads a line such as `7f00-7f10 rw-s 00000000 00:2a 17   /work/ckpt/weights`.

@@ -20,10 +20,8 @@ struct MemberFile {
 
     /// Writes the file, which every user of the container can read; holds few entries at a time.
     func write(to path: String, members: Members) throws {
-        let file = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-        guard file >= 0 else { throw Files.failure("write", path) }
-        defer { close(file) }
-        guard fchmod(file, 0o444) == 0 else { throw Files.failure("set the mode of", path) }
+        let file = try Files.open(path, O_WRONLY | O_CREAT | O_TRUNC, to: "write")
+        guard fchmod(file.number, 0o444) == 0 else { throw Files.failure("set the mode of", path) }
         var buffer = Array(header.map { "\($0)\0" }.joined().utf8)
         if let workFolder {
             let fields = [workFolder, "\(downloads.count)"] + downloads.map(Self.widened)
@@ -33,10 +31,10 @@ struct MemberFile {
             buffer += "\(index)\0".utf8
             if let entry { buffer += entry + [0] }
             guard buffer.count >= Self.bufferSizeBytes else { return }
-            try Files.write(buffer, to: file, named: path)
+            guard file.write(buffer) else { throw Files.failure("write", path) }
             buffer.removeAll(keepingCapacity: true)
         }
-        try Files.write(buffer, to: file, named: path)
+        guard file.write(buffer) else { throw Files.failure("write", path) }
     }
 
     /// A pattern that matches at least as much, with `*` for any bytes as its only wildcard.

@@ -69,7 +69,7 @@ package struct ClientFolder: Sendable {
             (plan.spec.isSupervisedJob ? "\(TaskClient.slurmCommands):" : "") + TaskClient.commands
         let given = plan.spec.environment.last { $0.hasPrefix("PATH=") }?.dropFirst("PATH=".count)
         // A job that submits itself passes its own on.
-        let rest = (given ?? BundleWriter.path[...]).trimmingPrefix("\(own):")
+        let rest = (given ?? Programs.usualPath[...]).trimmingPrefix("\(own):")
         plan.spec.environment = BundleWriter.merge(plan.spec.environment, ["PATH=\(own):\(rest)"])
         guard plan.tree.entry("/etc/profile") != nil,
             plan.tree.base(of: Self.profiles) == plan.lower

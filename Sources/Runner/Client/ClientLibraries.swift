@@ -21,12 +21,10 @@ struct ClientLibraries {
     ///
     /// Source: elf(5).
     init?(of program: String) {
-        let file = open(program, O_RDONLY | O_CLOEXEC)
-        guard file >= 0 else { return nil }
-        defer { close(file) }
+        guard let file = Descriptor(path: program) else { return nil }
         func bytes(at offset: UInt64, _ count: UInt64) -> [UInt8] {
             let limit = min(Int(clamping: count), Self.readSizeBytesMax)
-            return Files.read(from: file, offset: offset, limit: limit) ?? []
+            return file.read(offset: offset, limit: limit) ?? []
         }
         func number(at offset: UInt64, size: UInt64 = 8) -> UInt64 {
             bytes(at: offset, size).reversed().reduce(0) { $0 << 8 | UInt64($1) }

@@ -57,18 +57,15 @@ struct ContainerLauncher {
     {
         try bundles.write(plan, in: sandbox, to: paths)
         do {
-            let (launcher, reader) = try Spawner.piped { (writer) throws(RunnerError) in
-                let errors = open(
-                    "\(paths.bundle)/launch.err", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-                defer { close(errors) }
-                return try Spawner.spawn(
-                    configuration.launcher, launchArguments(plan, paths, sandbox),
-                    directory: paths.bundle, output: errors, inherited: writer,
-                    environment: ["_OCI_SYNCPIPE=3"] + runtime.environment)
-            }
-            defer { close(reader) }
+            var monitor = Invocation(
+                helper: configuration.launcher, launchArguments(plan, paths, sandbox),
+                environment: ["_OCI_SYNCPIPE=3"] + runtime.environment)
+            let log = Descriptor(path: "\(paths.bundle)/launch.err", O_WRONLY | O_CREAT | O_TRUNC)
+            (monitor.directory, monitor.output, monitor.errors) = (paths.bundle, log, log)
+            let reader = try monitor.pipe(\.extra)
+            let launcher = try monitor.start()
             let line = try report(of: launcher, reader, paths)
-            let code = Spawner.wait(for: launcher)
+            let code = launcher.wait().code
             let report =
                 (try? JSONSerialization.jsonObject(with: Data(line))) as? [String: Any]
             guard let pid = report?["data"] as? Int, pid > 0 else {
@@ -92,22 +89,16 @@ struct ContainerLauncher {
 
     /// Reads the monitor's line; one that does not come in time takes its writers with it.
     private func report(
-        of launcher: pid_t, _ reader: Int32, _ paths: ContainerPaths
+        of launcher: Child, _ reader: Descriptor, _ paths: ContainerPaths
     ) throws(Overdue) -> [UInt8] {
-        var input = BoundedReader(reader, within: configuration.makeTimeMax)
-        switch input.line() {
-        case .ended(let line):
-            return line
-        case .cut:
-            kill(launcher, SIGKILL)
-            _ = Spawner.wait(for: launcher)
-            // The monitor leads a group of its own, in which the runtime is, too.
-            if let monitor = paths.monitor { kill(-monitor, SIGKILL) }
-            throw Overdue(limit: configuration.makeTimeMax)
-        }
+        if let line = reader.readLine(within: configuration.makeTimeMax) { return line }
+        launcher.stop()
+        // The monitor leads a group of its own, in which the runtime is, too.
+        if let monitor = paths.monitor { kill(-monitor, SIGKILL) }
+        throw Overdue(limit: configuration.makeTimeMax)
     }
 
-    private func connect(_ paths: ContainerPaths, lifeline: Int32) throws {
+    private func connect(_ paths: ContainerPaths, lifeline: Descriptor) throws {
         guard let program = paths.program else {
             throw RunnerError("the container exited while it was being created")
         }

@@ -124,8 +124,8 @@ struct ContainerMaker {
         defer {
             launcher.runtime.processes.endAll(paths)
             // It would write into what is removed.
-            if let monitor = paths.monitor {
-                Spawner.awaitEnd(of: monitor) { kill(monitor, SIGKILL) == 0 }
+            if let monitor = paths.monitor, let ending = Descriptor(process: monitor) {
+                if kill(monitor, SIGKILL) == 0 { ending.awaitInput(until: .now + .seconds(5)) }
             }
             janitor.remove(paths)
             planner.hostRoot.release(id)

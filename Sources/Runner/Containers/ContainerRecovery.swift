@@ -54,8 +54,7 @@ struct ContainerRecovery {
             rename(paths.startGate, paths.closedGate) == 0
         else { return }
         // One that waits there for a container that is dead goes on, and fails.
-        let gate = open(paths.closedGate, O_RDWR | O_NONBLOCK | O_CLOEXEC)
-        if gate >= 0 { close(gate) }
+        Descriptor(path: paths.closedGate, O_RDWR | O_NONBLOCK)?.close()
     }
 
     /// The program has ended, if its monitor has noted that.

@@ -1,4 +1,3 @@
-import CShims
 import Foundation
 import Glibc
 import Model
@@ -30,11 +29,9 @@ struct ContainerRuntime {
     func start(_ paths: ContainerPaths) throws(RunnerError) -> ContainerFailure? {
         // A container that dies in this moment leaves the runtime waiting for it.
         // runc sees that by itself.
-        let witness =
-            configuration.isRunc
-            ? -1 : paths.recordedSandbox.map { magpie_pidfd_open($0.process) } ?? -1
-        defer { if witness >= 0 { close(witness) } }
-        let result = try Spawner.run(
+        let sandbox = configuration.isRunc ? nil : paths.recordedSandbox
+        let witness = sandbox.flatMap { Descriptor(process: $0.process) }
+        let result = try Programs.run(
             sealed.path, options + ["start", "\(paths.id)"], witness: witness,
             environment: environment)
         // A short program, and its namespace, may be gone before the runtime has come to its own end.
@@ -50,7 +47,7 @@ struct ContainerRuntime {
 
     /// Has the runtime remove what it has of a container, and run its `poststop` hooks.
     func delete(_ paths: ContainerPaths) {
-        _ = try? Spawner.run(
+        _ = try? Programs.run(
             configuration.runtime, options + ["delete", "--force", "\(paths.id)"],
             environment: environment)
     }

@@ -9,27 +9,21 @@ final class ContainerWatcher: @unchecked Sendable {
     enum Notice { case exitFileAppeared, monitorDied, logChanged }
 
     private let lock = NSLock()
-    private let inotify: Int32
-    private let wake: Int32
+    private let inotify: Descriptor
+    private let wake: Wakeup
     private let exitsWatch: Int32
     private var logWatches: [Int32: ContainerID] = [:]
-    private var monitors: [ContainerID: Int32] = [:]
+    private var monitors: [ContainerID: Descriptor] = [:]
     private var isStopped = false
     private var tell: (Notice, ContainerID) -> Void = { _, _ in }
 
     init(exits: String) throws(RunnerError) {
-        inotify = inotify_init1(Int32(IN_CLOEXEC | IN_NONBLOCK))
-        wake = magpie_eventfd()
-        guard inotify >= 0, wake >= 0 else { throw Files.failure("watch", exits) }
-        exitsWatch = inotify_add_watch(inotify, exits, UInt32(IN_MOVED_TO))
+        guard let inotify = Descriptor(inotify_init1(Int32(IN_CLOEXEC | IN_NONBLOCK))),
+            let wake = Wakeup()
+        else { throw Files.failure("watch", exits) }
+        (self.inotify, self.wake) = (inotify, wake)
+        exitsWatch = inotify_add_watch(inotify.number, exits, UInt32(IN_MOVED_TO))
         guard exitsWatch >= 0 else { throw Files.failure("watch", exits) }
-    }
-
-    /// Not before: containers may end, and be forgotten, after the watch has.
-    deinit {
-        for descriptor in monitors.values { close(descriptor) }
-        close(inotify)
-        close(wake)
     }
 
     /// Begins to watch on a thread of its own; once, before any other call.
@@ -42,36 +36,30 @@ final class ContainerWatcher: @unchecked Sendable {
 
     func stop() {
         lock.withLock { isStopped = true }
-        rouse()
+        wake.signal()
     }
 
     /// Watches a container's log, and its monitor's life.
     func watch(_ id: ContainerID, log: String, monitor: pid_t?) {
-        let watch = inotify_add_watch(inotify, log, UInt32(IN_MODIFY | IN_CREATE))
-        var descriptor: Int32 = -1
-        if let monitor { descriptor = magpie_pidfd_open(monitor) }
+        let watch = inotify_add_watch(inotify.number, log, UInt32(IN_MODIFY | IN_CREATE))
+        let descriptor = monitor.flatMap { Descriptor(process: $0) }
         lock.withLock {
             if watch >= 0 { logWatches[watch] = id }
-            if descriptor >= 0 { monitors[id] = descriptor }
+            if let descriptor { monitors[id] = descriptor }
         }
         // Dead already: nobody would tell.
-        if descriptor < 0 { tell(.monitorDied, id) }
-        rouse()
+        if descriptor == nil { tell(.monitorDied, id) }
+        wake.signal()
     }
 
     func forget(_ id: ContainerID) {
         lock.withLock {
             for (watch, watched) in logWatches where watched == id {
-                inotify_rm_watch(inotify, watch)
+                inotify_rm_watch(inotify.number, watch)
                 logWatches[watch] = nil
             }
-            if let descriptor = monitors.removeValue(forKey: id) { close(descriptor) }
+            monitors[id] = nil
         }
-    }
-
-    private func rouse() {
-        var one: UInt64 = 1
-        _ = write(wake, &one, 8)
     }
 
     private func loop() {
@@ -80,22 +68,14 @@ final class ContainerWatcher: @unchecked Sendable {
                 (isStopped, monitors.sorted { $0.key < $1.key })
             }
             if stopped { break }
-            var descriptors = [pollfd(reading: inotify), pollfd(reading: wake)]
-            descriptors += watched.map { pollfd(reading: $0.value) }
-            guard poll(&descriptors, nfds_t(descriptors.count), -1) > 0 else { continue }
-            if descriptors[1].revents != 0 {
-                var count: UInt64 = 0
-                _ = read(wake, &count, 8)
-            }
+            let ready = Descriptor.ready(
+                reading: [inotify, wake.descriptor] + watched.map(\.value))
+            wake.clear(ifAmong: ready)
             // Exit files first: a monitor that ended after writing one has not died.
-            if descriptors[0].revents != 0 { readEvents() }
-            for (index, monitor) in watched.enumerated()
-            where descriptors[index + 2].revents != 0 {
-                let isOurs = lock.withLock { monitors.removeValue(forKey: monitor.key) != nil }
-                if isOurs {
-                    close(monitor.value)
-                    tell(.monitorDied, monitor.key)
-                }
+            if ready.contains(inotify.number) { readEvents() }
+            for (id, monitor) in watched where ready.contains(monitor.number) {
+                let isOurs = lock.withLock { monitors.removeValue(forKey: id) != nil }
+                if isOurs { tell(.monitorDied, id) }
             }
         }
     }
@@ -104,7 +84,7 @@ final class ContainerWatcher: @unchecked Sendable {
     private func readEvents() {
         let batch = EventBatch()
         let context = Unmanaged.passUnretained(batch).toOpaque()
-        _ = magpie_inotify_read(inotify, context) { context, watch, name in
+        _ = magpie_inotify_read(inotify.number, context) { context, watch, name in
             guard let context, let name else { return }
             Unmanaged<EventBatch>.fromOpaque(context).takeUnretainedValue()
                 .events.append((watch, String(cString: name)))

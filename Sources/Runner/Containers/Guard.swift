@@ -181,10 +181,10 @@ final class Guard: @unchecked Sendable {
         guard !isReleased else { throw RunnerError("the daemon is shutting down") }
         if connection >= 0, (try? request("ping")) != nil { return }
         if reach() { return }
-        let result = try Spawner.run(program, pauses ? ["--pause", socket] : [socket])
+        let result = try Programs.run(program, pauses ? ["--pause", socket] : [socket])
         guard result.code == 0, reach() else {
             throw RunnerError(
-                "could not start magpie-guard: \(result.output)\(String(cString: strerror(errno)))"
+                "could not start magpie-guard: \(result.output)\(errorText())"
             )
         }
     }
@@ -282,11 +282,10 @@ struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
 
     /// Ends every process in the namespace, and waits until none is left; 5 s at most.
     func end() {
-        Spawner.awaitEnd(of: process) {
-            // Of a first process that has begun to end nobody sees the namespace, but all others go before it.
-            let found = Sandbox.namespace(of: process)
-            if found == namespace { Glibc.kill(process, SIGKILL) }
-            return found == namespace || found == nil
-        }
+        guard let ending = Descriptor(process: process) else { return }
+        // Of a first process that has begun to end nobody sees the namespace, but all others go before it.
+        let found = Sandbox.namespace(of: process)
+        if found == namespace { Glibc.kill(process, SIGKILL) }
+        if found == namespace || found == nil { ending.awaitInput(until: .now + .seconds(5)) }
     }
 }

@@ -46,7 +46,7 @@ final class RootMapping: Sendable {
         let sandbox = try guardian.open(isLeaseBound: false, hasUsers: true).sandbox
         defer { sandbox.end() }
         let options = ["--users", "/proc/\(sandbox.process)", "--overlay"] + folders
-        let result = try Spawner.run(configuration.launcher, options + ["--", "/bin/true"])
+        let result = try Programs.run(configuration.launcher, options + ["--", "/bin/true"])
         guard result.code != 0 else { return nil }
         return "this node needs Linux 5.19, and ID-mapped mounts for its data directory"
     }

@@ -55,7 +55,7 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
 
     /// Says that an installed crun was passed over for its age; `nil` if none was.
     static func notice(for configuration: RunnerConfiguration) -> String? {
-        guard configuration.isRunc, let crun = Programs.locate("crun", in: Programs.searchPath),
+        guard configuration.isRunc, let crun = Programs.locate("crun"),
             let version = try? RuntimeVersion(of: crun), version.isTooOld
         else { return nil }
         return

@@ -12,16 +12,12 @@ final class SealedRuntime: @unchecked Sendable {
     private let lock = NSLock()
     /// What to execute, for as long as the runtime's files stay as they are.
     private var current: (path: String, files: FileStamps)?
-    private var copies: [Int32] = []
+    private var copies: [Descriptor] = []
 
     /// How many upgrades of crun get a copy; earlier copies stay, since a monitor may be about to use one.
     private static let copiesMax = 16
 
     init(_ runtime: String) { self.runtime = runtime }
-
-    deinit {
-        for copy in copies { close(copy) }
-    }
 
     /// The program to execute in place of the runtime; valid while this object lives.
     var path: String {
@@ -38,16 +34,12 @@ final class SealedRuntime: @unchecked Sendable {
 
     private func makeCopy(of file: String) -> String? {
         guard copies.count < SealedRuntime.copiesMax, file.hasSuffix("/crun"),
-            let program = Files.read(file), program.starts(with: [0x7F] + "ELF".utf8)
+            let program = Files.read(file), program.starts(with: [0x7F] + "ELF".utf8),
+            let copy = Descriptor(magpie_sealed_file("crun", program, program.count))
         else { return nil }
-        let copy = magpie_sealed_file("crun", program, program.count)
-        guard copy >= 0 else { return nil }
-        let path = "/proc/\(Files.linkTarget("/proc/self") ?? "")/fd/\(copy)"
+        let path = "/proc/\(Files.linkTarget("/proc/self") ?? "")/fd/\(copy.number)"
         // The kernel or a security module may forbid executing it.
-        guard (try? RuntimeVersion(of: runtime, copy: path))?.name == "crun" else {
-            close(copy)
-            return nil
-        }
+        guard (try? RuntimeVersion(of: runtime, copy: path))?.name == "crun" else { return nil }
         copies.append(copy)
         return path
     }

@@ -104,7 +104,7 @@ extension BundleWriter {
         document.hooks = hooks.mapValues { calls in
             calls.map { call in
                 var call = call
-                call.env = BundleWriter.merge(["PATH=\(BundleWriter.path)"], call.env)
+                call.env = BundleWriter.merge(["PATH=\(Programs.usualPath)"], call.env)
                 return call
             }
         }

@@ -72,9 +72,9 @@ extension Doctor {
         defer { Files.remove(folder) }
         do {
             let chosen = try Programs.runtime(runtime)
-            let result = try Spawner.run(
+            let result = try Programs.run(
                 Files.realPath("/proc/self/exe"), arguments(folder) + ["--runtime", chosen],
-                within: trialTimeMax + Spawner.stepTimeMax,
+                within: trialTimeMax + Programs.stepTimeMax,
                 environment: ["PATH=" + Programs.searchPath.joined(separator: ":")])
             let text = result.output.split(separator: "\n").joined(separator: "; ")
             let message = "\(RuntimeVersion.describe(chosen)): \(text)"

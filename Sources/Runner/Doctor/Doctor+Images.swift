@@ -9,7 +9,7 @@ extension Doctor {
     /// A warning that names the packages which images need and this machine lacks, if any.
     package static func examineImageTools() -> [Finding] {
         var missing = ["skopeo", "tar", "gzip", "zstd", "xz"]
-            .filter { Programs.locate($0, in: Programs.searchPath) == nil }
+            .filter { Programs.locate($0) == nil }
             .map { $0 == "xz" ? "xz-utils" : $0 }
         if !certificateFiles.contains(where: Files.exists) { missing.append("ca-certificates") }
         guard !missing.isEmpty else { return [] }

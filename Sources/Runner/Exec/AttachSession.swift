@@ -24,19 +24,12 @@ final class AttachSession: SessionEndpoint {
     }
 
     func open() throws(ContainerFailure) -> SessionPump.Ends {
-        // The path itself may be longer than the address of a socket.
-        let directory = Glibc.open(paths.bundle, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        defer { if directory >= 0 { Glibc.close(directory) } }
-        let socket = magpie_connect("/proc/self/fd/\(directory)/attach", 1)
-        guard socket >= 0 else {
-            throw ContainerFailure(
-                "could not connect to the task's input: \(String(cString: strerror(errno)))")
+        guard let socket = Descriptor(magpie_connect("\(paths.bundle)/attach", 1)) else {
+            throw ContainerFailure("could not connect to the task's input: \(errorText())")
         }
-        var ends = SessionPump.Ends()
-        ends.input = socket
-        ends.inputKind = kind == .stream ? .packets : .terminal
-        ends.outputs = [(socket, nil)]
-        return ends
+        return SessionPump.Ends(
+            input: socket, inputKind: kind == .stream ? .packets : .terminal,
+            outputs: [(socket, nil)])
     }
 
     func ended() -> ExecSessionEnd { .exited(0) }

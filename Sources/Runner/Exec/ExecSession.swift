@@ -18,7 +18,7 @@ final class ExecSession: SessionEndpoint {
     private let paths: ContainerPaths
     private let program: ExecProgram
     private let number: UInt64
-    private var runtime: pid_t?
+    private var runtime: Child?
     private var session: pid_t?
 
     init(_ oci: ContainerRuntime, _ paths: ContainerPaths, _ program: ExecProgram, number: UInt64) {
@@ -52,60 +52,40 @@ final class ExecSession: SessionEndpoint {
     }
 
     private func spawn() throws(RunnerError) -> SessionPump.Ends {
+        let arguments =
+            oci.priorityOptions + ["--here", oci.configuration.runtime] + oci.options
+            + ["--log", file("log"), "exec", "--process", file("json"), "--pid-file", file("pid")]
+            + (program.terminal == nil ? [] : ["--console-socket", file("sock")]) + ["\(paths.id)"]
+        var call = Invocation(
+            helper: oci.configuration.launcher, arguments, environment: oci.environment)
+        guard program.terminal == nil else { return try startWithTerminal(&call) }
         var ends = SessionPump.Ends()
-        var theirs: [Int32] = []
-        defer { for descriptor in theirs { Glibc.close(descriptor) } }
-        var arguments =
-            oci.options + ["--log", file("log"), "exec"]
-            + ["--process", file("json"), "--pid-file", file("pid")]
-        guard program.terminal == nil else {
-            arguments += ["--console-socket", file("sock"), "\(paths.id)"]
-            return try spawnWithTerminal(arguments)
-        }
-        let output = try Spawner.pipe()
-        theirs.append(output.writer)
-        ends.outputs.append((output.reader, .stdout))
-        do {
-            let errors = try Spawner.pipe()
-            theirs.append(errors.writer)
-            ends.outputs.append((errors.reader, .stderr))
-            var source: Int32 = -1
-            if program.hasInput {
-                let input = try Spawner.pipe()
-                theirs.append(input.reader)
-                (source, ends.input) = (input.reader, input.writer)
-            }
-            // The program's user opens them again as `/dev/stdout` and the like.
-            for pipe in theirs { fchmod(pipe, 0o666) }
-            ends.witness = try spawn(
-                arguments + ["\(paths.id)"], source, output.writer, errors.writer)
-            return ends
-        } catch {
-            for end in ends.outputs { Glibc.close(end.descriptor) }
-            if ends.input >= 0 { Glibc.close(ends.input) }
-            throw error
-        }
+        ends.outputs = [(try call.pipe(\.output), .stdout), (try call.pipe(\.errors), .stderr)]
+        if program.hasInput { ends.input = try call.pipe(\.input) }
+        // The program's user opens them again as `/dev/stdout` and the like.
+        for case let pipe? in [call.input, call.output, call.errors] { fchmod(pipe.number, 0o666) }
+        ends.witness = try start(call)
+        return ends
     }
 
-    private func spawnWithTerminal(_ arguments: [String]) throws(RunnerError) -> SessionPump.Ends {
+    private func startWithTerminal(_ call: inout Invocation) throws(RunnerError) -> SessionPump.Ends
+    {
         // runc hands a terminal over only when it does not wait for the program's end.
         guard !oci.configuration.isRunc else {
             throw RunnerError(
                 "exec with a terminal is not supported on this task's node, which uses runc; omit "
                     + "-t, or start its daemon with crun (--runtime)")
         }
-        let listener = magpie_listen(file("sock"))
-        guard listener >= 0 else { throw Files.failure("listen on", file("sock")) }
-        defer { Glibc.close(listener) }
-        let errors = Glibc.open(file("err"), O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
-        guard errors >= 0 else { throw Files.failure("write", file("err")) }
-        defer { Glibc.close(errors) }
-        var ends = SessionPump.Ends()
-        ends.witness = try spawn(arguments, -1, errors, errors)
+        let listener = Descriptor(magpie_listen(file("sock")))
+        guard let listener else { throw Files.failure("listen on", file("sock")) }
+        call.errors = try Files.open(file("err"), O_WRONLY | O_CREAT, to: "write")
+        call.output = call.errors
+        let witness = try start(call)
+        var ends = SessionPump.Ends(witness: witness)
         let limit = Int32(ExecSession.startTimeMax / .milliseconds(1))
-        let terminal = magpie_receive_descriptor(listener, ends.witness, limit)
+        let terminal = Descriptor(magpie_receive_descriptor(listener.number, witness.number, limit))
         // Without one, the runtime is about to end and to say why.
-        guard terminal >= 0 else { return ends }
+        guard let terminal else { return ends }
         ends.outputs = [(terminal, .stdout)]
         ends.inputKind = .terminal
         if program.hasInput { ends.input = terminal }
@@ -114,19 +94,14 @@ final class ExecSession: SessionEndpoint {
     }
 
     /// The pump's; good for as long as the program runs.
-    private var terminal: Int32 = -1
+    private weak var terminal: Descriptor?
 
-    private func spawn(
-        _ arguments: [String], _ input: Int32, _ output: Int32, _ errors: Int32
-    ) throws(RunnerError) -> Int32 {
-        let process = try Spawner.spawn(
-            oci.configuration.launcher,
-            oci.priorityOptions + ["--here", oci.configuration.runtime] + arguments,
-            input: input, output: output, errors: errors, environment: oci.environment)
-        runtime = process
-        let witness = magpie_pidfd_open(process)
-        guard witness >= 0 else {
-            Glibc.kill(process, SIGKILL)
+    /// Starts the runtime, and returns what tells of its end.
+    private func start(_ call: Invocation) throws(RunnerError) -> Descriptor {
+        let child = try call.start()
+        runtime = child
+        guard let witness = Descriptor(process: child.id) else {
+            Glibc.kill(child.id, SIGKILL)
             throw Files.failure("watch", oci.configuration.runtime)
         }
         return witness
@@ -136,7 +111,7 @@ final class ExecSession: SessionEndpoint {
 
     func ended() -> ExecSessionEnd {
         guard let runtime else { return .exited(255) }
-        let code = Spawner.wait(for: runtime)
+        let code = runtime.wait().code
         self.runtime = nil
         endProcesses()
         if !Files.exists(file("pid")), code != 0 {
@@ -150,12 +125,11 @@ final class ExecSession: SessionEndpoint {
         if let runtime {
             // Who kills the runtime too early does not learn what it was about to start.
             let limit = ContinuousClock.now + ExecSession.startTimeMax
-            while !Files.exists(file("pid")), ExecSession.isRunning(runtime), limit > .now {
+            while !Files.exists(file("pid")), !runtime.hasEnded(), limit > .now {
                 usleep(2_000)
             }
             endProcesses()
-            Glibc.kill(runtime, SIGKILL)
-            _ = Spawner.wait(for: runtime)
+            runtime.stop()
             self.runtime = nil
             endProcesses()
         }
@@ -165,14 +139,8 @@ final class ExecSession: SessionEndpoint {
     }
 
     func resize(_ size: TerminalSize) {
-        guard terminal >= 0, runtime != nil else { return }
-        _ = magpie_set_terminal_size(terminal, size.rows, size.columns)
-    }
-
-    private static func isRunning(_ process: pid_t) -> Bool {
-        var information = siginfo_t()
-        return waitid(P_PID, id_t(process), &information, WEXITED | WNOHANG | WNOWAIT) == 0
-            && information.si_signo == 0
+        guard let terminal, runtime != nil else { return }
+        _ = magpie_set_terminal_size(terminal.number, size.rows, size.columns)
     }
 
     /// Ends the program and what it has started.

@@ -25,15 +25,15 @@ protocol SessionEndpoint: AnyObject {
 final class SessionPump: @unchecked Sendable {
     typealias Answer = @Sendable (ExecSessionReply) -> Void
 
-    /// The descriptors at the program's side; -1 for one that is not there.
+    /// The descriptors at the program's side; each is closed when it is neither input nor output.
     struct Ends {
         /// Where input goes.
-        var input: Int32 = -1
+        var input: Descriptor?
         var inputKind = InputKind.pipe
         /// Where output comes from; without a stream it is thrown away.
-        var outputs: [(descriptor: Int32, stream: LogStream?)] = []
+        var outputs: [(descriptor: Descriptor, stream: LogStream?)] = []
         /// Becomes readable when the program has ended.
-        var witness: Int32 = -1
+        var witness: Descriptor?
     }
 
     /// How input is written, and ended.
@@ -61,7 +61,7 @@ final class SessionPump: @unchecked Sendable {
     /// Whether the call ends when nobody asks; else its input does.
     private let endsWithSilence: Bool
     private let silenceMax: Duration
-    private let wake = magpie_eventfd()
+    private let wake = Wakeup()
     private let lock = NSLock()
     private let over = DispatchSemaphore(value: 0)
 
@@ -85,8 +85,6 @@ final class SessionPump: @unchecked Sendable {
         self.silenceMax = silenceMax
         self.endsWithSilence = endsWithSilence
     }
-
-    deinit { if wake >= 0 { Glibc.close(wake) } }
 
     /// Begins; `finished` is told when nothing is left.
     func start(finished: @escaping @Sendable () -> Void) {
@@ -119,7 +117,7 @@ final class SessionPump: @unchecked Sendable {
             return [{ answer(.done) }]
         }
         for step in ready { step() }
-        rouse()
+        wake?.signal()
     }
 
     /// What tells a client that it is connected.
@@ -132,7 +130,7 @@ final class SessionPump: @unchecked Sendable {
 
     /// What every command is answered once nothing can come of it.
     private var refusal: ExecSessionReply? {
-        if isGone || wake < 0 { return SessionPump.gone }
+        if isGone || wake == nil { return SessionPump.gone }
         return input.isAbandoned ? SessionPump.abandoned : nil
     }
 
@@ -150,7 +148,7 @@ final class SessionPump: @unchecked Sendable {
     /// Ends the call from this side.
     func close() {
         lock.withLock { isClosing = true }
-        rouse()
+        wake?.signal()
     }
 
     /// The container goes: ends the call, unless its program has ended and the client may still fetch the rest.
@@ -217,11 +215,6 @@ final class SessionPump: @unchecked Sendable {
         return [{ waiting.answer(.taken(upTo: taken)) }]
     }
 
-    private func rouse() {
-        var one: UInt64 = 1
-        _ = Glibc.write(wake, &one, 8)
-    }
-
     // MARK: The thread
 
     /// Far longer than any sleep of a turn.
@@ -231,8 +224,8 @@ final class SessionPump: @unchecked Sendable {
         magpie_block_broken_pipes()
         do {
             ends = try endpoint.open()
-            for end in ends.outputs { setNonBlocking(end.descriptor) }
-            setNonBlocking(ends.input)
+            for end in ends.outputs { end.descriptor.setNonBlocking() }
+            ends.input?.setNonBlocking()
         } catch {
             lock.withLock { end = .failed(error) }
         }
@@ -246,9 +239,7 @@ final class SessionPump: @unchecked Sendable {
             lastTurn = .now
         }
         endpoint.close()
-        dropInput()
-        while !ends.outputs.isEmpty { dropOutput(0) }
-        if ends.witness >= 0 { Glibc.close(ends.witness) }
+        ends = Ends()
         let left: [() -> Void] = lock.withLock {
             isGone = true
             let waiting = [reader, writer].compactMap { $0 }
@@ -269,36 +260,21 @@ final class SessionPump: @unchecked Sendable {
         }
     }
 
-    private func setNonBlocking(_ descriptor: Int32) {
-        guard descriptor >= 0 else { return }
-        _ = fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | O_NONBLOCK)
-    }
-
     private func turn() {
         let (hasInput, hasRoom) = lock.withLock { (!input.waiting.isEmpty, output.room > 0) }
-        var polled = [
-            pollfd(reading: wake),
-            pollfd(reading: ends.witness),
-            pollfd(fd: hasInput ? ends.input : -1, events: Int16(POLLOUT), revents: 0),
-        ]
-        polled += ends.outputs.map { end in
-            let isRead = hasRoom || end.stream == nil
-            return pollfd(reading: isRead ? end.descriptor : -1)
-        }
-        let ready = poll(&polled, nfds_t(polled.count), sleepMilliseconds)
-        if polled[0].revents != 0 {
-            var count: UInt64 = 0
-            _ = Glibc.read(wake, &count, 8)
-        }
-        if ready > 0, polled[1].revents != 0 { programEnded() }
+        let ready = Descriptor.ready(
+            reading: [wake?.descriptor, ends.witness]
+                + ends.outputs.filter { hasRoom || $0.stream == nil }.map(\.descriptor),
+            writing: hasInput ? [ends.input] : [], until: .now + .milliseconds(sleepMilliseconds))
+        wake?.clear(ifAmong: ready)
+        if let witness = ends.witness, ready.contains(witness.number) { programEnded() }
         if hasInput { passInput() }
         endInputIfDue()
-        var heard = false
-        for index in polled.indices.dropFirst(3).reversed() where polled[index].revents != 0 {
-            heard = true
-            takeOutput(index - 3)
+        let heard = ends.outputs.indices.filter {
+            ready.contains(ends.outputs[$0].descriptor.number)
         }
-        if let drainUntil, hasRoom, !heard, drainUntil < .now {
+        for index in heard.reversed() { takeOutput(index) }
+        if let drainUntil, hasRoom, heard.isEmpty, drainUntil < .now {
             while !ends.outputs.isEmpty { dropOutput(0) }
         }
         resizeIfDue()
@@ -315,31 +291,22 @@ final class SessionPump: @unchecked Sendable {
     }
 
     private func programEnded() {
-        Glibc.close(ends.witness)
-        ends.witness = -1
+        ends.witness = nil
         pendingEnd = endpoint.ended()
         drainUntil = .now + SessionPump.drainTimeMax
-        dropInput()
-    }
-
-    /// Input goes nowhere any more; what is an output too stays open.
-    private func dropInput() {
-        let isShared = ends.outputs.contains { $0.descriptor == ends.input }
-        if ends.input >= 0, !isShared { Glibc.close(ends.input) }
-        ends.input = -1
+        ends.input = nil
     }
 
     private func dropOutput(_ index: Int) {
         let descriptor = ends.outputs.remove(at: index).descriptor
-        if ends.input == descriptor { ends.input = -1 }
-        Glibc.close(descriptor)
+        if ends.input === descriptor { ends.input = nil }
     }
 
     private func passInput() {
         let part = lock.withLock { Array(input.waiting.prefix(SessionPump.packetSizeBytesMax)) }
         var count = part.count
-        if ends.input >= 0 {
-            count = Glibc.write(ends.input, part, part.count)
+        if let target = ends.input {
+            count = Glibc.write(target.number, part, part.count)
             if count < 0, errno == EAGAIN || errno == EINTR { return }
             // The program reads no more: what is sent to it is taken and forgotten, as by a shell.
             if count < 0 { count = part.count }
@@ -349,16 +316,11 @@ final class SessionPump: @unchecked Sendable {
 
     private func endInputIfDue() {
         let isDue = lock.withLock { input.isEnded && input.waiting.isEmpty }
-        guard isDue, ends.input >= 0 else { return }
+        guard isDue, let target = ends.input.take() else { return }
         switch ends.inputKind {
-        case .pipe: dropInput()
-        case .packets:
-            shutdown(ends.input, Int32(SHUT_WR))
-            ends.input = -1
-        case .terminal:
-            var character: UInt8 = 4
-            _ = Glibc.write(ends.input, &character, 1)
-            ends.input = -1
+        case .pipe: target.close()
+        case .packets: shutdown(target.number, Int32(SHUT_WR))
+        case .terminal: _ = target.write([4])
         }
     }
 
@@ -367,7 +329,7 @@ final class SessionPump: @unchecked Sendable {
         var buffer = [UInt8](repeating: 0, count: 64 << 10)
         let room = end.stream == nil ? buffer.count : lock.withLock { output.room }
         guard room > 0 else { return }
-        let count = Glibc.read(end.descriptor, &buffer, min(room, buffer.count))
+        let count = Glibc.read(end.descriptor.number, &buffer, min(room, buffer.count))
         if count < 0, errno == EAGAIN || errno == EINTR { return }
         guard count > 0 else {
             if end.stream == nil {

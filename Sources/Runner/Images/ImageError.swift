@@ -75,16 +75,14 @@ package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
         default: kind = .failed
         }
         var error = ImageError(
-            kind, "could not \(operation) \(path): \(String(cString: strerror(code)))")
+            kind, Files.failure(operation, path, errno: code).description)
         error.isNodeFault = [EIO, EROFS, EMFILE, ENFILE, ENOMEM].contains(code)
         return error
     }
 
     /// An error of the runner's helpers, which know sentences only.
     init(_ error: RunnerError) {
-        let isFull = [ENOSPC, EDQUOT].contains {
-            error.description.hasSuffix(String(cString: strerror($0)))
-        }
+        let isFull = [ENOSPC, EDQUOT].contains { error.description.hasSuffix(errorText($0)) }
         self.init(isFull ? .noSpace : .failed, error.description)
         isNodeFault = !isFull
     }

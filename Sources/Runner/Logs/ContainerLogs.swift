@@ -4,7 +4,7 @@ import Model
 /// The logs on this node: read while they are written, stored as trees afterwards, and deleted in time.
 struct ContainerLogs {
     /// How long a monitor may take to write the last output of a container that was destroyed.
-    private static let flushTimeMillisecondsMax: Int32 = 2_000
+    private static let flushTimeMax: Duration = .seconds(2)
 
     private let configuration: RunnerConfiguration
     private let life: @Sendable (ContainerID) -> ContainerLife
@@ -97,7 +97,7 @@ struct ContainerLogs {
         if !Files.exists(paths.exitFile), Files.exists(paths.startedMark),
             let monitor = paths.monitor
         {
-            Spawner.awaitEnd(of: monitor, millisecondsMax: Self.flushTimeMillisecondsMax) { true }
+            Descriptor(process: monitor)?.awaitInput(until: .now + Self.flushTimeMax)
         }
         guard LogReader(directory: paths.log).sizeBytes > 0 else { return nil }
         defer { rotator.trimSoon(paths.id) }

@@ -1,4 +1,3 @@
-import CShims
 import Dispatch
 import Glibc
 package import Model

@@ -1,5 +1,4 @@
 import CShims
-import Glibc
 
 /// The files of one log, by name: a folder on disk, or a stored tree.
 protocol LogFiles {
@@ -27,24 +26,11 @@ struct LogFolder: LogFiles {
 
     func size(of name: String) -> UInt64? { Files.size("\(directory)/\(name)") }
 
-    func open(_ name: String) -> (any LogFile)? {
-        let descriptor = Glibc.open("\(directory)/\(name)", O_RDONLY | O_CLOEXEC)
-        return descriptor < 0 ? nil : File(descriptor)
-    }
+    func open(_ name: String) -> (any LogFile)? { Descriptor(path: "\(directory)/\(name)") }
+}
 
-    private final class File: LogFile {
-        private let descriptor: Int32
-
-        init(_ descriptor: Int32) { self.descriptor = descriptor }
-
-        deinit { close(descriptor) }
-
-        func read(offset: UInt64, limit: Int) -> [UInt8]? {
-            Files.read(from: descriptor, offset: offset, limit: limit)
-        }
-
-        func dataOffset(from offset: UInt64) -> UInt64 {
-            max(offset, UInt64(clamping: magpie_data_offset(descriptor, Int64(clamping: offset))))
-        }
+extension Descriptor: LogFile {
+    func dataOffset(from offset: UInt64) -> UInt64 {
+        max(offset, UInt64(clamping: magpie_data_offset(number, Int64(clamping: offset))))
     }
 }

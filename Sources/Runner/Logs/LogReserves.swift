@@ -62,7 +62,7 @@ final class LogReserves: Sendable {
         let size = UInt64(status.st_size)
         if log.inode != UInt64(status.st_ino) { log.reservedEnd = 0 }
         log.inode = UInt64(status.st_ino)
-        let wasWritten = log.changed.map { $0 != status.changedNanoseconds } ?? (size > 0)
+        let wasWritten = log.changed.map { $0 != status.modifiedNanoseconds } ?? (size > 0)
         let wasExposed = log.isExposed
         if size + sizeBytes / 2 > log.reservedEnd {
             let hasRoom = extend(&log, path, from: size)
@@ -70,7 +70,7 @@ final class LogReserves: Sendable {
             // The attempt has changed the file's time, too.
             stat(path, &status)
         }
-        log.changed = status.changedNanoseconds
+        log.changed = status.modifiedNanoseconds
         if wasWritten, wasExposed || log.isExposed {
             (log.hasUnmarkedGap, log.hadGap) = (true, true)
         }
@@ -98,11 +98,9 @@ final class LogReserves: Sendable {
 
     /// Returns whether the disk takes more.
     private func extend(_ log: inout Log, _ path: String, from size: UInt64) -> Bool {
-        let file = open(path, O_WRONLY | O_CLOEXEC)
-        guard file >= 0 else { return true }
-        defer { close(file) }
+        guard let file = Descriptor(path: path, O_WRONLY) else { return true }
         for length in [sizeBytes, LogReserves.writeSizeBytesMax] {
-            if magpie_preallocate(file, size, length) == 0 {
+            if magpie_preallocate(file.number, size, length) == 0 {
                 log.reservedEnd = max(log.reservedEnd, size + length)
                 return true
             }
@@ -112,11 +110,5 @@ final class LogReserves: Sendable {
             }
         }
         return false
-    }
-}
-
-extension stat {
-    fileprivate var changedNanoseconds: Int64 {
-        Int64(st_mtim.tv_sec) * 1_000_000_000 + Int64(st_mtim.tv_nsec)
     }
 }

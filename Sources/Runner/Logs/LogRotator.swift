@@ -116,14 +116,12 @@ final class LogRotator: Sendable {
         guard let size = reader.files.size(of: "log"),
             hasGap || size > configuration.logSegmentSizeBytesMax
         else { return }
-        let control = open("\(paths.bundle)/ctl", O_WRONLY | O_NONBLOCK | O_CLOEXEC)
-        guard control >= 0 else { return }
-        defer { close(control) }
+        let control = Descriptor(path: "\(paths.bundle)/ctl", O_WRONLY | O_NONBLOCK)
+        guard let control else { return }
         // The monitor dies when it can't make its next file, which it opens by this name: it finds one.
         // Without it, on a disk that takes in no more files, the log is kept within its bound as it is.
-        let next = open("\(paths.log)/log.tmp", O_WRONLY | O_CREAT | O_CLOEXEC, 0o600)
-        guard next >= 0 else { return trim(id) }
-        close(next)
+        let hasNext = Descriptor(path: "\(paths.log)/log.tmp", O_WRONLY | O_CREAT) != nil
+        guard hasNext else { return trim(id) }
         let segment = reader.segments.current
         let rotated = "\(paths.log)/log.\(segment)"
         let isMarked = hasGap && LogGap.mark(in: paths.log, after: segment)
@@ -133,7 +131,7 @@ final class LogRotator: Sendable {
         let request = Array("2 0 0\n".utf8)
         // The monitor may end just now.
         magpie_block_broken_pipes()
-        guard write(control, request, request.count) == request.count else {
+        guard write(control.number, request, request.count) == request.count else {
             // The monitor was not told, and writes on into the old file.
             if isMarked { unlink("\(paths.log)/log.\(segment + 2)") }
             rename(rotated, "\(paths.log)/log")

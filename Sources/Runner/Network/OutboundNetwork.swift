@@ -16,14 +16,10 @@ package enum OutboundNetwork {
 
     /// Why this machine cannot give tasks an outbound network, and what to do; `nil` if nothing is missing.
     package static var obstacle: String? {
-        guard Programs.locate(program, in: Programs.searchPath) != nil else {
+        guard Programs.locate(program) != nil else {
             return "\(program) is missing; install it with: apt-get install \(program)"
         }
-        let descriptor = open(device, O_RDWR | O_CLOEXEC)
-        guard descriptor < 0 else {
-            close(descriptor)
-            return nil
-        }
+        guard Descriptor(path: device, O_RDWR) == nil else { return nil }
         let remedy = errno == EACCES ? "chmod 666 \(device)" : "modprobe tun"
         return "\(Files.failure("open", device)); as root, run: \(remedy)"
     }
@@ -58,16 +54,14 @@ package enum OutboundNetwork {
     ///   - launcher: The path of `magpie-launch`.
     /// - Throws: `RunnerError`; the caller ends the container, and slirp4netns with it.
     static func attach(
-        to process: pid_t, lifeline: Int32, _ paths: ContainerPaths, launcher: String
+        to process: pid_t, lifeline: Descriptor, _ paths: ContainerPaths, launcher: String
     ) throws(RunnerError) {
         if let obstacle { throw RunnerError(obstacle) }
         let namespace = "/proc/\(process)/ns/net"
         try blockLinkLocal(in: namespace)
         let path = try Programs.find(program, package: program)
         let logPath = "\(paths.bundle)/network.log"
-        let log = open(logPath, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-        guard log >= 0 else { throw Files.failure("create", logPath) }
-        defer { close(log) }
+        let log = try Files.open(logPath, O_WRONLY | O_CREAT | O_TRUNC, to: "create")
         // In a mount namespace of the launcher's: the sandbox of slirp4netns unmounts everything, and
         // that would spread to the node's shared mounts, which under systemd are all.
         let arguments =
@@ -76,15 +70,11 @@ package enum OutboundNetwork {
                 "--disable-host-loopback", "--enable-sandbox", "--enable-seccomp", "--exit-fd=0",
                 "--ready-fd=3", "--netns-type=path", namespace, "tap0",
             ]
-        let (parent, ready) = try Spawner.piped { (writer) throws(RunnerError) in
-            try Spawner.spawn(
-                launcher, arguments, directory: "/", input: lifeline, output: log, inherited: writer
-            )
-        }
-        defer { close(ready) }
-        _ = Spawner.wait(for: parent)
-        var answer = BoundedReader(ready, within: startTimeMax)
-        guard !answer.hearsAnything() else { return }
+        var slirp = Invocation(helper: launcher, arguments)
+        (slirp.directory, slirp.input, slirp.output, slirp.errors) = ("/", lifeline, log, log)
+        let ready = try slirp.pipe(\.extra)
+        try slirp.start().wait()
+        if ready.awaitInput(until: .now + startTimeMax), ready.read(atMost: 1) != nil { return }
         let output = Files.text(logPath)?.split(separator: "\n").suffix(3).joined(separator: "; ")
         throw RunnerError("\(program) did not start: \(output ?? "")")
     }
@@ -100,13 +90,11 @@ package enum OutboundNetwork {
 
     /// slirp4netns has no filter, so the task's own routing table refuses these addresses.
     private static func blockLinkLocal(in path: String) throws(RunnerError) {
-        let namespace = open(path, O_RDONLY | O_CLOEXEC)
-        guard namespace >= 0 else { throw Files.failure("open", path) }
-        defer { close(namespace) }
-        let socket = magpie_socket_in(namespace, AF_INET)
-        guard socket >= 0 else { throw Files.failure("create a socket in", path) }
-        defer { close(socket) }
-        guard magpie_add_unreachable_route(socket, linkLocal.address, linkLocal.mask) == 0 else {
+        let namespace = try Files.open(path)
+        let socket = Descriptor(magpie_socket_in(namespace.number, AF_INET))
+        guard let socket else { throw Files.failure("create a socket in", path) }
+        guard magpie_add_unreachable_route(socket.number, linkLocal.address, linkLocal.mask) == 0
+        else {
             throw Files.failure("block link-local addresses in", path)
         }
     }

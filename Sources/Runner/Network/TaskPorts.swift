@@ -36,19 +36,17 @@ struct TaskPorts: Sendable {
         for address: LoopbackAddress, _ port: UInt16, in paths: ContainerPaths
     ) -> Result<Int32, ForwardReply> {
         guard let program = paths.program else { return .failure(.notRunning) }
-        let namespace = open("/proc/\(program)/ns/net", O_RDONLY | O_CLOEXEC)
-        guard namespace >= 0 else { return .failure(errno == ENOENT ? .notRunning : .failed) }
-        defer { close(namespace) }
+        let namespace = Descriptor(path: "/proc/\(program)/ns/net")
+        guard let namespace else { return .failure(errno == ENOENT ? .notRunning : .failed) }
         // Its process ID may have gone to another process meanwhile.
-        var status = stat()
-        guard paths.program == program, fstat(namespace, &status) == 0 else {
+        guard paths.program == program, let status = namespace.rawStatus else {
             return .failure(.notRunning)
         }
         let isHostNetwork = UInt64(status.st_ino) == Sandbox.namespace("net", of: "self")
         guard !isHostNetwork || holdsListeners(at: address, port, paths) else {
             return .failure(.notListening)
         }
-        let socket = magpie_socket_in(isHostNetwork ? -1 : namespace, address.family)
+        let socket = magpie_socket_in(isHostNetwork ? -1 : namespace.number, address.family)
         guard socket < 0 else { return .success(socket) }
         return .failure(errno == EAFNOSUPPORT ? .notListening : .failed)
     }

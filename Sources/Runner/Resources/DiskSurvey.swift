@@ -66,7 +66,7 @@ final class DiskSurvey {
         let changed = step.status.st_ctim
         let milliseconds = Int64(changed.tv_sec) * 1_000 + Int64(changed.tv_nsec) / 1_000_000
         guard place != .work || milliseconds >= startedMilliseconds else { return }
-        let links = step.isDirectory ? 1 : max(1, UInt64(step.status.st_nlink))
+        let links = step.status.isDirectory ? 1 : max(1, UInt64(step.status.st_nlink))
         let bytes = UInt64(step.status.st_blocks) * 512 / links
         total = Use(bytes: total.bytes + bytes, inodes: total.inodes + 1)
         guard let place else { return }

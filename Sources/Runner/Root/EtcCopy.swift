@@ -114,18 +114,16 @@ struct EtcCopy {
         guard let kind = Files.status(source)?.st_mode, kind & S_IFMT != S_IFDIR else { return }
         guard !isHidden(path) else { return omit(path, Self.secretName) }
         // The mode is checked on the open file, so that a swap in between shows nothing secret.
-        let file = open(source, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
-        guard file >= 0 else { return omit(path, Self.notPublic) }
-        defer { close(file) }
-        var status = stat()
-        guard fstat(file, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
+        let file = Descriptor(path: source, O_NOFOLLOW | O_NONBLOCK)
+        guard let file else { return omit(path, Self.notPublic) }
+        guard let status = file.rawStatus, status.isFile else {
             return omit(path, "not a regular file")
         }
         guard status.st_mode & 0o004 != 0 else { return omit(path, Self.notPublic) }
         guard status.st_size <= EtcCopy.fileSizeBytesMax,
             sizeBytes + status.st_size <= EtcCopy.sizeBytesMax
         else { return omit(path, "too large") }
-        guard let content = Files.read(from: file, offset: 0, limit: status.st_size) else {
+        guard let content = file.read(limit: status.st_size) else {
             return omit(path, "unreadable")
         }
         guard !EtcAllowlist.holdsPrivateKey(Data(content)) else {

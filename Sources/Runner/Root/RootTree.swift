@@ -24,9 +24,6 @@ struct RootTree {
     /// How many links a path may lead through, as in Linux.
     private static let linksMax = 40
 
-    /// `O_PATH`, which the C library shows only to those who define `_GNU_SOURCE`.
-    private static let pathOnly: Int32 = 0o10_000_000
-
     /// `ST_NOEXEC`, hidden likewise.
     private static let noexecFlag: UInt = 8
 
@@ -105,33 +102,23 @@ struct RootTree {
 
     /// Looks at a path, all links followed inside the tree; `nil` when nothing is there.
     func entry(_ path: String) -> Entry? {
-        guard let (file, isMounted) = open(path, RootTree.pathOnly) else { return nil }
-        defer { close(file) }
-        var status = stat()
-        guard fstat(file, &status) == 0 else { return nil }
+        guard let (file, isMounted) = open(path, Descriptor.pathOnly) else { return nil }
+        guard let status = file.rawStatus else { return nil }
         var system = statvfs()
         return Entry(
             mode: status.st_mode, owner: status.st_uid, group: status.st_gid,
-            isOnNoexecMount: isMounted && fstatvfs(file, &system) == 0
+            isOnNoexecMount: isMounted && fstatvfs(file.number, &system) == 0
                 && system.f_flag & RootTree.noexecFlag != 0)
     }
 
     /// Reads a file from its beginning; `nil` when there is none, or it is no plain file.
     func read(_ path: String, limit: Int) -> [UInt8]? {
         // Opening a device can have effects, and a pipe would keep the reader waiting.
-        guard entry(path)?.isFile == true, let (file, _) = open(path, O_RDONLY | O_NONBLOCK) else {
-            return nil
-        }
-        defer { close(file) }
-        return Files.read(from: file, offset: 0, limit: limit)
+        entry(path)?.isFile == true ? open(path, O_NONBLOCK)?.file.read(limit: limit) : nil
     }
 
     /// Whether the tree's account may list and enter a directory.
-    func canList(_ path: String) -> Bool {
-        guard let (file, _) = open(path + "/.", O_RDONLY | O_DIRECTORY) else { return false }
-        close(file)
-        return true
-    }
+    func canList(_ path: String) -> Bool { open(path + "/.", O_DIRECTORY) != nil }
 
     /// The host's directory that holds a path once all links are followed.
     func base(of path: String) -> String? { resolve(path).flatMap(place(of:))?.base }
@@ -144,28 +131,26 @@ struct RootTree {
     }
 
     /// The kernel confines the open to the mount's source, whatever was changed since the lookup.
-    private func open(_ wanted: String, _ flags: Int32) -> (file: Int32, isMounted: Bool)? {
+    private func open(_ wanted: String, _ flags: Int32) -> (file: Descriptor, isMounted: Bool)? {
         var (base, rest) = (path, wanted)
         if !mounts.isEmpty {
             guard let place = resolve(wanted).flatMap(place(of:)) else { return nil }
             (base, rest) = (place.base, Files.path(place.rest))
         }
-        let file: Int32
         if base != path, rest == "/" {
             // A volume may be a single file.
-            file = Glibc.open(base, flags | O_NOFOLLOW | O_CLOEXEC)
-        } else {
-            let directory = Glibc.open(base, RootTree.pathOnly | O_DIRECTORY | O_CLOEXEC)
-            guard directory >= 0 else { return nil }
-            file =
-                account.map {
-                    magpie_open_inside_as(
-                        directory, rest, flags, $0.user, $0.group, $0.otherGroups,
-                        $0.otherGroups.count)
-                } ?? magpie_open_inside(directory, rest, flags, 0)
-            close(directory)
+            return Descriptor(path: base, flags | O_NOFOLLOW).map { ($0, true) }
         }
-        return file >= 0 ? (file, base != path) : nil
+        guard let top = Descriptor(path: base, Descriptor.pathOnly | O_DIRECTORY) else {
+            return nil
+        }
+        let file =
+            account.map {
+                magpie_open_inside_as(
+                    top.number, rest, flags, $0.user, $0.group, $0.otherGroups, $0.otherGroups.count
+                )
+            } ?? magpie_open_inside(top.number, rest, flags, 0)
+        return Descriptor(file).map { ($0, base != path) }
     }
 
     /// Looks `USER[:GROUP]` up in the tree's own lists; numbers need no entry there.

@@ -51,7 +51,7 @@ enum RootlessSetup {
         given.subordinateUsers = Files.text("/etc/subuid") ?? ""
         given.subordinateGroups = Files.text("/etc/subgid") ?? ""
         let mappers = ["newuidmap", "newgidmap"].compactMap { name in
-            Programs.locate(name, in: Programs.searchPath)
+            Programs.locate(name)
         }
         if mappers.count == 2 { given.mappers = mappers }
         return given

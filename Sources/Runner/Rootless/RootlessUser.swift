@@ -66,10 +66,7 @@ package struct RootlessUser: Hashable, Sendable {
         let words =
             [launcher] + joining(run) + entrance
             + ["--", Files.realPath("/proc/self/exe")] + arguments
-        var pointers: [UnsafeMutablePointer<CChar>?] = words.map { strdup($0) }
-        pointers.append(nil)
-        execv(launcher, pointers)
-        throw Files.failure("run", launcher)
+        throw Invocation(words).replaceCaller()
     }
 
     /// Makes a namespace and an overlay, as each task will have one, and drops both.
@@ -84,7 +81,7 @@ package struct RootlessUser: Hashable, Sendable {
         let overlay =
             ["--user-attributes", "--overlay"]
             + ["lower", "upper", "work", "target"].map { "\(place)/\($0)" }
-        let result = try Spawner.run(launcher, entrance + overlay + ["--", "/bin/true"])
+        let result = try Programs.run(launcher, entrance + overlay + ["--", "/bin/true"])
         guard result.code != 0 else { return }
         throw RunnerError(
             "cannot run rootless containers on this machine: "

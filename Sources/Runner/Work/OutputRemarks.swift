@@ -64,8 +64,8 @@ struct OutputRemarks {
                 count += 1
                 let path = "\(folder)/\(name)"
                 guard let status = Files.status(upper + path) else { continue }
-                if status.st_mode & S_IFMT == S_IFDIR { pending.append(path) }
-                if status.st_mode & S_IFMT == S_IFREG, status.st_size > 0 {
+                if status.isDirectory { pending.append(path) }
+                if status.isFile, status.st_size > 0 {
                     files.add(Array(path.utf8))
                 }
             }

@@ -8,7 +8,7 @@ import Glibc
 final class Overlay: Sendable {
     /// The merged files.
     let path: String
-    private let mount: Int32
+    private let mount: Descriptor
 
     /// Shows folders read-only, the first on top; a single one is shown as it is.
     convenience init(layers: [String]) throws(RunnerError) {
@@ -21,24 +21,22 @@ final class Overlay: Sendable {
     }
 
     private init(layers: [String], writable: [String: String]) throws(RunnerError) {
-        var opened: [Int32] = []
-        defer { for folder in opened { close(folder) } }
+        var opened: [Descriptor] = []
+        defer { withExtendedLifetime(opened) {} }
         // An option may have 255 bytes, and no comma or colon.
         func shortPath(_ folder: String) throws(RunnerError) -> String {
-            let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-            guard descriptor >= 0 else { throw Files.failure("open", folder) }
+            let descriptor = try Files.open(folder, O_DIRECTORY)
             opened.append(descriptor)
-            return "/proc/self/fd/\(descriptor)"
+            return "/proc/self/fd/\(descriptor.number)"
         }
         var options = "lowerdir=" + (try layers.map(shortPath)).joined(separator: ":")
         for (name, folder) in writable { options += ",\(name)=\(try shortPath(folder))" }
         options += ",\(Overlay.options)\(writable.isEmpty ? "" : ",volatile")"
-        mount = opened.count == 1 ? opened.removeLast() : magpie_mount_overlay(options)
-        guard mount >= 0 else { throw Files.failure("mount an overlay of", layers[0]) }
-        path = "/proc/self/fd/\(mount)/."
+        let mount = opened.count == 1 ? opened[0] : Descriptor(magpie_mount_overlay(options))
+        guard let mount else { throw Files.failure("mount an overlay of", layers[0]) }
+        self.mount = mount
+        path = "/proc/self/fd/\(mount.number)/."
     }
-
-    deinit { close(mount) }
 
     /// With these, renaming an input or changing its mode copies no data; `magpie-launch` uses the same.
     private static let options = "redirect_dir=on,metacopy=on,index=off"

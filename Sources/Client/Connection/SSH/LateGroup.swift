@@ -1,4 +1,4 @@
-import Foundation
+import OperatingSystem
 import Glibc
 
 /// Gives a bridge a group that its user has joined after the login; ssh's master connections last for hours.
@@ -13,13 +13,12 @@ enum LateGroup {
             let primary = group(getgid()), let wanted = group(status.st_gid),
             wanted.members.contains(user)
         else { return }
-        setenv("MAGPIE_BRIDGE", URL(filePath: "/proc/self/exe").resolvingSymlinksInPath().path, 1)
+        setenv("MAGPIE_BRIDGE", Files.realPath("/proc/self/exe"), 1)
         setenv("MAGPIE_BRIDGE_GROUP", primary.name, 1)
         // The second sg restores the primary group, which the user's tasks get.
         let command =
             #"exec \#(sg) "$MAGPIE_BRIDGE_GROUP" -c 'exec "$MAGPIE_BRIDGE" \#(SSHBridge.argument)'"#
-        let words: [String] = [sg, wanted.name, "-c", command]
-        execv(sg, words.map { strdup($0) } + [nil])
+        _ = Invocation([sg, wanted.name, "-c", command]).replaceCaller()
     }
 
     private static func group(_ id: gid_t) -> (name: String, members: [String])? {

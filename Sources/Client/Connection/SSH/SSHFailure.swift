@@ -1,4 +1,3 @@
-import CShims
 import Foundation
 import Glibc
 
@@ -12,6 +11,7 @@ struct SSHFailure: Error {
     /// The end of what ssh and the host have printed.
     let said: String
 
+    static let notStartedCode: Int32 = 98
     private static let ownCode: Int32 = 255
     private static let usageCode: Int32 = 64
     private static let linesShownMax = 3
@@ -28,7 +28,7 @@ struct SSHFailure: Error {
             cause: lines.isEmpty ? "ssh exited with \(code)" : lines.joined(separator: " "),
             remedy: "Check that this works: \(login) true")
         switch code {
-        case Int32(magpie_companion_not_started):
+        case Self.notStartedCode:
             failure.cause = "cannot run ssh"
             failure.remedy = "Install OpenSSH's client, and put it on PATH"
         case SSHBridge.missingCode:

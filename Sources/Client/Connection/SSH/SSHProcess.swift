@@ -1,4 +1,4 @@
-import CShims
+import OperatingSystem
 import Foundation
 import Glibc
 import Synchronization
@@ -37,7 +37,7 @@ final class SSHProcess: Sendable {
     }()
 
     /// Whether ssh has a terminal on which it can ask.
-    static let hasTerminal = (try? Descriptor(reading: "/dev/tty")) != nil
+    static let hasTerminal = Descriptor(path: "/dev/tty") != nil
 
     init(_ host: SSHHost, mayPrompt: Bool) { (self.host, self.mayPrompt) = (host, mayPrompt) }
 
@@ -76,7 +76,7 @@ final class SSHProcess: Sendable {
 
     /// Stays until ssh has ended; throws only before `ready`.
     private func run(ready: (Descriptor) -> Void) throws {
-        let (id, link, errors) = try spawn()
+        let (ssh, link, errors) = try spawn()
         Self.unreaped.withLock { $0.append(self) }
         defer { Self.unreaped.withLock { $0.removeAll { $0 === self } } }
         var (printed, said) = ([UInt8](), [UInt8]())
@@ -89,16 +89,15 @@ final class SSHProcess: Sendable {
             said = (said + part).suffix(Self.tailSizeBytesMax)
         }
         // A wrapper of ssh may have closed its standard error.
-        var exit = siginfo_t()
-        while isReady, waitid(P_PID, id_t(id), &exit, WEXITED | WNOWAIT) < 0, errno == EINTR {}
+        if isReady { _ = ssh.hasEnded(waits: true) }
         stop()
-        let code = ProcessEnd(of: id).code
+        let code = ssh.wait().code
         guard !isReady else { return }
         let words = said.isEmpty ? printed.suffix(Self.tailSizeBytesMax) : said
         throw SSHFailure(host: host, code: code, said: String(decoding: words, as: UTF8.self))
     }
 
-    private func spawn() throws -> (id: pid_t, link: Descriptor, errors: Descriptor) {
+    private func spawn() throws -> (ssh: Child, link: Descriptor, errors: Descriptor) {
         let isAttended = mayPrompt && Self.hasTerminal
         // Never a master, whose end would cut off others. The timeout includes a jump host's prompts.
         let settings =
@@ -108,17 +107,23 @@ final class SSHProcess: Sendable {
             ] + (mayPrompt ? [] : ["BatchMode=yes"])
         let words = host.arguments(
             running: SSHBridge.remoteCommand, options: settings.flatMap { ["-o", $0] })
-        let strings = words.map { strdup($0) } + [nil]
-        defer { for string in strings { free(string) } }
-        let ((near, far), errors) = (try Descriptor.socketPair(), try Descriptor.pipe())
-        defer { withExtendedLifetime((far, errors)) {} }
+        let ((near, far), errors) = (try Descriptor.socketPair(), try Descriptor.makePipe())
+        var ssh = Invocation(searching: words)
+        (ssh.input, ssh.output, ssh.errors) = (far, far, errors.writer)
+        ssh.group = isAttended ? .callers : .ownSession
+        ssh.ignoredSignals = isAttended ? .terminating : .nothing
+        ssh.parentDeathSignal = SIGALRM
         return try state.withLock { state in
             guard case .new = state else { throw CancellationError() }
-            let id = magpie_start_companion(
-                strings, far.number, errors.writer.number, isAttended ? 1 : 0)
-            guard id > 0 else { throw ClientFailure(errno: errno, to: "start ssh") }
-            state = .running(id)
-            return (id, near, errors.reader)
+            do throws(SystemError) {
+                let child = try ssh.start()
+                state = .running(child.id)
+                return (child, near, errors.reader)
+            } catch  where error.code == EAGAIN || error.code == ENOMEM {
+                throw ClientFailure(errno: error.code, to: "start ssh")
+            } catch {
+                throw SSHFailure(host: host, code: SSHFailure.notStartedCode, said: "")
+            }
         }
     }
 

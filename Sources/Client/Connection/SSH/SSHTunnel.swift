@@ -1,3 +1,4 @@
+import OperatingSystem
 import Foundation
 import Glibc
 import NIOCore
@@ -23,8 +24,6 @@ final class SSHTunnel: Sendable {
 
     /// How often a login is repeated that a busy sshd has turned away, each time after a longer pause.
     private static let loginRetriesMax = 5
-    /// `O_PATH`, which Glibc's module hides.
-    private static let pathOnly: Int32 = 0o10_000_000
 
     init(to host: SSHHost) { self.host = host }
 
@@ -85,7 +84,7 @@ final class SSHTunnel: Sendable {
         }
         _ = try await ServerBootstrap(group: loop).serverChannelOption(.backlog, value: SOMAXCONN)
             .childChannelInitializer { [self] in carry($0) }.bind(unixDomainSocketPath: path).get()
-        let entrance = try Descriptor(Glibc.open(path, Self.pathOnly), to: "open \(path)")
+        let entrance = try Descriptor(Glibc.open(path, Descriptor.pathOnly), to: "open \(path)")
         state.withLock { $0.entrance = entrance }
     }
 

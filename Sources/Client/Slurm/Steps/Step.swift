@@ -1,4 +1,4 @@
-import CShims
+import OperatingSystem
 import Foundation
 import Glibc
 import Model
@@ -58,7 +58,7 @@ struct Step {
         let shell = ShellState(command, variables, options.limits, on: site)
         var tasks = options.tasks(layout, isHere: grant.nodes.first == site.node)
         let links = try grant.nodes.map { try startParent(on: $0, tasks.source, streams) }
-        let (reader, writer) = try Descriptor.pipe()
+        let (reader, writer) = try Descriptor.makePipe()
         let events = JobLink(reader, writer)
         for (place, link) in links.enumerated() {
             (tasks.place, tasks.ranks, tasks.gpus) = (
@@ -89,7 +89,7 @@ struct Step {
         (parent.variables, parent.input, parent.extra) = (
             Variables(block: []), streams.input, other
         )
-        parent.group = source == .terminal ? magpie_same_group : magpie_own_session
+        parent.group = source == .terminal ? .callers : .ownSession
         _ = try parent.start()
         return JobLink(own)
     }

@@ -1,3 +1,4 @@
+import OperatingSystem
 import ArgumentParser
 import AsyncHTTPClient
 import ControlAPI

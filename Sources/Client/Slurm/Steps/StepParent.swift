@@ -1,3 +1,4 @@
+import OperatingSystem
 import CShims
 import Dispatch
 import Foundation
@@ -42,7 +43,7 @@ struct StepParent {
     private init(_ link: JobLink, _ site: JobSite) throws {
         (self.link, self.site) = (link, site)
         signals = try Descriptor.catching(JobProgram.passedSignals + [SIGCHLD])
-        let (reader, writer) = try Descriptor.pipe()
+        let (reader, writer) = try Descriptor.makePipe()
         reports = (DispatchQueue(label: "reports"), JobLink(writer), JobLink(reader))
         magpie_adopt_orphans()
         SoftLimits.raiseOpenFiles()
@@ -112,7 +113,7 @@ struct StepParent {
         process.variables = variables
         let source = tasks.source(of: rank)
         if source == .terminal {
-            process.group = magpie_same_group
+            process.group = .callers
         } else {
             process.output = try outputs.add(
                 .output, of: rank, file: tasks.output?.create(for: variables))
@@ -132,7 +133,7 @@ struct StepParent {
             outputs.add(pmi: own, of: rank)
         }
         do {
-            running[try process.start()] = rank
+            running[try process.start().id] = rank
         } catch {
             Output.write(
                 "slurmstepd: error: \(error)\n".utf8.prefix(Int(PIPE_BUF)),

@@ -1,3 +1,4 @@
+import OperatingSystem
 import Glibc
 
 /// Decides what follows from the ends of a step's tasks and from its deadlines, and its exit code.
@@ -42,7 +43,7 @@ struct StepProgress {
         if let wait = options.wait, alarms[.wait] == nil, !isKilled { alarms[.wait] = now + wait }
         var actions: [Action] = []
         if end.code != 0, failureCode == nil {
-            actions = [.say("srun: error: \(hosts[task]): task \(task): \(end)")]
+            actions = [.say("srun: error: \(hosts[task]): task \(task): \(end.text)")]
             if options.killsOnFailure, !isStopping { actions += kill() }
         }
         return actions + (isStopping ? [] : follow(pmi.taskEnded(task)))

@@ -1,3 +1,4 @@
+import OperatingSystem
 import Glibc
 
 /// Gives each of a node's tasks all of the step's input, at its own pace.
@@ -16,8 +17,8 @@ struct TaskInputs {
 
     /// What another task is to have as its standard input.
     mutating func add() throws -> Descriptor {
-        let (reader, writer) = try Descriptor.pipe()
-        _ = fcntl(writer.number, F_SETFL, O_NONBLOCK)
+        let (reader, writer) = try Descriptor.makePipe()
+        writer.setNonBlocking()
         readers.append((writer, 0))
         return reader
     }
@@ -33,9 +34,7 @@ struct TaskInputs {
         spool = file
         if waiting.isEmpty { held = held.upperBound..<held.upperBound }
         lseek(file.number, held.count, SEEK_SET)
-        if let failure = Output.write(part, to: file.number) {
-            throw ClientFailure(errno: failure.code, to: action)
-        }
+        guard file.write(part) else { throw ClientFailure(errno: errno, to: action) }
         held = held.lowerBound..<held.upperBound + part.count
     }
 

@@ -1,3 +1,4 @@
+import OperatingSystem
 import Glibc
 
 /// Carries what a node's tasks write to `srun`, or to their files, in whole lines.
@@ -22,7 +23,7 @@ struct TaskOutputs: Sendable {
         // Tasks share a file that is named after their node.
         let pattern = stream == .output ? tasks.output : tasks.error
         if let file, tasks.labelWidth == 0, pattern?.uses(anyOf: "t") == true { return file }
-        let (reader, writer) = try Descriptor.pipe()
+        let (reader, writer) = try Descriptor.makePipe()
         let label =
             tasks.labelWidth == 0 ? "" : SlurmText.padded("\(rank)", tasks.labelWidth) + ": "
         let buffer = LineBuffer(label: label, isUnbuffered: tasks.isUnbuffered)

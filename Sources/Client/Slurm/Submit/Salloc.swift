@@ -1,5 +1,5 @@
+import OperatingSystem
 import ArgumentParser
-import CShims
 import ControlAPI
 import Foundation
 import Glibc
@@ -81,12 +81,12 @@ struct Salloc: SlurmProgram {
         let job = Job(task: task, part: .whole, state: .running, run: task)
         var process = JobProcess(
             arguments.operands.isEmpty ? [Variables.own["SHELL"] ?? "/bin/sh"] : arguments.operands)
-        process.group = magpie_same_group
+        process.group = .callers
         for (name, value) in plan.allocationVariables { process.variables[name] = value }
         process.variables.setSlurm("JOB_ID", "JOBID", to: job.number)
         process.variables.setSlurm("JOB_NODELIST", "NODELIST", to: job.nodes.joined(separator: ","))
         process.variables[.allocation] = "\(job.number)"
-        let child = try process.start()
+        let child = try process.start().id
         var status: Int32 = 0
         while waitpid(child, &status, WNOHANG) == 0 {
             // The terminal sends the others to the command itself.

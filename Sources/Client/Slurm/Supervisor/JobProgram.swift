@@ -1,4 +1,4 @@
-import CShims
+import OperatingSystem
 import Foundation
 import Glibc
 import Model
@@ -102,6 +102,6 @@ enum JobProgram {
         let command = ["/bin/sh", "-c", words.joined(separator: " ")].map { Array($0.utf8) }
         link.send(.shell(ShellState(command, .own, try SoftLimits(propagating: nil), on: site)))
         Thread.detachNewThread { Descriptor.input.copy(to: link.input) }
-        return ProcessEnd(of: process).code
+        return process.wait().code
     }
 }

@@ -1,4 +1,4 @@
-import CShims
+import OperatingSystem
 import ControlAPI
 import Foundation
 import Glibc
@@ -70,14 +70,14 @@ struct JobSite: Sendable {
 
     /// Starts a `JobProgram` on a node, with the returned link as its input, and as its output if it `answers`.
     func start(_ role: JobProgram.Role, on host: String, answers: Bool = true) throws -> (
-        link: JobLink, process: pid_t
+        link: JobLink, process: Child
     ) {
         let (own, other) = try Descriptor.socketPair()
         var shell = JobProcess([
             variables["MAGPIE_RSH"] ?? "", host, "exec", TaskClient.supervisor, role.rawValue,
         ])
         shell.input = other
-        if answers { shell.output = other } else { shell.group = magpie_same_group }
+        if answers { shell.output = other } else { shell.group = .callers }
         return (JobLink(own), try shell.start())
     }
 
@@ -111,7 +111,7 @@ struct JobSite: Sendable {
         let draft = "\(path).\(getpid())"
         let file = try Descriptor(
             open(draft, O_WRONLY | O_CREAT | O_TRUNC, mode), to: "write \(path)")
-        guard Output.write(bytes, to: file.number) == nil, rename(draft, path) == 0 else {
+        guard file.write(bytes), rename(draft, path) == 0 else {
             throw ClientFailure(errno: errno, to: "write \(path)")
         }
     }

@@ -1,4 +1,4 @@
-import CShims
+import OperatingSystem
 import Foundation
 import Glibc
 import Model
@@ -35,7 +35,7 @@ struct JobWork {
         if let mask = settings[.umask].flatMap({ mode_t($0, radix: 8) }) { umask(mask) }
         var process = JobProcess(command)
         (process.variables, process.limits) = (variables, SoftLimits(settings[.ulimits] ?? ""))
-        if mode == .terminal { process.group = magpie_foreground_group }
+        if mode == .terminal { process.group = .foreground }
         let output = try OutputPattern(settings[.output])?.create(for: variables)
         errors = try OutputPattern(settings[.error])?.create(for: variables) ?? output ?? .errors
         (process.output, process.errors) = (output ?? .output, errors)
@@ -43,7 +43,7 @@ struct JobWork {
             process.input = try Descriptor(reading: input.path(for: variables))
         }
         for warning in process.limits.warnings { report("slurmstepd: warning: \(warning)") }
-        return try process.start()
+        return try process.start().id
     }
 
     /// Writes a line among the job's errors.

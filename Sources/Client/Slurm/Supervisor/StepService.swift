@@ -1,3 +1,4 @@
+import OperatingSystem
 import CShims
 import Glibc
 

@@ -1,3 +1,4 @@
+import OperatingSystem
 import ControlAPI
 import Glibc
 import Model
@@ -156,7 +157,7 @@ final class Supervisor {
         for host in site.hosts.dropFirst() where isEverywhere {
             do {
                 let (link, process) = try site.start(.signal, on: host, answers: false)
-                messengers.insert(process)
+                messengers.insert(process.id)
                 for number in numbers { link.send(.signal(number, .families)) }
             } catch {
                 work.report(

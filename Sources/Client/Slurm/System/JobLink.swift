@@ -1,4 +1,4 @@
-import Glibc
+import OperatingSystem
 import Model
 import Synchronization
 
@@ -17,7 +17,7 @@ final class JobLink: Sendable {
         var (frame, bytes) = (ByteWriter(), message.bytes)
         frame.fixed64(UInt64(bytes.count))
         bytes.insert(contentsOf: frame.bytes, at: 0)
-        output.withLock { _ = Output.write(bytes, to: $0.number) }
+        output.withLock { _ = $0.write(bytes, waits: true) }
     }
 
     /// Waits for a message, and reads nothing after it; `nil` if the other end is gone.

@@ -1,3 +1,4 @@
+import OperatingSystem
 import Model
 
 /// What a job's supervisor, `srun` and the parents of a step's tasks tell each other.

@@ -1,5 +1,5 @@
 import ControlAPI
-import Glibc
+import OperatingSystem
 import Model
 
 /// The `ulimit` values that `sbatch` passes on to its job, and `srun` to its tasks.
@@ -23,7 +23,7 @@ struct SoftLimits: Equatable, Sendable, CustomStringConvertible {
                 slurmUsage: "--propagate: \(name) is no limit; use ALL, NONE, or some of "
                     + Self.kinds.map { $0.name.uppercased() }.joined(separator: ","))
         }
-        for kind in kinds { values[kind] = UInt64(Self.own(kind).rlim_cur) }
+        for kind in kinds { values[kind] = kind.own.soft }
     }
 
     /// Reads a `description`.
@@ -39,8 +39,8 @@ struct SoftLimits: Equatable, Sendable, CustomStringConvertible {
 
     /// A line for each that is above this node's hard limit.
     var warnings: [String] {
-        values.filter { !Self.sized.contains($0.key) && $0.value > Self.own($0.key).rlim_max }.map {
-            "the limit \($0.key.name) is \(Self.own($0.key).rlim_max), the highest that this node allows; "
+        values.filter { !Self.sized.contains($0.key) && $0.value > $0.key.own.hard }.map {
+            "the limit \($0.key.name) is \($0.key.own.hard), the highest that this node allows; "
                 + "--propagate chooses the limits that are passed on"
         }.sorted()
     }
@@ -50,16 +50,6 @@ struct SoftLimits: Equatable, Sendable, CustomStringConvertible {
 
     /// Makes them this process's own.
     func apply() {
-        for (kind, value) in values {
-            var limit = Self.own(kind)
-            limit.rlim_cur = min(rlim_t(value), limit.rlim_max)
-            setrlimit(__rlimit_resource_t(kind.rawValue), &limit)
-        }
-    }
-
-    private static func own(_ kind: Ulimit.Kind) -> rlimit {
-        var limit = rlimit()
-        getrlimit(__rlimit_resource_t(kind.rawValue), &limit)
-        return limit
+        for (kind, value) in values { kind.own.soft = min(value, kind.own.hard) }
     }
 }

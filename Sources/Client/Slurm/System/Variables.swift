@@ -1,3 +1,4 @@
+import OperatingSystem
 import Glibc
 
 /// A process's environment; a value need not be text.

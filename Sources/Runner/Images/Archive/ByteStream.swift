@@ -1,4 +1,3 @@
-import CShims
 import FileTrees
 import Glibc
 import Model
@@ -14,30 +13,26 @@ final class ByteStream {
     /// What the stream is of, for errors.
     let subject: String
 
-    private let descriptor: Int32
+    private let descriptor: Descriptor
     /// What it means when the program fails.
     private let failureCode: ImageError.Code
-    /// Gets a copy of everything; negative for none.
-    private let sink: Int32
+    /// Gets a copy of everything.
+    private let sink: Descriptor?
     private let deadline: ContinuousClock.Instant
     private let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 128 << 10, alignment: 16)
     private var begin = 0
     private var end = 0
-    private var program: Program?
-
-    private struct Program {
-        let id: pid_t
-        /// Negative once it is closed.
-        var errors: Int32
-        var text: [UInt8] = []
-    }
+    private var program: Child?
+    /// The program's standard error, until it ends.
+    private var errors: Descriptor?
+    private var errorBytes: [UInt8] = []
 
     /// The most that is kept of a program's errors, in bytes.
     private static let errorsSizeBytesMax = 8 << 10
 
-    /// Reads from an open file, and closes it in the end.
+    /// Reads from an open file.
     init(
-        file: Int32, subject: String, copyingTo sink: Int32 = -1,
+        file: Descriptor, subject: String, copyingTo sink: Descriptor? = nil,
         until deadline: ContinuousClock.Instant
     ) {
         failureCode = .failed
@@ -47,10 +42,10 @@ final class ByteStream {
         self.deadline = deadline
     }
 
-    /// Reads what a program writes; `input` is its standard input, and stays open here.
+    /// Reads what a program writes; `input` is its standard input.
     init(
-        program path: String, _ arguments: [String], input: Int32 = -1, subject: String,
-        copyingTo sink: Int32 = -1, failure: ImageError.Code = .corrupt,
+        program path: String, _ arguments: [String], input: Descriptor? = nil, subject: String,
+        copyingTo sink: Descriptor? = nil, failure: ImageError.Code = .corrupt,
         until deadline: ContinuousClock.Instant
     ) throws(ImageError) {
         failureCode = failure
@@ -58,25 +53,18 @@ final class ByteStream {
         self.sink = sink
         self.deadline = deadline
         do throws(RunnerError) {
-            let (reader, writer) = try Spawner.pipe()
-            descriptor = reader
-            defer { close(writer) }
-            let (id, errors) = try Spawner.piped { (errors) throws(RunnerError) in
-                try Spawner.spawn(path, arguments, input: input, output: writer, errors: errors)
-            }
-            program = Program(id: id, errors: errors)
+            var tool = Invocation(helper: path, arguments)
+            tool.input = input
+            descriptor = try tool.pipe(\.output)
+            errors = try tool.pipe(\.errors)
+            program = try tool.start()
         } catch {
             throw ImageError(error)
         }
     }
 
     deinit {
-        close(descriptor)
-        if let program {
-            if program.errors >= 0 { close(program.errors) }
-            ImageTools.kill(program.id)
-            _ = Spawner.wait(for: program.id)
-        }
+        program?.stopGroup()
         buffer.deallocate()
     }
 
@@ -131,15 +119,10 @@ final class ByteStream {
 
     /// Waits for the program, whose output has ended, and throws if it failed.
     private func reap() throws(ImageError) {
-        guard let id = program?.id else { return }
-        let code = ImageTools.wait(for: id, until: deadline)
-        var polled = pollfd(reading: program?.errors ?? -1)
-        if poll(&polled, 1, 0) > 0 { readErrors() }
-        guard let ended = program else { return }
-        program = nil
-        if ended.errors >= 0 { close(ended.errors) }
-        guard let code else { throw tooSlow }
-        guard code == 0 else { throw failure(code, String(decoding: ended.text, as: UTF8.self)) }
+        guard let program = program.take() else { return }
+        guard let code = program.wait(until: deadline)?.code else { throw tooSlow }
+        if errors?.awaitInput(until: .now) == true { readErrors() }
+        guard code == 0 else { throw failure(code, String(decoding: errorBytes, as: UTF8.self)) }
     }
 
     private var tooSlow: ImageError {
@@ -147,7 +130,7 @@ final class ByteStream {
     }
 
     private func failure(_ code: Int32, _ text: String) -> ImageError {
-        let reason = ImageTools.lastLine(text)
+        let reason = Programs.lastLine(text)
         let isCut = ["nexpected end", "premature", "truncated"].contains { text.contains($0) }
         if isCut { return ImageError(.truncated, "\(subject) is truncated: \(reason)") }
         return ImageError(failureCode, "could not read \(subject) (exit code \(code)): \(reason)")
@@ -157,64 +140,29 @@ final class ByteStream {
         begin = 0
         end = 0
         try waitForInput()
-        var count = -1
-        repeat {
-            count = read(descriptor, buffer.baseAddress, buffer.count)
-        } while count < 0
-            && errno == EINTR
-        guard count >= 0 else { throw .system("read", subject) }
+        guard let count = descriptor.readPart(into: buffer) else { throw .system("read", subject) }
         end = count
         // A decompressor that gives up must not look like an archive that ends there.
         if count == 0 { try reap() }
         countBytes += UInt64(count)
         let fresh = UnsafeRawBufferPointer(rebasing: buffer[..<count])
         hash.update(fresh)
-        if sink >= 0 { try Files.writeAll(fresh, to: sink, "the copy of \(subject)") }
+        try sink?.write(fresh, as: "the copy of \(subject)")
     }
 
     private func waitForInput() throws(ImageError) {
         while true {
-            let left = deadline - .now
-            guard left > .zero else { throw tooSlow }
-            guard let errors = program?.errors else { return }
-            var polled = [pollfd(reading: descriptor), pollfd(reading: errors)]
-            let milliseconds = Int32(clamping: Int64(left / .milliseconds(1)) + 1)
-            guard poll(&polled, 2, milliseconds) > 0 else { continue }
-            if polled[1].revents != 0 { readErrors() }
-            if polled[0].revents != 0 { return }
+            guard .now < deadline else { throw tooSlow }
+            guard program != nil else { return }
+            let ready = Descriptor.ready(reading: [descriptor, errors], until: deadline)
+            if let errors, ready.contains(errors.number) { readErrors() }
+            if ready.contains(descriptor.number) { return }
         }
     }
 
     /// Keeps the beginning of what the program complains about, and drops the rest.
     private func readErrors() {
-        guard var current = program else { return }
-        var bytes = [UInt8](repeating: 0, count: 4_096)
-        let count = read(current.errors, &bytes, bytes.count)
-        if count > 0 {
-            let room = ByteStream.errorsSizeBytesMax - current.text.count
-            current.text += bytes[..<min(count, max(0, room))]
-        } else if count == 0 {
-            close(current.errors)
-            current.errors = -1
-        }
-        program = current
-    }
-}
-
-extension Files {
-    /// Writes all of some bytes to an open file.
-    static func writeAll(
-        _ bytes: [UInt8], to descriptor: Int32, _ subject: String
-    ) throws(ImageError) {
-        guard bytes.withUnsafeBytes({ write($0, into: descriptor) }) else {
-            throw .system("write", subject)
-        }
-    }
-
-    /// Writes all of some bytes to an open file.
-    static func writeAll(
-        _ bytes: UnsafeRawBufferPointer, to descriptor: Int32, _ subject: String
-    ) throws(ImageError) {
-        guard write(bytes, into: descriptor) else { throw .system("write", subject) }
+        guard let part = errors?.read(atMost: 4_096) else { return errors = nil }
+        errorBytes += part.prefix(ByteStream.errorsSizeBytesMax - errorBytes.count)
     }
 }

@@ -9,7 +9,7 @@ import Glibc
 /// Source: OCI image specification, `layer.md`: whiteouts, and what replaces what. As docker does it, a
 /// directory takes the place of a link.
 struct LayerUnpacker: ~Copyable {
-    private let root: Int32
+    private let root: Descriptor
     private let limits: ImageLimits
     private let isPrivileged = geteuid() == 0
     /// Who there is on an ordinary user's node; what is another's belongs to root there.
@@ -17,8 +17,8 @@ struct LayerUnpacker: ~Copyable {
     /// The first owner who is nobody on this node.
     private(set) var foreigner: String?
     /// The directory of the last member: the next one is mostly in the same.
-    private var parentPath: [UInt8] = []
-    private var parent: Int32 = -1
+    private var parentPath: [UInt8]?
+    private var parent: Descriptor
     /// What this layer has made, by inode: its whiteouts are for the layers below.
     private var fresh: Set<UInt64> = []
     private var isLowest = true
@@ -39,15 +39,11 @@ struct LayerUnpacker: ~Copyable {
     init(
         root path: String, limits: ImageLimits, node: RootlessUser? = .current
     ) throws(ImageError) {
+        let root = try Descriptor(path, O_DIRECTORY, to: "open")
+        self.root = root
+        parent = root
         self.node = node
-        root = Glibc.open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         self.limits = limits
-        guard root >= 0 else { throw .system("open", path) }
-    }
-
-    deinit {
-        if parent >= 0 { close(parent) }
-        close(root)
     }
 
     /// Applies the next layer.
@@ -97,13 +93,11 @@ struct LayerUnpacker: ~Copyable {
         case .regular: try makeFile(entry, name, &tar)
         case .hardLink: try makeHardLink(entry, name)
         case .symbolicLink:
-            let result = Tree.withPath(entry.link) { link in
-                Tree.withPath(name) { symlinkat(link, parent, $0) }
-            }
+            let result = symlinkat(FileName(entry.link).text, parent.number, FileName(name).text)
             guard result == 0 else { throw failure("create", entry) }
             try settle(entry, name)
         case .directory:
-            guard Tree.withPath(name, { mkdirat(parent, $0, 0o755) }) == 0 else {
+            guard mkdirat(parent.number, FileName(name).text, 0o755) == 0 else {
                 throw failure("create", entry)
             }
             try settleLater(entry)
@@ -114,10 +108,8 @@ struct LayerUnpacker: ~Copyable {
 
     /// Takes away what stands where the member goes; whether nothing is left to be done.
     private mutating func isReady(_ entry: TarEntry, _ name: [UInt8]) throws(ImageError) -> Bool {
-        var status = stat()
-        guard Tree.withPath(name, { fstatat(parent, $0, &status, AT_SYMLINK_NOFOLLOW) }) == 0
-        else { return false }
-        if entry.kind == .directory, status.st_mode & S_IFMT == S_IFDIR {
+        guard let status = parent.rawStatus(of: FileName(name)) else { return false }
+        if entry.kind == .directory, status.isDirectory {
             try settleLater(entry)
             remember(name)
             return true
@@ -136,53 +128,42 @@ struct LayerUnpacker: ~Copyable {
                 .tooLarge, "the image unpacks to more than \(limits.unpackedSizeBytesMax) bytes")
         }
         sizeBytes += entry.sizeBytes
-        let flags = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC
-        let descriptor = Tree.withPath(name) { openat(parent, $0, flags, 0o600) }
-        guard descriptor >= 0 else { throw failure("create", entry) }
-        defer { close(descriptor) }
+        guard let file = parent.createFile(FileName(name)) else { throw failure("create", entry) }
         let subject = "image file \(entry.shown)"
-        if tar.isSparse, ftruncate(descriptor, off_t(entry.sizeBytes)) != 0 {
+        if tar.isSparse, ftruncate(file.number, off_t(entry.sizeBytes)) != 0 {
             throw .system("write", subject)
         }
         try tar.content(
             seek: { (offset) throws(ImageError) in
-                guard lseek(descriptor, off_t(offset), SEEK_SET) >= 0 else {
+                guard lseek(file.number, off_t(offset), SEEK_SET) >= 0 else {
                     throw .system("write", subject)
                 }
             },
-            { (bytes) throws(ImageError) in try Files.writeAll(bytes, to: descriptor, subject) })
-        try settle(entry, descriptor: descriptor)
+            { (bytes) throws(ImageError) in try file.write(bytes, as: subject) })
+        try settle(entry, descriptor: file.number)
     }
 
     private mutating func makeHardLink(
         _ entry: TarEntry, _ name: [UInt8]
     ) throws(ImageError) {
         let (directory, target) = try openTarget(of: entry)
-        defer { close(directory) }
-        let result = Tree.withPath(target) { target in
-            Tree.withPath(name) { linkat(directory, target, parent, $0, 0) }
-        }
+        let result = linkat(
+            directory.number, FileName(target).text, parent.number, FileName(name).text, 0)
         guard result == 0 else { throw failure("link", entry) }
     }
 
     /// The directory of a hard link's target, and its name there.
-    private func openTarget(of entry: TarEntry) throws(ImageError) -> (Int32, [UInt8]) {
+    private func openTarget(of entry: TarEntry) throws(ImageError) -> (Descriptor, [UInt8]) {
         var target = entry
         target.path = entry.link
         guard let (parent, name) = target.split else { throw failure("link", entry, EPERM) }
-        let directory = Tree.withPath(parent.isEmpty ? [0x2E] : parent) {
-            magpie_open_inside(root, $0, O_RDONLY | O_DIRECTORY, 0)
-        }
-        guard directory >= 0 else { throw failure("link", entry) }
+        guard let directory = find(parent) else { throw failure("link", entry) }
         return (directory, name)
     }
 
     private func identity(ofTarget entry: TarEntry) throws(ImageError) -> ino_t? {
         let (directory, name) = try openTarget(of: entry)
-        defer { close(directory) }
-        var status = stat()
-        let result = Tree.withPath(name) { fstatat(directory, $0, &status, AT_SYMLINK_NOFOLLOW) }
-        return result == 0 ? status.st_ino : nil
+        return directory.rawStatus(of: FileName(name))?.st_ino
     }
 
     /// A device that may not be made is left out: containers have their own `/dev`.
@@ -195,9 +176,8 @@ struct LayerUnpacker: ~Copyable {
         }
         // To an overlay this device is a whiteout.
         if kind == S_IFCHR, entry.major == 0, entry.minor == 0 { return }
-        let result = Tree.withPath(name) {
-            magpie_make_node(parent, $0, kind | 0o600, entry.major, entry.minor)
-        }
+        let result = magpie_make_node(
+            parent.number, FileName(name).text, kind | 0o600, entry.major, entry.minor)
         if result != 0, errno == EPERM { return }
         guard result == 0 else { throw failure("create", entry) }
         try settle(entry, name)
@@ -210,7 +190,7 @@ struct LayerUnpacker: ~Copyable {
         guard !isLowest else { return }
         let fresh = fresh
         if name == LayerUnpacker.opaque {
-            for victim in Tree.names(in: path(of: [0x2E])) {
+            for victim in parent.names {
                 try Tree.remove(path(of: victim), unless: fresh.contains)
             }
         } else if !name.starts(with: LayerUnpacker.reserved) {
@@ -223,45 +203,38 @@ struct LayerUnpacker: ~Copyable {
     }
 
     private mutating func remember(_ name: [UInt8]) {
-        guard !isLowest else { return }
-        var status = stat()
-        if Tree.withPath(name, { fstatat(parent, $0, &status, AT_SYMLINK_NOFOLLOW) }) == 0 {
-            fresh.insert(UInt64(status.st_ino))
-        }
+        guard !isLowest, let status = parent.rawStatus(of: FileName(name)) else { return }
+        fresh.insert(UInt64(status.st_ino))
     }
 
     // MARK: Directories
 
     /// Opens the directory in which the next member is, and makes it if it is not there.
     private mutating func enter(_ directory: [UInt8]) throws(ImageError) {
-        if parent >= 0, directory == parentPath { return }
-        if parent >= 0 { close(parent) }
-        parent = -1
+        guard directory != parentPath else { return }
         parent = try open(directory)
         parentPath = directory
-        var buffer = [CChar](repeating: 0, count: 4_096)
-        let length = readlink("/proc/self/fd/\(parent)", &buffer, 4_095)
-        guard length >= 0, length <= LayerUnpacker.depthBytesMax else {
+        let real = parent.linkTarget(of: FileName("/proc/self/fd/\(parent.number)"))
+        guard let real, real.count <= LayerUnpacker.depthBytesMax else {
             throw ImageError(.unsafePath, "the image's directories are nested too deeply")
         }
     }
 
-    private func open(_ directory: [UInt8]) throws(ImageError) -> Int32 {
-        let flags = O_RDONLY | O_DIRECTORY
-        if directory.isEmpty { return magpie_open_inside(root, ".", flags, 0) }
-        let found = Tree.withPath(directory) { magpie_open_inside(root, $0, flags, 0) }
-        if found >= 0 { return found }
-        guard errno == ENOENT || errno == ENOTDIR else { throw missing(directory) }
+    private func find(_ directory: [UInt8], _ flags: Int32 = 0) -> Descriptor? {
+        root.openInside(FileName(directory.isEmpty ? [0x2E] : directory), O_DIRECTORY | flags)
+    }
+
+    private func open(_ directory: [UInt8]) throws(ImageError) -> Descriptor {
+        if let found = find(directory) { return found }
+        guard !directory.isEmpty, errno == ENOENT || errno == ENOTDIR else {
+            throw missing(directory)
+        }
         // Layers need not name the directories above their files.
         let above = directory.lastIndex(of: 0x2F).map { Array(directory[..<$0]) } ?? []
         let name = directory.lastIndex(of: 0x2F).map { Array(directory[($0 + 1)...]) } ?? directory
         let parent = try open(above)
-        defer { close(parent) }
-        guard Tree.withPath(name, { mkdirat(parent, $0, 0o755) }) == 0 else {
-            throw missing(directory)
-        }
-        let made = Tree.withPath(directory) { magpie_open_inside(root, $0, flags, 0) }
-        guard made >= 0 else { throw missing(directory) }
+        guard mkdirat(parent.number, FileName(name).text, 0o755) == 0, let made = find(directory)
+        else { throw missing(directory) }
         return made
     }
 
@@ -283,13 +256,9 @@ struct LayerUnpacker: ~Copyable {
     private mutating func settleDirectories() throws(ImageError) {
         // The deepest first: a directory that may not be entered keeps nobody out of it.
         for entry in directories.reversed() {
-            let descriptor = Tree.withPath(entry.path.isEmpty ? [0x2E] : entry.path) {
-                magpie_open_inside(root, $0, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, 0)
-            }
-            // Something else has taken its place since.
-            guard descriptor >= 0 else { continue }
-            defer { close(descriptor) }
-            try settle(entry, descriptor: descriptor)
+            // Something else may have taken its place since.
+            guard let directory = find(entry.path, O_NOFOLLOW) else { continue }
+            try settle(entry, descriptor: directory.number)
         }
         directories = []
     }
@@ -322,23 +291,16 @@ struct LayerUnpacker: ~Copyable {
     private func settle(_ entry: TarEntry, _ name: [UInt8]) throws(ImageError) {
         var times = [timespec](
             repeating: timespec(tv_sec: Int(entry.seconds), tv_nsec: 0), count: 2)
-        let isDone = Tree.withPath(name) { name in
-            if isPrivileged,
-                fchownat(parent, name, entry.user, entry.group, AT_SYMLINK_NOFOLLOW) != 0
-            {
-                return false
-            }
-            if entry.kind != .symbolicLink, fchmodat(parent, name, entry.mode, 0) != 0 {
-                return false
-            }
-            return utimensat(parent, name, &times, AT_SYMLINK_NOFOLLOW) == 0
-        }
-        guard isDone else { throw failure("set the owner, mode or time of", entry) }
+        let (parent, name, flags) = (parent.number, FileName(name).text, AT_SYMLINK_NOFOLLOW)
+        guard !isPrivileged || fchownat(parent, name, entry.user, entry.group, flags) == 0,
+            entry.kind == .symbolicLink || fchmodat(parent, name, entry.mode, 0) == 0,
+            utimensat(parent, name, &times, flags) == 0
+        else { throw failure("set the owner, mode or time of", entry) }
     }
 
     /// A path to something in the current directory that is as short as can be.
     private func path(of name: [UInt8]) -> [UInt8] {
-        Array("/proc/self/fd/\(parent)/".utf8) + name
+        Array("/proc/self/fd/\(parent.number)/".utf8) + name
     }
 
     private func failure(_ operation: String, _ entry: TarEntry, _ code: Int32 = errno)

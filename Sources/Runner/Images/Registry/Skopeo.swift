@@ -13,8 +13,8 @@ struct Skopeo {
 
     /// The most that is read of skopeo's errors, in bytes.
     private static let errorsSizeBytesMax = 64 << 10
-    /// How often `watch` is called, in milliseconds.
-    private static let watchMilliseconds: Int32 = 200
+    /// How often `watch` is called.
+    private static let watchInterval: Duration = .milliseconds(200)
 
     /// Finds the program; `subject` names the image in errors.
     init(
@@ -37,10 +37,10 @@ struct Skopeo {
     var layoutSizeBytes: UInt64 {
         [layout, "\(layout)/blobs/sha256"].reduce(0) { sum, folder in
             Files.names(in: folder).reduce(sum) { sum, name in
-                var status = stat()
-                let isFile =
-                    lstat("\(folder)/\(name)", &status) == 0 && status.st_mode & S_IFMT == S_IFREG
-                return sum + (isFile ? UInt64(status.st_size) : 0)
+                guard let status = Files.status("\(folder)/\(name)"), status.isFile else {
+                    return sum
+                }
+                return sum + UInt64(status.st_size)
             }
         }
     }
@@ -53,62 +53,51 @@ struct Skopeo {
         }
         try run(
             ["copy", "--quiet", "--remove-signatures"] + options + [source, "oci:layout:image"],
-            output: -1)
+            output: nil)
     }
 
     /// Reads a manifest or an index as the registry serves it.
     func manifest(of source: String, options: [String]) throws(ImageError) -> [UInt8] {
-        let output = try fresh("output")
-        defer { close(output) }
+        unlink("\(work)/output")
+        let output = try Files.create("\(work)/output")
         try run(["inspect", "--raw"] + options + [source], output: output)
-        return Files.read(from: output, offset: 0, limit: limits.manifestSizeBytesMax + 1) ?? []
+        return output.read(limit: limits.manifestSizeBytesMax + 1) ?? []
     }
 
-    private func fresh(_ name: String) throws(ImageError) -> Int32 {
-        unlink("\(work)/\(name)")
-        return try Files.create("\(work)/\(name)")
-    }
-
-    private func run(_ arguments: [String], output: Int32) throws(ImageError) {
-        let id: pid_t
-        let errors: Int32
-        do throws(RunnerError) {
+    private func run(_ arguments: [String], output: Descriptor?) throws(ImageError) {
+        var skopeo = Invocation(
+            helper: program, Skopeo.commonOptions + policyOptions + arguments,
+            environment: ["HOME=\(work)/scratch"] + Skopeo.proxies)
+        (skopeo.directory, skopeo.output) = (work, output)
+        let child: Child
+        let errors: Descriptor
+        do throws(SystemError) {
             // A pipe, not a file: skopeo must be able to say that the disk is full.
-            (id, errors) = try Spawner.piped { (writer) throws(RunnerError) in
-                try Spawner.spawn(
-                    program, Skopeo.commonOptions + policyOptions + arguments, directory: work,
-                    output: output, errors: writer,
-                    environment: ["HOME=\(work)/scratch"] + Skopeo.proxies)
-            }
+            errors = try skopeo.pipe(\.errors)
+            child = try skopeo.start()
         } catch {
             throw ImageError(error)
         }
-        defer { close(errors) }
         let text: String
         do {
             text = try drain(errors)
         } catch {
-            ImageTools.kill(id)
-            _ = Spawner.wait(for: id)
+            child.stopGroup()
             throw error
         }
-        guard let code = ImageTools.wait(for: id, until: deadline) else { throw tooSlow }
+        guard let code = child.wait(until: deadline)?.code else { throw tooSlow }
         guard code == 0 else { throw SkopeoFailure.error(text, subject: subject) }
     }
 
     /// Reads skopeo's errors until it ends; the last ones are kept.
-    private func drain(_ errors: Int32) throws(ImageError) -> String {
+    private func drain(_ errors: Descriptor) throws(ImageError) -> String {
         var text: [UInt8] = []
-        var buffer = [UInt8](repeating: 0, count: 4_096)
         while true {
             guard .now < deadline else { throw tooSlow }
             try watch()
-            var polled = pollfd(reading: errors)
-            guard poll(&polled, 1, Skopeo.watchMilliseconds) > 0 else { continue }
-            let count = read(errors, &buffer, buffer.count)
-            if count < 0, errno == EINTR { continue }
-            guard count > 0 else { return String(decoding: text, as: UTF8.self) }
-            text = (text + buffer[..<count]).suffix(Skopeo.errorsSizeBytesMax)
+            guard errors.awaitInput(until: .now + Skopeo.watchInterval) else { continue }
+            guard let part = errors.read() else { return String(decoding: text, as: UTF8.self) }
+            text = (text + part).suffix(Skopeo.errorsSizeBytesMax)
         }
     }
 

@@ -53,7 +53,7 @@ enum SkopeoFailure {
 
     /// The error for what skopeo wrote before it failed.
     static func error(_ output: String, subject: String) -> ImageError {
-        let reason = ImageTools.lastLine(output)
+        let reason = Programs.lastLine(output)
         // The body of an error page may say anything: its status comes first.
         let busy = #/(?i)status[a-z :]{0,24}(5\d\d|408|429)\b|too ?many ?requests|HTTP (408|429) /#
         if output.contains(busy) {

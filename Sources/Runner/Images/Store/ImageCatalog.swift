@@ -1,4 +1,3 @@
-import CShims
 import Foundation
 import Glibc
 import Model
@@ -259,7 +258,7 @@ struct ImageCatalog {
             do {
                 let bytes = try blobs.verified(digest, sizeBytesMax: limits.manifestSizeBytesMax)
                 let manifest = try ImageManifest(bytes, limits: limits)
-                let time = magpie_changed(mark(digest))
+                let time = Files.status(mark(digest))?.modifiedNanoseconds ?? 0
                 images[digest] = Record(
                     manifest: manifest, lastUse: time, lastUseOnDisk: time)
             } catch {
@@ -291,30 +290,4 @@ struct ImageCatalog {
     }
 
     private func mark(_ image: ImageDigest) -> String { "\(directory)/images/\(image.hex)" }
-}
-
-extension Files {
-    /// Has a file's content, or a directory's entries, on disk.
-    static func flush(_ path: String) throws(ImageError) {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw .system("open", path) }
-        defer { close(descriptor) }
-        guard fsync(descriptor) == 0 else { throw .system("write", path) }
-    }
-
-    /// Writes a whole file, in place of what was there.
-    static func put(_ bytes: [UInt8], at path: String) throws(ImageError) {
-        do {
-            try write(bytes, to: path)
-        } catch {
-            throw ImageError(error)
-        }
-    }
-
-    /// Makes a file that was not there, for writing.
-    static func create(_ path: String) throws(ImageError) -> Int32 {
-        let descriptor = open(path, O_RDWR | O_CREAT | O_EXCL | O_NOFOLLOW | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw .system("create", path) }
-        return descriptor
-    }
 }

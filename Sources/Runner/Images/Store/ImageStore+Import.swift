@@ -29,8 +29,7 @@ extension ImageStore {
     private func importNow(
         _ path: String, as name: ImageName, in work: String
     ) throws(ImageError) -> ImageDigest {
-        var status = stat()
-        guard stat(path, &status) == 0 else {
+        guard let status = Files.target(path) else {
             guard errno == ENOENT else { throw .system("read", path) }
             throw ImageError(.notFound, "\(path) does not exist")
         }
@@ -54,7 +53,6 @@ extension ImageStore {
         let tar = try tools.find("tar", package: "tar")
         let plain = "\(work)/layer.tar"
         let sink = try Files.create(plain)
-        defer { close(sink) }
         // What a reproducible archive needs; devices, mounts and sockets are left out.
         let options = [
             "--create", "--file=-", "--directory=\(path)", "--sort=name", "--numeric-owner",
@@ -81,7 +79,6 @@ extension ImageStore {
         let compression = try compression(of: path)
         let copy = "\(work)/\(ImageStore.archiveCopy)"
         let sink = try Files.create(copy)
-        defer { close(sink) }
         let scan: ArchiveScan
         var copied: BlobDescriptor?
         if compression == .gzip {
@@ -120,22 +117,19 @@ extension ImageStore {
     private func decompressInPlace(_ path: String, subject: String) throws(ImageError) {
         let plain = "\(path).plain"
         let sink = try Files.create(plain)
-        defer { close(sink) }
         _ = try decompressed(path, .gzip, subject: subject, copyingTo: sink)
             .finish(sizeBytesMax: limits.unpackedSizeBytesMax)
         guard rename(plain, path) == 0 else { throw .system("rename", plain) }
     }
 
     func compression(of path: String) throws(ImageError) -> Compression {
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw .system("read", path) }
-        defer { close(descriptor) }
-        return Compression(magic: Files.read(from: descriptor, offset: 0, limit: 6) ?? [])
+        Compression(magic: try Descriptor(path, to: "read").read(limit: 6) ?? [])
     }
 
     /// What a file holds once its compression is taken off.
     func decompressed(
-        _ path: String, _ compression: Compression, subject: String, copyingTo sink: Int32 = -1
+        _ path: String, _ compression: Compression, subject: String,
+        copyingTo sink: Descriptor? = nil
     ) throws(ImageError) -> ByteStream {
         let program: String?
         if let (name, package) = compression.program {
@@ -143,13 +137,11 @@ extension ImageStore {
         } else {
             program = nil
         }
-        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw .system("read", path) }
+        let descriptor = try Descriptor(path, to: "read")
         guard let program else {
             return ByteStream(
                 file: descriptor, subject: subject, copyingTo: sink, until: deadline)
         }
-        defer { close(descriptor) }
         return try ByteStream(
             program: program, ["-dc"], input: descriptor, subject: subject, copyingTo: sink,
             until: deadline)
@@ -171,12 +163,9 @@ extension ImageStore {
         ofPlain plain: String, _ content: ImageDigest, as name: ImageName, in work: String
     ) throws(ImageError) -> ImageDigest {
         let gzip = try tools.find("gzip", package: "gzip")
-        let input = open(plain, O_RDONLY | O_CLOEXEC)
-        guard input >= 0 else { throw .system("open", plain) }
-        defer { close(input) }
+        let input = try Descriptor(plain, to: "open")
         let packed = "\(work)/layer.tar.gz"
         let sink = try Files.create(packed)
-        defer { close(sink) }
         // A quarter of the time of gzip's default, for a twelfth more bytes.
         let stream = try ByteStream(
             program: gzip, ["-n1c"], input: input, subject: "the layer", copyingTo: sink,

@@ -1,4 +1,3 @@
-import CShims
 import Foundation
 import Glibc
 import Model
@@ -97,18 +96,11 @@ struct LayoutDirectory {
         _ blob: BlobDescriptor, to file: String, isOurs: Bool,
         until deadline: ContinuousClock.Instant
     ) throws(ImageError) {
-        let root = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard root >= 0 else { throw .system("open", path) }
-        defer { close(root) }
-        let source = magpie_open_inside(root, path(of: blob.digest), O_RDONLY | O_NONBLOCK, 0)
-        guard source >= 0 else { throw missing(blob) }
-        var status = stat()
-        guard fstat(source, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
-            close(source)
-            throw missing(blob)
-        }
-        let sink = isOurs ? -1 : try createOrClose(source, file)
-        defer { if sink >= 0 { close(sink) } }
+        let root = try Descriptor(path, O_DIRECTORY, to: "open")
+        guard let source = root.openInside(FileName(path(of: blob.digest)), O_NONBLOCK),
+            let status = source.rawStatus, status.isFile
+        else { throw missing(blob) }
+        let sink = isOurs ? nil : try Files.create(file)
         let stream = ByteStream(
             file: source, subject: "blob \(blob.digest)", copyingTo: sink, until: deadline)
         let digest = try stream.finish(sizeBytesMax: blob.sizeBytes)
@@ -116,18 +108,8 @@ struct LayoutDirectory {
         guard isOurs else { return }
         // What was hashed is a plain file; a link in its place would be moved itself.
         let given = "\(path)/\(path(of: blob.digest))"
-        var named = stat()
-        guard lstat(given, &named) == 0, named.st_ino == status.st_ino, rename(given, file) == 0
+        guard Files.status(given)?.st_ino == status.st_ino, rename(given, file) == 0
         else { throw missing(blob) }
-    }
-
-    private func createOrClose(_ source: Int32, _ file: String) throws(ImageError) -> Int32 {
-        do {
-            return try Files.create(file)
-        } catch {
-            close(source)
-            throw error
-        }
     }
 
     private func check(

@@ -127,7 +127,7 @@ package final class BlobWriter: @unchecked Sendable {
     private let store: ImageStore
     private let image: ImageDigest
     private let path: String
-    private let descriptor: Int32
+    private let descriptor: Descriptor
     /// Guarded by the store's lock, by convention: one caller at a time.
     private var hash = BlobHasher()
     private var written: UInt64 = 0
@@ -139,13 +139,15 @@ package final class BlobWriter: @unchecked Sendable {
         self.blob = blob
         self.image = image
         path = "\(store.directory)/incoming/\(blob.digest.hex)"
-        descriptor = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw .system("create", path) }
         do throws(ImageError) {
-            let copy = dup(descriptor)
-            guard copy >= 0 else { throw .system("open", path) }
+            descriptor = try Descriptor(path, O_RDWR | O_CREAT | O_NOFOLLOW, to: "create")
+        } catch {
+            store.releaseBlob(blob.digest, of: image)
+            throw error
+        }
+        do throws(ImageError) {
             // The hash goes on where the file ends.
-            let stream = ByteStream(file: copy, subject: path, until: store.deadline)
+            let stream = ByteStream(file: descriptor, subject: path, until: store.deadline)
             _ = try stream.finish(sizeBytesMax: blob.sizeBytes)
             hash = stream.hash
             written = stream.countBytes
@@ -155,9 +157,8 @@ package final class BlobWriter: @unchecked Sendable {
         }
     }
 
-    // Also of a writer that could not be made.
+    // Also of a writer that could not read its file.
     deinit {
-        close(descriptor)
         if !isOver { store.releaseBlob(blob.digest, of: image) }
     }
 
@@ -180,7 +181,7 @@ package final class BlobWriter: @unchecked Sendable {
             }
             var fresh = hash
             do throws(ImageError) {
-                try Files.writeAll(bytes, to: descriptor, path)
+                try descriptor.write(bytes, as: path)
                 fresh.update(bytes)
             } catch {
                 throw giveUp(error)
@@ -210,7 +211,7 @@ package final class BlobWriter: @unchecked Sendable {
                     ImageError(
                         .corrupt, "the received blob does not match digest \(blob.digest)"))
             }
-            guard fsync(descriptor) == 0 else { throw giveUp(.system("write", path)) }
+            guard fsync(descriptor.number) == 0 else { throw giveUp(.system("write", path)) }
             do throws(ImageError) {
                 try store.locked { (catalog) throws(ImageError) in
                     try catalog.blobs.adopt(path, as: blob.digest)

@@ -109,14 +109,10 @@ extension ImageStore {
     func flushLater(_ image: ImageDigest) {
         // By its descriptor: the image may be removed meanwhile, and be unpacked again.
         let path = "\(directory)/unpacked/\(image.hex)"
-        let unpacked = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
-        guard unpacked >= 0 else { return }
+        guard let unpacked = Descriptor(path: path, O_DIRECTORY) else { return }
         sweep.add {
-            defer { close(unpacked) }
-            guard magpie_sync_filesystem(unpacked) == 0 else { return }
-            let flags = O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC
-            let mark = openat(unpacked, ImageCatalog.flushedMark, flags, 0o600)
-            if mark >= 0 { close(mark) }
+            guard magpie_sync_filesystem(unpacked.number) == 0 else { return }
+            _ = unpacked.open(FileName(ImageCatalog.flushedMark), O_WRONLY | O_CREAT | O_NOFOLLOW)
         }
     }
 

@@ -14,9 +14,9 @@ extension ImageStore {
         of pieces: some AsyncSequence<[UInt8], any Error>, sizeBytesMax: UInt64,
         _ body: (String) async throws -> Value
     ) async throws -> Value {
-        let file = try await perform(on: light) { [self] () throws(ImageError) in
-            try UploadFile(in: "\(directory)/work")
-        }
+        let path = "\(directory)/work/upload-\(UInt64.random(in: 0 ... .max))"
+        defer { unlink(path) }
+        let file = try await perform(on: light) { () throws(ImageError) in try Files.create(path) }
         var sizeBytes: UInt64 = 0
         for try await piece in pieces {
             sizeBytes += UInt64(piece.count)
@@ -25,35 +25,15 @@ extension ImageStore {
                     .tooLarge, "the upload exceeds the import limit of \(sizeBytesMax >> 30) GiB")
             }
             try await perform(on: light) { () throws(ImageError) in
-                try Files.writeAll(piece, to: file.descriptor, file.path)
+                try file.write(piece, as: path)
             }
         }
         do {
-            return try await body(file.path)
+            return try await body(path)
         } catch let error as ImageError {
             // The sender knows no such path.
             throw ImageError(
-                error.code, error.description.replacing(file.path, with: "the upload"))
+                error.code, error.description.replacing(path, with: "the upload"))
         }
-    }
-}
-
-/// A file of this process's own; removed when nobody needs it any more.
-private final class UploadFile: Sendable {
-    let path: String
-    let descriptor: Int32
-
-    init(in directory: String) throws(ImageError) {
-        var template = Array("\(directory)/upload-XXXXXX".utf8CString)
-        descriptor = mkstemp(&template)
-        path = String(
-            decoding: template.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self)
-        guard descriptor >= 0 else { throw .system("create", path) }
-        _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
-    }
-
-    deinit {
-        close(descriptor)
-        unlink(path)
     }
 }

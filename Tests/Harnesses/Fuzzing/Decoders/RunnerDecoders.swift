@@ -114,9 +114,8 @@ enum RunnerDecoders {
     private static func stream(of bytes: [UInt8], in folder: ScratchFolder) throws -> ByteStream {
         let path = "\(folder.path)/archive"
         try Files.write(bytes, to: path)
-        let file = open(path, O_RDONLY | O_CLOEXEC)
+        let file = try Files.open(path)
         Files.remove(path)
-        guard file >= 0 else { throw ImageError.system("open", path) }
         return ByteStream(file: file, subject: "the archive", until: .now + .seconds(60))
     }
 

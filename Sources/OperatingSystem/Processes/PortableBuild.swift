@@ -3,10 +3,10 @@
 /// `Scripts/lib/portable.sh` writes this layout.
 package struct PortableBuild: Sendable {
     /// Holds the programs and all shared libraries.
-    let folder: String
+    package let folder: String
 
     /// The build that this process runs from; `nil` for any other installation.
-    static let current =
+    package static let current =
         Files.exists("\(Programs.ownFolder)/BUILD")
         ? PortableBuild(folder: Programs.ownFolder) : nil
 
@@ -21,7 +21,7 @@ package struct PortableBuild: Sendable {
     }
 
     /// Whether a program is one of this build's helpers.
-    static func contains(_ program: String) -> Bool {
+    package static func contains(_ program: String) -> Bool {
         current.map { Files.realPath(program).hasPrefix("\($0.helpers)/") } ?? false
     }
 
@@ -29,7 +29,7 @@ package struct PortableBuild: Sendable {
     ///
     /// crun runs from a copy in memory, so `$ORIGIN` cannot lead it to its libraries. Neither
     /// containers nor hooks inherit its environment.
-    static func environment(for runtime: String) -> [String] {
+    package static func environment(for runtime: String) -> [String] {
         guard let current, contains(runtime) else { return [] }
         return ["LD_LIBRARY_PATH=\(current.folder)"]
     }

@@ -1,0 +1,112 @@
+import CShims
+package import Glibc
+
+/// A name or path as system calls take it; it need not be UTF-8.
+package struct FileName {
+    /// Ends with a NUL byte.
+    package let text: [CChar]
+
+    /// Takes bytes as they are.
+    package init(_ bytes: some Collection<UInt8>) {
+        text = [CChar](unsafeUninitializedCapacity: bytes.count + 1) { text, count in
+            UnsafeMutableRawBufferPointer(text).copyBytes(from: bytes)
+            count = bytes.count + 1
+            text[count - 1] = 0
+        }
+    }
+
+    /// Takes the bytes of a text.
+    package init(_ path: String) { self.init(path.utf8) }
+}
+
+extension Descriptor {
+    /// Stands for the working directory, against which paths are resolved.
+    package static let workingDirectory = Descriptor(borrowing: AT_FDCWD)
+    /// `O_PATH`: opens something only to refer to it, which takes no right to read it.
+    package static let pathOnly: Int32 = 0o10_000_000
+
+    /// Opens a name in this folder, for this process alone.
+    package func open(_ name: FileName, _ flags: Int32, mode: UInt32 = 0o600) -> Descriptor? {
+        Descriptor(openat(number, name.text, flags | O_CLOEXEC, mode))
+    }
+
+    /// Opens a path as if this folder were the root: neither `..` nor links lead out of it.
+    package func openInside(_ path: FileName, _ flags: Int32) -> Descriptor? {
+        Descriptor(magpie_open_inside(number, path.text, flags, 0))
+    }
+
+    /// Opens a folder for reading.
+    package func openFolder(_ name: FileName, follows: Bool = false) -> Descriptor? {
+        open(name, O_RDONLY | O_DIRECTORY | (follows ? 0 : O_NOFOLLOW))
+    }
+
+    /// Creates a file, by default a private one; fails if anything has the name, even a link.
+    package func createFile(_ name: FileName, mode: UInt32 = 0o600) -> Descriptor? {
+        open(name, O_RDWR | O_CREAT | O_EXCL, mode: mode)
+    }
+
+    /// What `stat` says of a name in this folder.
+    package func rawStatus(of name: FileName, follows: Bool = false) -> stat? {
+        var status = stat()
+        let flags = follows ? 0 : AT_SYMLINK_NOFOLLOW
+        return fstatat(number, name.text, &status, flags) == 0 ? status : nil
+    }
+
+    /// The text of a symbolic link; `nil` when the name is none.
+    package func linkTarget(of name: FileName) -> [UInt8]? {
+        withUnsafeTemporaryAllocation(of: CChar.self, capacity: Int(PATH_MAX) - 1) {
+            guard let start = $0.baseAddress else { return nil }
+            let count = readlinkat(number, name.text, start, $0.count)
+            return count > 0 ? Array(UnsafeRawBufferPointer(start: start, count: count)) : nil
+        }
+    }
+
+    /// Visits each name and `d_type` in this folder, or in one below it, while `body` returns true.
+    ///
+    /// - Returns: 0 or the error number.
+    package func forEachEntry(
+        in folder: FileName? = nil, _ body: (UnsafeRawBufferPointer, Int) -> Bool
+    ) -> Int32 {
+        let flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC
+        let copy =
+            folder.map { openat(number, $0.text, flags) } ?? fcntl(number, F_DUPFD_CLOEXEC, 0)
+        guard let own = Descriptor(copy), let stream = fdopendir(own.number) else { return errno }
+        _ = own.release()
+        defer { closedir(stream) }
+        let nameOffset = MemoryLayout<dirent>.offset(of: \.d_name) ?? 19
+        while true {
+            errno = 0
+            guard let entry = readdir(stream) else { return errno }
+            let start = (UnsafeRawPointer(entry) + nameOffset).assumingMemoryBound(to: CChar.self)
+            let name = UnsafeRawBufferPointer(start: start, count: strlen(start))
+            if name.count <= 2, name.allSatisfy({ $0 == UInt8(ascii: ".") }) { continue }
+            guard body(name, Int(entry.pointee.d_type)) else { return 0 }
+        }
+    }
+
+    /// The names in this folder, as bytes; none when it can't be read.
+    package var names: [[UInt8]] {
+        var names: [[UInt8]] = []
+        _ = forEachEntry(in: FileName(".")) { name, _ in
+            names.append(Array(name))
+            return true
+        }
+        return names
+    }
+}
+
+extension stat {
+    /// Whether it is of a regular file.
+    package var isFile: Bool { st_mode & S_IFMT == S_IFREG }
+    /// Whether it is of a directory.
+    package var isDirectory: Bool { st_mode & S_IFMT == S_IFDIR }
+    /// Its mtime, since 1970.
+    package var modifiedNanoseconds: Int64 {
+        Int64(st_mtim.tv_sec) &* 1_000_000_000 &+ Int64(st_mtim.tv_nsec)
+    }
+
+    /// Whether both are of one file.
+    package func isSameFile(as other: stat?) -> Bool {
+        st_ino == other?.st_ino && st_dev == other?.st_dev
+    }
+}

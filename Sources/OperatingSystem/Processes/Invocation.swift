@@ -1,0 +1,147 @@
+import CShims
+import Glibc
+
+/// A program that is about to start, and what it starts with.
+///
+/// It never inherits blocked signals: worker threads block all, and Ctrl-C must reach it.
+package struct Invocation {
+    /// The process group that it is in; the values are those of `magpie_group`.
+    package enum Group: UInt32 {
+        case callers, own, foreground, ownSession
+    }
+
+    /// Which signals it ignores; the values are those of `magpie_ignored`.
+    package enum IgnoredSignals: UInt32 {
+        case callers, nothing
+        /// Those that are sent to end the caller's process group.
+        case terminating
+    }
+
+    let words: [[UInt8]]
+    /// Its variables, each as `NAME=VALUE`; `nil` for the caller's.
+    package var environment: [[UInt8]]?
+    /// Where the first word is looked up, as by `execvp`; `nil` if it is a path.
+    package var searchPath: [UInt8]?
+    /// Its working directory; `nil` for the caller's.
+    package var directory: String?
+    /// Its standard streams; `nil` for `/dev/null`.
+    package var input, output, errors: Descriptor?
+    /// Becomes its descriptor 3.
+    package var extra: Descriptor?
+    /// Whether it loses the other descriptors that the caller has itself inherited.
+    package var closesOthers = false
+    /// Decides whether the terminal and its signals reach it.
+    package var group = Group.callers
+    /// All other signals have their default action.
+    package var ignoredSignals = IgnoredSignals.callers
+    /// What it gets when the thread that has started it ends; 0 for nothing.
+    package var parentDeathSignal: Int32 = 0
+    /// Soft limits by `RLIMIT_` number; the hard ones cap them.
+    package var softLimits: [(resource: Int32, value: UInt64)] = []
+    /// The name of one more variable, which holds its own process ID.
+    package var processIDVariable: String?
+    private var pipeEnds: [Descriptor] = []
+
+    /// The `searchPath` of `execvp` where `PATH` is not set.
+    package static let defaultSearchPath = Array("/bin:/usr/bin".utf8)
+
+    /// Takes a program's path and its arguments, which need not be text.
+    package init(bytes words: [[UInt8]], environment: [String: String]? = nil) {
+        self.words = words
+        self.environment = environment?.map { Array("\($0.key)=\($0.value)".utf8) }
+    }
+
+    /// Takes a program's path and its arguments.
+    package init(_ words: [String], environment: [String: String]? = nil) {
+        self.init(bytes: words.map { Array($0.utf8) }, environment: environment)
+    }
+
+    /// Takes a program on the caller's `PATH`, and its arguments.
+    package init(searching words: [String]) {
+        self.init(words)
+        let path = getenv("PATH").map { UnsafeRawBufferPointer(start: $0, count: strlen($0)) }
+        searchPath = path.map { Array($0) } ?? Self.defaultSearchPath
+    }
+
+    /// Takes a program that gets nothing of a daemon's: no descriptor, signal or variable.
+    package init(helper path: String, _ arguments: [String], environment: [String] = []) {
+        self.init([path] + arguments)
+        let hasPath = environment.contains { $0.hasPrefix("PATH=") }
+        let settings = (hasPath ? [] : ["PATH=\(Programs.usualPath)"]) + environment
+        self.environment = settings.map { Array($0.utf8) }
+        (group, ignoredSignals, closesOthers) = (.ownSession, .nothing, true)
+    }
+
+    /// Its first word, for messages.
+    package var name: String { String(decoding: words[0], as: UTF8.self) }
+
+    /// Makes one of its streams a pipe, and returns the caller's end; `start` closes the other.
+    package mutating func pipe(_ stream: WritableKeyPath<Self, Descriptor?>) throws(SystemError)
+        -> Descriptor
+    {
+        let (reader, writer) = try Descriptor.pipe()
+        let (near, far) = stream == \Self.input ? (writer, reader) : (reader, writer)
+        self[keyPath: stream] = far
+        pipeEnds.append(far)
+        return near
+    }
+
+    /// Starts it; after an error there is no process.
+    package func start() throws(SystemError) -> Child {
+        let strings = CStrings()
+        defer { withExtendedLifetime(strings) { for end in pipeEnds { end.close() } } }
+        var launch = magpie_launch(
+            paths: strings.list(paths), arguments: strings.list(words),
+            environment: environment.map(strings.list) ?? environ,
+            directory: directory.flatMap { strings.copy(Array($0.utf8)) },
+            id_variable: processIDVariable.flatMap { strings.copy(Array($0.utf8)) },
+            streams: (
+                input?.number ?? -1, output?.number ?? -1, errors?.number ?? -1, extra?.number ?? -1
+            ),
+            group: magpie_group(group.rawValue), ignored: magpie_ignored(ignoredSignals.rawValue),
+            death_signal: parentDeathSignal, closes_others: closesOthers,
+            runs_scripts: searchPath != nil)
+        let limits = softLimits.map { magpie_limit(resource: $0.resource, value: $0.value) }
+        let id = magpie_start(&launch, limits, limits.count)
+        guard id > 0 else { throw Files.failure("start", name) }
+        return Child(id: id)
+    }
+
+    /// Runs it in place of this process, and returns only if that fails.
+    ///
+    /// Only its words and its environment count; the rest, blocked signals too, stays as it is.
+    package func replaceCaller() -> SystemError {
+        withExtendedLifetime(CStrings()) { strings in
+            execve(name, strings.list(words), environment.map(strings.list) ?? environ)
+            return Files.failure("run", name)
+        }
+    }
+
+    /// Where the program may be, in order; an empty folder is the current one.
+    private var paths: [[UInt8]] {
+        let (program, slash) = (words[0], UInt8(ascii: "/"))
+        guard let searchPath, !program.isEmpty, !program.contains(slash) else { return [program] }
+        return searchPath.split(separator: UInt8(ascii: ":"), omittingEmptySubsequences: false)
+            .map { ($0.isEmpty ? [UInt8(ascii: ".")] : Array($0)) + [slash] + program }
+    }
+}
+
+/// Strings for C, which last as long as this does.
+private final class CStrings {
+    private var blocks: [UnsafeMutableRawPointer] = []
+
+    deinit { for block in blocks { block.deallocate() } }
+
+    func copy(_ bytes: [UInt8]) -> UnsafeMutablePointer<CChar>? { keep(FileName(bytes).text) }
+
+    func list(_ all: [[UInt8]]) -> UnsafeMutablePointer<UnsafeMutablePointer<CChar>?> {
+        keep(all.map(copy) + [nil])
+    }
+
+    private func keep<Element>(_ elements: [Element]) -> UnsafeMutablePointer<Element> {
+        let block = UnsafeMutablePointer<Element>.allocate(capacity: elements.count)
+        block.initialize(from: elements, count: elements.count)
+        blocks.append(UnsafeMutableRawPointer(block))
+        return block
+    }
+}

@@ -1,0 +1,85 @@
+import Glibc
+
+/// What a program has left behind.
+package struct ProgramResult: Sendable {
+    /// A bound for which a program is killed.
+    package enum Limit: Sendable {
+        case time, output
+    }
+
+    /// How it has ended.
+    package private(set) var end = ProcessEnd(status: SIGKILL)
+    /// The bound that it has exceeded, if any.
+    package private(set) var exceeded: Limit?
+    private var texts: [[UInt8]] = [[], []]
+
+    /// How long a program that has lost its witness may take to notice.
+    private static let witnessGrace: Duration = .milliseconds(500)
+    /// Only against a hang: a package manager may first download a large environment.
+    private static let toolTimeMinutesMax = 60
+    /// The longest answer: some 130 bytes for each entry of the largest tree.
+    private static let toolOutputSizeBytesMax = 256 << 20
+    private static let lineSizeBytesMax = 1_000
+
+    /// Runs a program to its end, or until it exceeds a bound.
+    ///
+    /// Its time is also up soon after `witness` becomes readable, when there is nothing left to be
+    /// done: `crun start` waits for ever for a container that died at the wrong moment.
+    package init(
+        of program: Invocation, within limit: Duration, sizeBytesMax: Int,
+        mergesErrors: Bool = false,
+        witness: Descriptor? = nil
+    ) throws(SystemError) {
+        var (program, witness) = (program, witness)
+        var streams: [Descriptor?] = [try program.pipe(\.output), nil]
+        if mergesErrors { program.errors = program.output }
+        if program.errors == nil { streams[1] = try program.pipe(\.errors) }
+        let child = try program.start()
+        let latest = ContinuousClock.now + limit
+        var deadline = latest
+        while streams.contains(where: { $0 != nil }) {
+            if .now >= deadline { exceeded = .time }
+            guard exceeded == nil else { break }
+            let ready = Descriptor.ready(reading: streams + [witness], until: deadline)
+            for case (let index, let stream?) in streams.enumerated()
+            where ready.contains(stream.number) {
+                let count = min(sizeBytesMax + 1 - texts[index].count, Descriptor.partSizeBytes)
+                if let part = stream.read(atMost: count) {
+                    texts[index] += part
+                } else {
+                    streams[index] = nil
+                }
+                if texts[index].count > sizeBytesMax { exceeded = .output }
+            }
+            if let number = witness?.number, ready == [number] {
+                (witness, deadline) = (nil, min(deadline, .now + Self.witnessGrace))
+            }
+        }
+        let end = exceeded == nil ? child.wait(until: latest) : child.stop()
+        if let end { self.end = end } else { exceeded = .time }
+    }
+
+    /// Runs a tool of this machine to its end; it is an error if the tool exceeds generous bounds.
+    package init(of tool: Invocation) throws(SystemError) {
+        let (minutes, sizeBytes) = (Self.toolTimeMinutesMax, Self.toolOutputSizeBytesMax)
+        try self.init(of: tool, within: .seconds(60 * minutes), sizeBytesMax: sizeBytes)
+        if exceeded == .time { throw SystemError("it did not end within \(minutes) minutes") }
+        if exceeded == .output { throw SystemError("its answer exceeds \(sizeBytes >> 20) MiB") }
+    }
+
+    /// The same for the tool whose path is the first word, with only these variables.
+    package init(running words: [String], environment: [String: String]) throws(SystemError) {
+        try self.init(of: Invocation(words, environment: environment))
+    }
+
+    /// Its exit code, as a shell gives it.
+    package var code: Int32 { end.code }
+    /// Its standard output.
+    package var output: [UInt8] { texts[0] }
+    /// The lines of its standard error, shortened for messages.
+    package var errors: [String] {
+        texts[1].split(separator: UInt8(ascii: "\n")).map {
+            String(decoding: $0.prefix(Self.lineSizeBytesMax), as: UTF8.self)
+        }
+    }
+}

@@ -1,0 +1,49 @@
+import Glibc
+
+/// Finds and runs the programs that a node uses.
+package enum Programs {
+    /// The `PATH` of root on most systems.
+    package static let usualPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+    /// The folder of the program that runs.
+    package static let ownFolder = Files.path(
+        Files.components(Files.realPath("/proc/self/exe")).dropLast())
+    /// How long a runtime may take for one step; one that takes longer is as good as hung.
+    package static let stepTimeMax: Duration = .seconds(60)
+    /// The most that is read of one helper, in bytes.
+    static let outputSizeBytesMax = 1 << 20
+
+    private static var bundled: [String] { PortableBuild.current.map { [$0.helpers] } ?? [] }
+
+    /// A portable build prefers the runtime and the monitor that it was tested with.
+    package static var containerSearchPath: [String] { bundled + searchPath }
+
+    /// The host's other tools come first: they get security updates, and can read its settings.
+    package static var searchPath: [String] {
+        let path = getenv("PATH").map { String(cString: $0) } ?? ""
+        return "\(path):\(usualPath)".split(separator: ":").map(String.init) + bundled
+    }
+
+    /// The first of some directories' programs with a name.
+    package static func locate(_ name: String, in directories: [String] = searchPath) -> String? {
+        directories.map { "\($0)/\(name)" }.first { Files.isExecutable($0) }
+    }
+
+    /// Runs a helper to its end, or kills it (code 137); its output and errors come back together.
+    package static func run(
+        _ path: String, _ arguments: [String], within limit: Duration = stepTimeMax,
+        witness: Descriptor? = nil, environment: [String] = []
+    ) throws(SystemError) -> (code: Int32, output: String) {
+        let result = try ProgramResult(
+            of: Invocation(helper: path, arguments, environment: environment), within: limit,
+            sizeBytesMax: outputSizeBytesMax, mergesErrors: true, witness: witness)
+        let output = String(decoding: result.output, as: UTF8.self)
+        let remark = "the program timed out or wrote too much output, and was killed"
+        return (result.code, result.exceeded == nil ? output : output + remark)
+    }
+
+    /// The last line that a program wrote, shortened.
+    package static func lastLine(_ text: String) -> String {
+        let line = text.split(separator: "\n").last.map(String.init) ?? "no reason given"
+        return line.count > 500 ? String(line.prefix(500)) + "…" : line
+    }
+}

@@ -1,0 +1,18 @@
+import CShims
+
+/// Lets other threads end a thread's wait for descriptors.
+struct Wakeup {
+    /// Readable from `signal` until `clear`.
+    let descriptor: Descriptor
+
+    init?() {
+        guard let counter = Descriptor(magpie_eventfd()) else { return nil }
+        descriptor = counter
+    }
+
+    func signal() { _ = withUnsafeBytes(of: UInt64(1)) { descriptor.write($0) } }
+
+    func clear(ifAmong ready: Set<Int32>) {
+        if ready.contains(descriptor.number) { _ = descriptor.read(count: 8) }
+    }
+}

@@ -1,0 +1,38 @@
+import Testing
+
+/// `Invocation` alone knows what a child must not inherit.
+@Suite struct ProcessStartTests {
+    @Test func `only the system module starts a process`() {
+        for file in SourceTree.files(below: "Sources")
+        where !file.path.hasPrefix("Sources/OperatingSystem/") {
+            // It still starts tar through Foundation.
+            if file.path.hasSuffix("/ImageCommands.swift") { continue }
+            for (index, line) in file.lines.enumerated() where Self.startsProcess(line) {
+                Issue.record("\(file.path):\(index + 1) starts a process: use Invocation")
+            }
+        }
+    }
+
+    @Test func `the check tells a start from a similar name`() {
+        let starts = [
+            "let tar = Process()", "posix_spawnp(", "Glibc.execv(a, b)", "import Subprocess",
+        ]
+        #expect(starts.allSatisfy(Self.startsProcess))
+        #expect(
+            !["JobProcess(words)", #""execve(): x""#, "// fork()"].contains(
+                where: Self.startsProcess))
+    }
+
+    private static let names: Set<Substring> = [
+        "Process()", "Subprocess", "magpie_start(", "posix_spawn(", "posix_spawnp(", "popen(",
+        "fork(",
+        "vfork(", "execv(", "execve(", "execvp(", "execvpe(", "fexecve(",
+    ]
+
+    private static func startsProcess(_ line: String) -> Bool {
+        let code = line.prefix { $0 != "\"" && $0 != "/" }
+        return code.split { !$0.isLetter && $0 != "_" }.contains { word in
+            (0...2).contains { names.contains(word + code[word.endIndex...].prefix($0)) }
+        }
+    }
+}
