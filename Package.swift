@@ -172,10 +172,12 @@ let package = Package(
                 .product(name: "Crypto", package: "swift-crypto"),
             ], swiftSettings: settings),
         .target(
+            name: "Stores", dependencies: ["FileTrees"], path: "Sources/Runner/Stores",
+            swiftSettings: settings),
+        .target(
             name: "Runner",
-            dependencies: [
-                "Model", "FileTrees", "Seccomp", "CShims", .product(name: "Yams", package: "Yams"),
-            ],
+            dependencies: ["Stores", "Seccomp", .product(name: "Yams", package: "Yams")],
+            exclude: ["Stores"],
             swiftSettings: settings),
         .target(
             name: "ControlAPI", dependencies: ["Model", "EmbeddedFiles"],

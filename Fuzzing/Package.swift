@@ -64,9 +64,13 @@ let package = Package(
                 "Model", "Secrets", "Zstd", "CShims", "OperatingSystem",
                 .product(name: "Crypto", package: "swift-crypto"),
             ]),
-        core(
-            "Runner",
-            ["Model", "FileTrees", "Seccomp", "CShims", .product(name: "Yams", package: "Yams")]),
+        .target(
+            name: "Stores", dependencies: ["FileTrees"], path: "Core/Runner/Stores",
+            swiftSettings: settings),
+        .target(
+            name: "Runner",
+            dependencies: ["Stores", "Seccomp", .product(name: "Yams", package: "Yams")],
+            path: "Core/Runner", exclude: ["Stores"], swiftSettings: settings),
         .target(
             name: "ControlAPI", dependencies: ["Model", "EmbeddedFiles"], path: "Core/ControlAPI",
             exclude: ["openapi.json"], swiftSettings: settings),

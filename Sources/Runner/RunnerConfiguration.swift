@@ -126,7 +126,7 @@ package struct RunnerConfiguration: Sendable {
     /// Not below `$XDG_RUNTIME_DIR`, which goes when the user logs out while containers run on, and
     /// which a daemon that is started another way does not find.
     package static func ordinaryRunDirectory(for dataDirectory: String) -> String {
-        "\(Files.realPath(dataDirectory))/run/\(hash(ImageCatalog.bootID))"
+        "\(Files.realPath(dataDirectory))/run/\(hash(Files.bootID))"
     }
 
     private static func hash(_ text: String) -> String { String(text.utf8.fnv1a(), radix: 16) }

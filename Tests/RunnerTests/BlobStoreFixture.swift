@@ -7,6 +7,7 @@ import Testing
 import TreeFixtures
 
 @testable import Runner
+@testable import Stores
 
 /// A packed tree of files with random content, in memory.
 struct SampleTree {

@@ -6,6 +6,7 @@ import Testing
 import TreeFixtures
 
 @testable import Runner
+@testable import Stores
 
 /// What a blob store accepts, keeps across a restart, and does about damage.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct BlobStoreTests {

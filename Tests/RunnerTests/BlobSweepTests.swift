@@ -6,6 +6,7 @@ import Testing
 import TreeFixtures
 
 @testable import Runner
+@testable import Stores
 
 /// Which blobs a store removes, and when.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct BlobSweepTests {

@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct BlockingQueueTests {
     private final class Claim: Sendable {}

@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// Checkpoints of several folders, and of all of `/work`, in real containers.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))

@@ -2,6 +2,7 @@ import FileTrees
 import Model
 
 @testable import Runner
+@testable import Stores
 
 /// What a chunk's log says about each member.
 struct ChunkTranscript {

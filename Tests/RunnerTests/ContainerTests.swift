@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// Real containers; needs root, and says so where it is skipped.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))

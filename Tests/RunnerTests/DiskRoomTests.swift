@@ -4,6 +4,7 @@ import Model
 import TestSupport
 import Testing
 
+@testable import OperatingSystem
 @testable import Runner
 
 /// When a disk is as good as full.

@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// What becomes of tar archives that strangers made.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageArchiveTests {

@@ -4,6 +4,7 @@ import Model
 import Synchronization
 
 @testable import Runner
+@testable import Stores
 
 /// A store in a directory of its own, and images made for it.
 final class ImageBench: Sendable {

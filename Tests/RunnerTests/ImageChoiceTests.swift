@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// Which of several images in an index or an archive is taken.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageChoiceTests {

@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// A faulty image fails its task; only a fault of the node hands the task back.
 @Suite(.sharesCore, .serialized, .timeLimit(.minutes(30))) struct ImageFaultTests {

@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// Layers that docker unpacks, though they are not what GNU tar writes by default.
 @Suite(.sharesCore, .needs("zstd"), .timeLimit(.minutes(30))) struct ImageLayerTests {

@@ -2,6 +2,7 @@ import Model
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// What is read of the JSON that others wrote.
 @Suite struct ImageManifestTests {

@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// An image goes from one node's store to another's.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImagePeerTests {

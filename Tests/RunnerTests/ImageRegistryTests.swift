@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// Pulls from a registry that is slow, fails now and then, or has more than one plain image.
 @Suite(

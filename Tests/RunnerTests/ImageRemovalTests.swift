@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// What goes, and what stays.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageRemovalTests {

@@ -2,6 +2,7 @@ import Foundation
 import Model
 
 @testable import Runner
+@testable import Stores
 
 /// What only tests ask.
 extension ImageStore {

@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// Images come in, are unpacked, and go.
 @Suite(.sharesCore, .needs("zstd", "xz"), .timeLimit(.minutes(30))) struct ImageStoreTests {
@@ -259,7 +260,7 @@ import Testing
         #expect(Files.isDirectory(unpacked))
         // The daemon was started anew, the machine was not; it is flushed now.
         Files.remove(unpacked + "/flushed")
-        try Files.write(Array(ImageCatalog.bootID.utf8), to: unpacked + "/boot")
+        try Files.write(Array(Files.bootID.utf8), to: unpacked + "/boot")
         let second = try bench.reopen()
         try await second.flushed()
         #expect(Files.exists(unpacked + "/flushed"))

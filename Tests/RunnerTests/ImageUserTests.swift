@@ -3,6 +3,7 @@ import Glibc
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// The users of an image, in the files that a container itself would read.
 @Suite struct ImageUserTests {

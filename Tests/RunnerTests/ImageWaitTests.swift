@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// Tasks that wait for their image hold up no other task.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))

@@ -4,6 +4,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct LogCopyTests {
     private func container(_ number: UInt64, attempt: Int = 1) -> ContainerID {

@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// Inputs are unpacked once, and each task has a view of its own.
 @Suite(
@@ -136,7 +137,7 @@ struct MountedInputTests {
         try await RunnerBench.run { bench in
             let spec = bench.task("cat main", inputs: try bench.upload(Self.project))
             let top = UnpackedTrees.directory(in: bench.folder)
-            let boot = "\(top)/\(ImageCatalog.bootID)"
+            let boot = "\(top)/\(Files.bootID)"
             for crash in ["unpacking", "eviction", "reboot"] {
                 let id = try await bench.complete(spec).id
                 bench.settle(id, .remove)

@@ -3,7 +3,9 @@ import Model
 import TestSupport
 import Testing
 
+@testable import OperatingSystem
 @testable import Runner
+@testable import Stores
 
 /// How an ordinary user gets users of his own, as far as that can be told without being one.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct OrdinaryUserTests {

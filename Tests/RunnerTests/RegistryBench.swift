@@ -3,6 +3,7 @@ import Glibc
 import TestSupport
 
 @testable import Runner
+@testable import Stores
 
 /// A registry of Debian's on loopback, with TLS, a password and a free port; ended by its process ID.
 final class RegistryBench: @unchecked Sendable {

@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// Files in and out of containers, as the daemon asks for them.
 extension RunnerBench {

@@ -4,6 +4,7 @@ import Model
 import Synchronization
 
 @testable import Runner
+@testable import Stores
 
 /// A plain-HTTP registry on loopback that serves one layout, and misbehaves as a test says.
 final class ScriptedRegistry: Sendable {

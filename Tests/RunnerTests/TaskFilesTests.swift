@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// What ordinary programs expect to find in a container.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))

@@ -1,6 +1,7 @@
 import Glibc
 
 @testable import Runner
+@testable import Stores
 
 /// A directory that is gone when nobody holds it any more.
 final class TemporaryFolder: Sendable {

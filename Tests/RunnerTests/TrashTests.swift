@@ -6,6 +6,7 @@ import TestSupport
 import Testing
 
 @testable import Runner
+@testable import Stores
 
 /// While a daemon starts nobody keeps its lease: it does not wait for a disk that removes large trees.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct TrashTests {

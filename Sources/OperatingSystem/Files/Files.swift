@@ -4,6 +4,9 @@ package import Model
 
 /// Operations on files by their paths, with errors that name their subject.
 package enum Files {
+    /// Tells this start of the machine from others, which may have lost what was not flushed.
+    package static let bootID = text("/proc/sys/kernel/random/boot_id") ?? "unknown"
+
     /// Whether something is at a path.
     package static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
 

@@ -163,6 +163,6 @@ struct DeskPacker: Sendable {
     }
 
     private func listing(of tree: FileTree) throws -> FileListing {
-        try FileListing(tree.digest, from: TreeBlobSource(blobs: packer.blobs.trees))
+        try FileListing(tree.digest, from: packer.blobs.treeSource)
     }
 }

@@ -56,7 +56,7 @@ struct PartPacker: Sendable {
         var listing = FileListing()
         do {
             let tree = try folder.pack(into: writer, options: options)
-            listing = try FileListing(tree.digest, from: TreeBlobSource(blobs: blobs.trees))
+            listing = try FileListing(tree.digest, from: blobs.treeSource)
         } catch let failure as CheckpointFailure where failure.cause == .empty {
             // Other ranks may have files.
         }

@@ -16,8 +16,8 @@ struct DiskLedger {
 
     /// The ledger of the bytes of a disk of this size.
     static func bytes(total: UInt64) -> DiskLedger {
-        let floorMin = DiskSpace.sizeBytesMin + (32 << 20)
-        return DiskLedger(floorMin, headroom: min(total / 32, 1 << 30), significant: 16 << 20)
+        let (floor, floorMin, significant) = DiskSpace.thresholds(total: total)
+        return DiskLedger(floorMin, headroom: floor - floorMin, significant: significant)
     }
 
     /// The ledger of the inodes of a disk that has so many.

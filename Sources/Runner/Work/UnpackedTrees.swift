@@ -7,7 +7,7 @@ import Model
 /// A tree is built in the trash and renamed into place, so a killed daemon leaves none that is half
 /// there. Nothing is synced; instead each boot of the machine has a folder of its own. Which trees are in
 /// use is recorded in the tasks' folders, and so outlasts the daemon and ends with the folder.
-final class UnpackedTrees: @unchecked Sendable {
+final class UnpackedTrees: DiskCache, @unchecked Sendable {
     /// What is known of one tree.
     struct Record: Codable {
         /// The tree over which this one lies, if it holds only the difference.
@@ -49,7 +49,7 @@ final class UnpackedTrees: @unchecked Sendable {
     init(dataDirectory: String, budgetBytes: UInt64?) {
         let top = UnpackedTrees.directory(in: dataDirectory)
         self.dataDirectory = dataDirectory
-        directory = "\(top)/\(ImageCatalog.bootID)"
+        directory = "\(top)/\(Files.bootID)"
         trash = "\(directory)/trash"
         counts = UnpackedUsage(
             budgetBytes: budgetBytes ?? BlobSpace.usualBudgetBytes(in: dataDirectory))

@@ -2,6 +2,7 @@ import Glibc
 import Model
 
 @testable import Runner
+@testable import Stores
 
 /// Everything in `Runner` that is made from bytes or text which others wrote.
 ///

@@ -22,5 +22,5 @@ extension BlobError {
     }
 
     /// Whether stored data is missing or wrong, as opposed to unreadable for the moment.
-    var isDamage: Bool { [.notFound, .corrupt, .malformed].contains(code) }
+    package var isDamage: Bool { [.notFound, .corrupt, .malformed].contains(code) }
 }

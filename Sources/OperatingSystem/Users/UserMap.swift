@@ -1,5 +1,5 @@
 /// Which users, or groups, a user namespace has: lines of `/proc/PID/uid_map`.
-struct UserMap: Hashable, Sendable {
+package struct UserMap: Hashable, Sendable {
     /// Numbers that stand for as many others outside.
     struct Range: Hashable, Sendable {
         var inside: UInt64
@@ -22,15 +22,15 @@ struct UserMap: Hashable, Sendable {
     }
 
     /// Whether a number is somebody there.
-    func contains(_ id: UInt32) -> Bool {
+    package func contains(_ id: UInt32) -> Bool {
         ranges.contains { UInt64(id) >= $0.inside && UInt64(id) - $0.inside < $0.count }
     }
 
     /// How many there are.
-    var count: UInt64 { ranges.reduce(0) { $0 &+ $1.count } }
+    package var count: UInt64 { ranges.reduce(0) { $0 &+ $1.count } }
 
     /// As the kernel and the tools that write maps want it.
-    var words: String {
+    package var words: String {
         ranges.map { "\($0.inside) \($0.outside) \($0.count)" }.joined(separator: " ")
     }
 
@@ -47,7 +47,7 @@ struct UserMap: Hashable, Sendable {
     ///   - id: The user, or his group, outside.
     ///   - list: Lines of `USER:FIRST:COUNT`.
     ///   - owners: How the user is called in the list: by name and by number.
-    init(root id: UInt32, list: String, owners: Set<String>) {
+    package init(root id: UInt32, list: String, owners: Set<String>) {
         var ranges = [Range(inside: 0, outside: UInt64(id), count: 1)]
         for line in list.split(separator: "\n") where ranges.count <= UserMap.subordinatesMax {
             let words = line.split(separator: ":", omittingEmptySubsequences: false)

@@ -52,7 +52,7 @@ final class ByteStream {
         self.subject = subject
         self.sink = sink
         self.deadline = deadline
-        do throws(RunnerError) {
+        do throws(SystemError) {
             var tool = Invocation(helper: path, arguments)
             tool.input = input
             descriptor = try tool.pipe(\.output)

@@ -53,7 +53,7 @@ extension ImageStore {
     /// Only then can another try, or another node, do better. A blob that was damaged on this disk
     /// has been removed by now, so an image that is still whole is faulty in itself. An image that
     /// overflows a disk which otherwise has room is too large for it.
-    func isAtFault(for error: ImageError, unpacking image: ImageDigest) -> Bool {
+    package func isAtFault(for error: ImageError, unpacking image: ImageDigest) -> Bool {
         if error.isNodeFault { return true }
         if error.code == .noSpace { return DiskSpace(of: directory)?.isFull != false }
         let missing = try? lock.withLock { catalog }.missing(of: image)
@@ -61,7 +61,7 @@ extension ImageStore {
     }
 
     /// The first owner of files in an unpacked image who is nobody on this node: root has them here.
-    func foreigner(in image: ImageDigest) -> String? {
+    package func foreigner(in image: ImageDigest) -> String? {
         Files.text("\(directory)/unpacked/\(image.hex)/foreigner")
     }
 
@@ -94,7 +94,7 @@ extension ImageStore {
                 try Files.put(Array(mark.utf8), at: "\(work)/\(ImageCatalog.usersMark)")
             }
             if let foreigner { try Files.put(Array(foreigner.utf8), at: "\(work)/foreigner") }
-            try Files.put(Array(ImageCatalog.bootID.utf8), at: "\(work)/boot")
+            try Files.put(Array(Files.bootID.utf8), at: "\(work)/boot")
             let final = "\(directory)/unpacked/\(image.hex)"
             guard rename(work, final) == 0 else { throw .system("rename", work) }
             flushLater(image)

@@ -55,7 +55,7 @@ package final class ImageStore: @unchecked Sendable {
     let light = BlockingQueue(width: ImageStore.lightMax)
 
     /// The removal of what nobody sees any more: disks take their time over large trees.
-    let sweep: BlockingQueue
+    package let sweep: BlockingQueue
 
     /// How many imports run at a time, how many pulls, and how many unpackings.
     ///

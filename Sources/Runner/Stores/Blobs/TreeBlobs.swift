@@ -1,4 +1,4 @@
-import FileTrees
+package import FileTrees
 import Foundation
 import Glibc
 import Model
@@ -238,4 +238,9 @@ struct TreeBlobSource: BlobSource {
             try manifest.forEachDataBlob(from: self, body)
         }
     }
+}
+
+extension BlobStore {
+    /// Reads the blobs of trees that the caller holds.
+    package var treeSource: any BlobSource { TreeBlobSource(blobs: trees) }
 }

@@ -5,17 +5,20 @@ import Glibc
 /// Disks take minutes over large trees, and no time over a rename. Whoever throws something away has the
 /// trash emptied afterwards, on a thread that may block; what is left when the process ends, the next
 /// one removes.
-struct Trash: Sendable {
+package struct Trash: Sendable {
     /// On the file system of what comes into it; made with the first thing that does.
     let directory: String
 
+    /// Uses a directory that need not be there.
+    package init(directory: String) { self.directory = directory }
+
     /// Whether there is nothing to remove.
-    var isEmpty: Bool { Files.names(in: directory).isEmpty }
+    package var isEmpty: Bool { Files.names(in: directory).isEmpty }
 
     /// Moves a file or a tree away, if it is there.
     ///
     /// - Throws: When it can't be moved, as on a disk that has no room for a name; it is where it was.
-    func take(_ path: String) throws(ImageError) {
+    package func take(_ path: String) throws(ImageError) {
         guard Files.exists(path) else { return }
         guard mkdir(directory, 0o700) == 0 || errno == EEXIST else {
             throw .system("create", directory)
@@ -36,7 +39,7 @@ struct Trash: Sendable {
     }
 
     /// Removes all that is in it and can be removed; blocks.
-    func empty() {
+    package func empty() {
         for name in Files.names(in: directory) { Files.remove("\(directory)/\(name)") }
     }
 }

@@ -5,19 +5,27 @@ package struct DiskSpace: Sendable {
     /// How much can still be written, in bytes.
     package let sizeBytes: UInt64
     /// The size of the file system, in bytes.
-    let totalSizeBytes: UInt64
+    package let totalSizeBytes: UInt64
     /// How many files can still be made; `nil` where nobody counts them.
-    let fileCount: UInt64?
+    package let fileCount: UInt64?
     /// How many files the file system can hold; 0 where nobody counts them.
-    let totalFileCount: UInt64
+    package let totalFileCount: UInt64
     /// Whether nothing can be changed there, as after an error that ext4 has met.
-    let isReadOnly: Bool
+    package let isReadOnly: Bool
 
     /// With less room than this a node neither begins its life nor takes in tasks, in bytes.
     package static let sizeBytesMin: UInt64 = 64 << 20
     /// With room for fewer files than this a node takes in no tasks: a container has about a dozen
     /// before its program begins, and 64 may be claimed at once.
-    static let fileCountMin: UInt64 = 1_024
+    package static let fileCountMin: UInt64 = 1_024
+
+    /// When tasks are stopped on a disk of this size, in bytes; see `DiskLedger`.
+    package static func thresholds(total: UInt64) -> (
+        floor: UInt64, floorMin: UInt64, significant: UInt64
+    ) {
+        let floorMin = sizeBytesMin + (32 << 20)
+        return (floorMin + min(total / 32, 1 << 30), floorMin, 16 << 20)
+    }
 
     /// Asks the file system; `nil` when it gives no answer.
     package init?(of directory: String) {
@@ -39,15 +47,10 @@ package struct DiskSpace: Sendable {
     /// Whether there is no room for a small file beside another one, by the disk or by its user's quota.
     ///
     /// The file system's answer says nothing of such quotas: a file is made, and removed.
-    static func isMissing(beside path: String) -> Bool {
+    package static func isMissing(beside path: String) -> Bool {
         let probe = path + ".room"
         defer { unlink(probe) }
-        do {
-            try Files.write([0], to: probe)
-            return false
-        } catch {
-            return ImageError(error).code == .noSpace
-        }
+        return [ENOSPC, EDQUOT].contains(Files.send([0], to: probe, flags: O_CREAT | O_TRUNC))
     }
 
     /// Whether a node should take in nothing more.

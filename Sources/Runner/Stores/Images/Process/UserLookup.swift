@@ -18,7 +18,7 @@ package struct ProcessUser: Hashable, Sendable {
     }
 
     /// Whom a task runs as that names nobody.
-    static let root = ProcessUser(user: 0, group: 0, home: "/root")
+    package static let root = ProcessUser(user: 0, group: 0, home: "/root")
 }
 
 /// Finds users and groups in a container's own `/etc/passwd` and `/etc/group`.

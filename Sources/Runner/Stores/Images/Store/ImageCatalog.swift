@@ -177,9 +177,6 @@ struct ImageCatalog {
         Files.text("\(path)/\(usersMark)") == RootlessUser.current?.mark
     }
 
-    /// Names this boot of the machine.
-    static let bootID = Files.text("/proc/sys/kernel/random/boot_id") ?? "unknown"
-
     /// Whether what is unpacked is on disk.
     func isFlushed(_ image: ImageDigest) -> Bool {
         Files.exists("\(unpackedPath(of: image))/\(ImageCatalog.flushedMark)")
@@ -190,7 +187,7 @@ struct ImageCatalog {
     private func isIntact(_ image: ImageDigest) -> Bool {
         let path = unpackedPath(of: image)
         guard ImageCatalog.isOurs(path) else { return false }
-        return isFlushed(image) || Files.text("\(path)/boot") == ImageCatalog.bootID
+        return isFlushed(image) || Files.text("\(path)/boot") == Files.bootID
     }
 
     /// What an image takes unpacked; `nil` when it is not.

@@ -19,7 +19,7 @@ package struct BlobDisk: Sendable {
 }
 
 /// Decides whether a transfer may use more disk space, and when leftovers have to go.
-final class BlobSpace: @unchecked Sendable {
+package final class BlobSpace: @unchecked Sendable {
     let budgetBytes: UInt64
     /// Whether the operator has set the budget, so that it holds for unfetched results too.
     let isBudgetStrict: Bool
@@ -36,7 +36,7 @@ final class BlobSpace: @unchecked Sendable {
     /// What does not count against the budget; guarded by `lock`.
     private var exemptBytes: UInt64 = 0
     /// Gives way before a blob is refused; guarded by `lock`.
-    private weak var unpacked: UnpackedTrees?
+    private weak var unpacked: (any DiskCache)?
 
     /// `directory` is on the store's file system, and exists; a `nil` budget is a quarter of that.
     init(
@@ -68,10 +68,10 @@ final class BlobSpace: @unchecked Sendable {
     /// How full the disk is; `nil` where the file system states no size.
     var disk: BlobDisk? {
         guard let space = DiskSpace(of: directory), space.totalSizeBytes > 0 else { return nil }
-        let ledger = DiskLedger.bytes(total: space.totalSizeBytes)
+        let limits = DiskSpace.thresholds(total: space.totalSizeBytes)
         return BlobDisk(
-            freeBytes: space.sizeBytes, totalBytes: space.totalSizeBytes, floorBytes: ledger.floor,
-            leastBytes: ledger.floorMin, significantBytes: ledger.significant,
+            freeBytes: space.sizeBytes, totalBytes: space.totalSizeBytes, floorBytes: limits.floor,
+            leastBytes: limits.floorMin, significantBytes: limits.significant,
             isBudgetStrict: isBudgetStrict)
     }
 
@@ -103,7 +103,7 @@ final class BlobSpace: @unchecked Sendable {
     }
 
     /// Has unpacked trees removed when the disk is too full for a blob.
-    func takeSpace(from trees: UnpackedTrees) { lock.withLock { unpacked = trees } }
+    package func takeSpace(from trees: any DiskCache) { lock.withLock { unpacked = trees } }
 
     /// Why the disk cannot take this much more without going below its reserve, if so; may block.
     func diskShortage(for diskBytes: UInt64) -> BlobError? {
@@ -171,7 +171,7 @@ final class BlobSpace: @unchecked Sendable {
     }
 
     /// A quarter of the file system.
-    static func usualBudgetBytes(in directory: String) -> UInt64 {
+    package static func usualBudgetBytes(in directory: String) -> UInt64 {
         var status = statvfs()
         // Some file systems state no size; only the disk's reserve applies there.
         guard statvfs(directory, &status) == 0, status.f_blocks > 0 else { return .max / 4 }
@@ -181,4 +181,10 @@ final class BlobSpace: @unchecked Sendable {
     private static func text(_ bytes: UInt64) -> String {
         bytes >= 10 << 30 ? "\(bytes >> 30) GiB" : "\(bytes >> 20) MiB"
     }
+}
+
+/// Files on the store's disk that can be made again.
+package protocol DiskCache: AnyObject, Sendable {
+    /// Removes those that are unused, for as long as their space is needed; blocks.
+    func evict(while isNeeded: () -> Bool)
 }

@@ -4,7 +4,7 @@ import Foundation
 ///
 /// They are its own, and are made when there is work for them. Dispatch's shared threads, which
 /// Swift's tasks use too, are as few as the cores: long work on them would hold up everything else.
-final class BlockingQueue: @unchecked Sendable {
+package final class BlockingQueue: @unchecked Sendable {
     private let width: Int
     /// Guards the rest; signaled when work is added and when work ends.
     private let condition = NSCondition()
@@ -15,10 +15,11 @@ final class BlockingQueue: @unchecked Sendable {
     /// How long a thread waits for more work before it ends, in seconds.
     private static let idleSecondsMax = 1.0
 
-    init(width: Int) { self.width = width }
+    /// Makes a queue with at most `width` threads.
+    package init(width: Int) { self.width = width }
 
     /// Runs something as soon as a thread is free.
-    func add(_ body: @escaping @Sendable () -> Void) {
+    package func add(_ body: @escaping @Sendable () -> Void) {
         condition.lock()
         defer { condition.unlock() }
         waiting.append(body)
@@ -56,7 +57,7 @@ final class BlockingQueue: @unchecked Sendable {
     ///
     /// What the body held is let go of before the caller goes on, so that whatever was claimed by it
     /// is free again then.
-    func run<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
+    package func run<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
         let work = Work(body)
         return await withCheckedContinuation { continuation in
             add { continuation.resume(returning: work.run()) }
@@ -64,7 +65,7 @@ final class BlockingQueue: @unchecked Sendable {
     }
 
     /// Waits until everything that was added has run.
-    func waitUntilEmpty() {
+    package func waitUntilEmpty() {
         condition.lock()
         defer { condition.unlock() }
         while runningCount + waiting.count > 0 { condition.wait() }

@@ -56,7 +56,7 @@ package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The whole sentence, for people.
     package let description: String
     /// Whether this machine is at fault (its disk, memory or descriptors), whatever the image.
-    private(set) var isNodeFault = false
+    package private(set) var isNodeFault = false
 
     /// Makes an error.
     package init(_ code: Code, _ description: String) {
@@ -81,7 +81,7 @@ package struct ImageError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 
     /// An error of the runner's helpers, which know sentences only.
-    init(_ error: RunnerError) {
+    package init(_ error: SystemError) {
         let isFull = [ENOSPC, EDQUOT].contains { error.description.hasSuffix(errorText($0)) }
         self.init(isFull ? .noSpace : .failed, error.description)
         isNodeFault = !isFull

@@ -20,7 +20,8 @@ package final class BlobStore: @unchecked Sendable {
     let trees: TreeBlobs
     let catalog: TreeCatalog
     let sweeper: BlobSweeper
-    let space: BlobSpace
+    /// Its budget, and the room on its disk.
+    package let space: BlobSpace
     /// The time in nanoseconds since 1970, as on files.
     let clock: @Sendable () -> Int64
 
