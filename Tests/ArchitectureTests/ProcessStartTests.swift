@@ -19,14 +19,14 @@ import Testing
         ]
         #expect(starts.allSatisfy(Self.startsProcess))
         #expect(
-            !["JobProcess(words)", #""execve(): x""#, "// fork()"].contains(
+            !["JobProcess(words)", #""execve(): x""#, "// popen()"].contains(
                 where: Self.startsProcess))
     }
 
+    /// Swift itself refuses `fork` and `vfork`.
     private static let names: Set<Substring> = [
         "Process()", "Subprocess", "magpie_start(", "posix_spawn(", "posix_spawnp(", "popen(",
-        "fork(",
-        "vfork(", "execv(", "execve(", "execvp(", "execvpe(", "fexecve(",
+        "execv(", "execve(", "execvp(", "execvpe(", "fexecve(",
     ]
 
     private static func startsProcess(_ line: String) -> Bool {
