@@ -29,6 +29,18 @@ func core(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(name: name, dependencies: dependencies, swiftSettings: settings)
 }
 
+func client(_ name: String, _ dependencies: [Target.Dependency], in folder: String? = nil) -> Target
+{
+    .target(
+        name: name, dependencies: dependencies, path: "Sources/Client/\(folder ?? name)",
+        swiftSettings: settings)
+}
+
+func nio(_ name: String) -> Target.Dependency { .product(name: name, package: "swift-nio") }
+
+let argumentParser = Target.Dependency.product(
+    name: "ArgumentParser", package: "swift-argument-parser")
+
 func inspection(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .target(
         name: name, dependencies: dependencies, path: "Simulations/\(name)", swiftSettings: settings
@@ -189,10 +201,10 @@ let package = Package(
                 "Model", "Gossip",
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "GRDB", package: "GRDB.swift"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
+                nio("NIOCore"),
+                nio("NIOPosix"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
-                .product(name: "NIOTLS", package: "swift-nio"),
+                nio("NIOTLS"),
                 .product(name: "SwiftASN1", package: "swift-asn1"),
                 .product(name: "X509", package: "swift-certificates"),
             ], swiftSettings: settings),
@@ -201,8 +213,8 @@ let package = Package(
             name: "Daemon",
             dependencies: [
                 "Model", "Gossip", "Cluster", "NodeIO", "Runner", "ControlAPI", "CShims", "Sodium",
-                "Secrets", "FileTrees", "Cron", "EmbeddedFiles",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                "Secrets", "FileTrees", "Cron", "EmbeddedFiles", "Splice",
+                argumentParser,
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "Hummingbird", package: "hummingbird"),
@@ -210,27 +222,33 @@ let package = Package(
                 .product(name: "HummingbirdTLS", package: "hummingbird"),
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
+                nio("NIOCore"),
+                nio("NIOHTTP1"),
+                nio("NIOPosix"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
             ], swiftSettings: settings),
         program("ClientProgram", of: "Client"),
-        .target(
-            name: "Client",
-            dependencies: [
-                "Model", "ControlAPI", "Secrets", "FileTrees", "CShims",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+        .target(name: "Splice", dependencies: [nio("NIOCore")], swiftSettings: settings),
+
+        // The client, from the bottom up (ARCHITECTURE.md).
+        client("Console", ["ControlAPI", "OperatingSystem", "Secrets"]),
+        client(
+            "APIClient",
+            [
+                "Console", "FileTrees", "Splice", nio("NIOCore"), nio("NIOHTTP1"), nio("NIOPosix"),
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),
-                .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOHPACK", package: "swift-nio-http2"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
                 .product(name: "NIOHTTP2", package: "swift-nio-http2"),
-                .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
-            ], swiftSettings: settings),
+            ]),
+        client("Workspace", ["APIClient"]),
+        client("Submission", ["Workspace"]),
+        client("JobRuntime", ["Console"]),
+        client("Slurm", ["Submission", "JobRuntime"]),
+        client("Setup", ["APIClient", argumentParser]),
+        client("Client", ["Slurm", "Setup", argumentParser], in: "Commands"),
 
         // What simulator, benchmarks and tests read of the core's insides; no shipped program has it.
         inspection("ProtocolInspection", ["Cron", "Gossip", "Lock"]),
@@ -245,7 +263,7 @@ let package = Package(
             name: "Simulate",
             dependencies: [
                 "Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "SimulationHarness",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                argumentParser,
                 .product(name: "Yams", package: "Yams"),
             ],
             path: "Simulations/Simulate", swiftSettings: settings),
@@ -253,13 +271,13 @@ let package = Package(
             name: "Benchmarks",
             dependencies: [
                 "Cluster", "NodeInspection", "NodeIO", "Runner", "ControlAPI", "CShims",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                argumentParser,
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
-                .product(name: "NIOCore", package: "swift-nio"),
+                nio("NIOCore"),
                 .product(name: "NIOHPACK", package: "swift-nio-http2"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
+                nio("NIOHTTP1"),
                 .product(name: "NIOHTTP2", package: "swift-nio-http2"),
-                .product(name: "NIOPosix", package: "swift-nio"),
+                nio("NIOPosix"),
                 .product(name: "Subprocess", package: "swift-subprocess"),
                 .product(name: "SystemPackage", package: "swift-system"),
             ],
@@ -300,37 +318,39 @@ let package = Package(
         tests(
             "RunnerTests",
             ["CShims", "Model", "FileTrees", "Runner", "TreeFixtures", "ProtocolInspection"]),
-        tests("ControlAPITests", ["Model", "ControlAPI"]),
+        harness("StateLiterals", ["ControlAPI"]),
+        tests("ControlAPITests", ["Model", "ControlAPI", "StateLiterals"]),
         tests(
             "DaemonTests",
             [
-                "Model", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "Daemon", "NodeIO", "Runner",
+                "Model", "StateLiterals", "Gossip", "CRDT", "Raft", "Lock", "Cluster", "Daemon",
+                "NodeIO", "Runner",
                 "ControlAPI", "Secrets", "FileTrees", "Cron", "TreeFixtures", "ProtocolInspection",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                argumentParser,
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "Crypto", package: "swift-crypto"),
                 .product(name: "GRDB", package: "GRDB.swift"),
                 .product(name: "HTTPTypes", package: "swift-http-types"),
                 .product(name: "HummingbirdCore", package: "hummingbird"),
                 .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOEmbedded", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
+                nio("NIOCore"),
+                nio("NIOEmbedded"),
+                nio("NIOHTTP1"),
+                nio("NIOPosix"),
                 .product(name: "NIOSSL", package: "swift-nio-ssl"),
             ]),
         tests(
             "ClientTests",
             [
-                "Model", "Client", "ControlAPI", "FileTrees", "TreeFixtures",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                "Model", "StateLiterals", "Client", "ControlAPI", "FileTrees", "TreeFixtures",
+                argumentParser,
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOEmbedded", package: "swift-nio"),
+                nio("NIOCore"),
+                nio("NIOEmbedded"),
                 .product(name: "NIOHPACK", package: "swift-nio-http2"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
+                nio("NIOHTTP1"),
                 .product(name: "NIOHTTP2", package: "swift-nio-http2"),
-                .product(name: "NIOPosix", package: "swift-nio"),
+                nio("NIOPosix"),
             ]),
         tests(
             "SimulationTests",
@@ -344,12 +364,13 @@ let package = Package(
         tests(
             "EndToEndTests",
             [
-                "Model", "Gossip", "GossipFixtures", "NodeIO", "ControlAPI", "Runner",
+                "Model", "StateLiterals", "Gossip", "GossipFixtures", "NodeIO", "ControlAPI",
+                "Runner",
                 .product(name: "AsyncHTTPClient", package: "async-http-client"),
                 .product(name: "GRDB", package: "GRDB.swift"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
+                nio("NIOCore"),
+                nio("NIOHTTP1"),
+                nio("NIOPosix"),
                 .product(name: "Subprocess", package: "swift-subprocess"),
                 .product(name: "SystemPackage", package: "swift-system"),
             ]),

@@ -50,7 +50,7 @@ struct BenchNode: Sendable {
     private func voterCount() async throws -> Int {
         let views = try await client(["nodes", "-o", "json"])
         return try JSONDecoder().decode([NodeView].self, from: Data(views.utf8))
-            .count { $0.voter && $0.state == "alive" }
+            .count { $0.voter && $0.state == .alive }
     }
 
     /// Starts a daemon and waits for its `ready` line.

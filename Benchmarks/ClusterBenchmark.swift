@@ -66,7 +66,7 @@ struct ClusterBenchmark: AsyncParsableCommand {
             let views = try JSONDecoder().decode(
                 [TaskView].self,
                 from: Data(try await node.client(["list", "-o", "json"]).utf8))
-            let completed = views.count { $0.state == "complete" } - runs
+            let completed = views.count { $0.state == .complete } - runs
             if completed >= tasks {
                 return (completed, Double(tasks) / ((clock.now - begin) / .seconds(1)))
             }

@@ -77,7 +77,7 @@ struct IdleBenchmark: AsyncParsableCommand {
     private func running(on node: BenchNode) async throws -> Int {
         try JSONDecoder().decode(
             [TaskView].self, from: Data(try await node.client(["list", "-o", "json"]).utf8)
-        ).count { $0.state == "running" }
+        ).count { $0.state == .running }
     }
 
     /// The proportional set sizes of monitors, guards and first processes in KiB, by program.

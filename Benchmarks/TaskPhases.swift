@@ -37,7 +37,7 @@ actor TaskPhases {
             let view = try? JSONDecoder().decode(
                 TaskView.self, from: Data(line.dropFirst(mark.count)))
         else { return }
-        let state = view.isTerminal ? "ended" : view.state
+        let state = view.isTerminal ? "ended" : view.state.name
         if seen[view.id]?[state] == nil { seen[view.id, default: [:]][state] = .now }
     }
 

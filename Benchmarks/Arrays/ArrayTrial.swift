@@ -40,7 +40,7 @@ struct ArrayTrial {
         let submit = try await timeInSeconds {
             array = try await node.client(["run", "-d", "--array", "1-\(members)", "true"]).trimmed
         }
-        while try await status(array).state == "queued" { try await pause() }
+        while try await status(array).state == .queued { try await pause() }
         let cancel = try await timeInSeconds {
             try await node.client(["cancel", array])
             while try await !status(array).isTerminal { try await pause() }
@@ -98,7 +98,7 @@ struct ArrayTrial {
     private func block() async throws -> String {
         let options = ["run", "-d", "--cpus", "4", "--grace", "0s"]
         let task = try await node.client(options + ["sleep", "3600"]).trimmed
-        while try await status(task).state != "running" { try await pause() }
+        while try await status(task).state != .running { try await pause() }
         return task
     }
 

@@ -69,6 +69,7 @@ import Testing
         "Client/JobLink": "",
         "Client/Login": "",
         "Client/StoredCredentials": "",
+        "Client/TaskRoutes": "ControlAPI.EventLines",
         "Client/UnknownOption": "",
         "ControlAPI/HostMessages": "",
         "FileTrees/DownloadLedger": "",

@@ -5,8 +5,6 @@ import Testing
     @Test func `only the system module starts a process`() {
         for file in SourceTree.files(below: "Sources")
         where !file.path.hasPrefix("Sources/OperatingSystem/") {
-            // It still starts tar through Foundation.
-            if file.path.hasSuffix("/ImageCommands.swift") { continue }
             for (index, line) in file.lines.enumerated() where Self.startsProcess(line) {
                 Issue.record("\(file.path):\(index + 1) starts a process: use Invocation")
             }

@@ -27,6 +27,12 @@ import Testing
         }
     }
 
+    @Test func `only the client's folder for compatibility asks what a text says`() {
+        let paths = SourceTree.files(below: "Sources/Client")
+            .filter { $0.lines.contains { $0.contains("isSaid(") || $0.contains("Cause(text:") } }
+        #expect(paths.map(\.path) == ["Sources/Client/APIClient/Compatibility/OlderNodes.swift"])
+    }
+
     @Test func `the scan finds texts that are matched`() {
         let lines = [
             #"task.reason.hasPrefix("a")"#, #"row.reason.text.contains("a")"#,

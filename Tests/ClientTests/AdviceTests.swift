@@ -5,7 +5,11 @@ import NIOHTTP1
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 /// What the client says to people who type what they know from other tools.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct AdviceTests {
@@ -25,7 +29,7 @@ import Testing
         throws
     {
         let run = try RunCommand.parse(options.components(separatedBy: " ") + ["x"])
-        let failure = #expect(throws: ClientFailure.self) { try run.spec() }
+        let failure = #expect(throws: ClientFailure.self) { try run.request().checkedSpec() }
         #expect(failure?.message.contains(advice) == true, "\(failure?.message ?? "")")
         #expect(failure?.code == 125)
     }

@@ -1,8 +1,12 @@
+import StateLiterals
 import ControlAPI
 import TestSupport
 import Testing
 
-@testable import Client
+@testable import APIClient
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 /// Answers without end, of a node that stands still.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct AnswerTests {
@@ -19,8 +23,8 @@ import Testing
         } _: { node, connection in
             var connection = connection
             connection.silenceMax = .milliseconds(300)
-            let attachment = Attachment(connection: connection, task: "a", isInteractive: false)
-            let end = try await attachment.follow()
+            let attachment = Attachment(to: "a", LogSelection(), LogLines(), connection)
+            let end = try await attachment.print(follows: true)
             #expect(end.task == task)
             #expect(node.requests.count >= 3)
         }

@@ -1,3 +1,4 @@
+import StateLiterals
 import ArgumentParser
 import ControlAPI
 import FileTrees
@@ -6,7 +7,11 @@ import Model
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ArrayTests {
     private static let id = "01900000-0000-7000-8000-000000000001"
@@ -116,7 +121,9 @@ import Testing
         ]
         for row in rows {
             let words = row.words.fields(separatedBy: " ") + ["true"]
-            let failure = #expect(throws: ClientFailure.self) { try RunCommand.parse(words).spec() }
+            let failure = #expect(throws: ClientFailure.self) {
+                try RunCommand.parse(words).request().checkedSpec()
+            }
             let message = failure?.message ?? ""
             #expect(message.contains(row.cause))
         }
@@ -131,11 +138,11 @@ import Testing
                 .whole(400, body)
             } _: { node, connection in
                 let command = try RunCommand.parse(["--array", "1-9", "true"])
-                let spec = try command.spec()
+                let spec = try command.request().checkedSpec()
                 var submission = FileSubmission(
-                    SubmitRequest(spec: spec), try UploadPlan(command.files, for: spec),
-                    command.files,
-                    to: BlobAPI(connection: connection))
+                    SubmitRequest(spec: spec), try UploadPlan(FileOptions(), for: spec),
+                    FileOptions(),
+                    to: BlobAPI(connection))
                 var message = ""
                 do { _ = try await submission.submit() } catch let failure as ClientFailure {
                     message = failure.message
@@ -171,7 +178,7 @@ import Testing
             for task in tasks.prefix(count) { try writer.element(task) }
             try writer.closeArray()
             try writer.flush()
-            let whole = try json(Array(tasks.prefix(count))).text + "\n"
+            let whole = try JSONText(of: Array(tasks.prefix(count))).text + "\n"
             #expect(String(decoding: written, as: UTF8.self) == whole)
         }
         let rows = tasks.map { TaskTable.row(of: $0, isWide: true) }

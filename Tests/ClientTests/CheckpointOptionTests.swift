@@ -6,7 +6,11 @@ import Model
 import Testing
 import TreeFixtures
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 /// What `--checkpoint` takes, and what a task gets of the local folders that it names.
 @Suite struct CheckpointOptionTests {
@@ -23,7 +27,8 @@ import TreeFixtures
 
     private func plan(_ flags: String) throws -> UploadPlan {
         let run = try RunCommand.parse(flags.fields(separatedBy: " ") + ["true"])
-        return try UploadPlan(run.files, for: try run.spec(), in: folder.path)
+        return try UploadPlan(
+            run.request().files, for: try run.request().checkedSpec(), in: folder.path)
     }
 
     @Test(

@@ -1,3 +1,4 @@
+import StateLiterals
 import ArgumentParser
 import ControlAPI
 import Foundation
@@ -7,7 +8,11 @@ import Secrets
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct RunCommandTests {
     struct Row: CustomTestStringConvertible, Sendable {
@@ -30,7 +35,7 @@ import Testing
     ])
     func `options end at the command`(row: Row) throws {
         let parsed = try RunCommand.parse(row.words)
-        #expect(try parsed.spec().command == row.command)
+        #expect(try parsed.request().checkedSpec().command == row.command)
     }
 
     @Test func `options become the spec`() throws {
@@ -38,7 +43,7 @@ import Testing
             "-e", "A=1", "-w", "/tmp", "--memory", "64M", "--restart", "on-failure:2", "-v",
             "/a:/b:ro", "--timeout", "1m", "true",
         ])
-        let spec = try command.spec()
+        let spec = try command.request().checkedSpec()
         #expect(spec.environment == ["A=1"])
         #expect(spec.workdir == "/tmp")
         #expect(spec.memory == 64 << 20)
@@ -54,7 +59,7 @@ import Testing
     ])
     func `bad input is refused before anything is sent`(words: [String]) throws {
         let command = try RunCommand.parse(words)
-        #expect(throws: (any Error).self) { try command.spec() }
+        #expect(throws: (any Error).self) { try command.request().checkedSpec() }
     }
 
     struct BadInput: CustomTestStringConvertible, Sendable {
@@ -84,7 +89,7 @@ import Testing
     ])
     func `bad input is named with its option`(row: BadInput) throws {
         let command = try RunCommand.parse(row.words + ["true"])
-        let failure = #expect(throws: ClientFailure.self) { try command.spec() }
+        let failure = #expect(throws: ClientFailure.self) { try command.request().checkedSpec() }
         #expect(failure?.message.hasPrefix("run: \(row.subject)") == true, "\(failure as Any)")
         #expect(failure?.code == 125)
     }
@@ -146,7 +151,7 @@ import Testing
 
     @Test func `a file of settings that is not there is named with its option`() throws {
         let command = try RunCommand.parse(["--env-file", "/nonexistent/env", "true"])
-        let failure = #expect(throws: ClientFailure.self) { try command.spec() }
+        let failure = #expect(throws: ClientFailure.self) { try command.request().checkedSpec() }
         #expect(
             failure?.message
                 == "run: --env-file: the file /nonexistent/env can't be read (No such file or directory)"
@@ -191,15 +196,17 @@ import Testing
         Row(state: "failed", exit: 0, code: 1),
     ])
     func `a task's end has the code that a shell would show`(row: Row) {
-        var task = TaskView(id: "x", state: row.state, command: ["a"], submitted: "t")
+        var task = TaskView(id: "x", state: RunState(row.state), command: ["a"], submitted: "t")
         task.exitCode = row.exit
         task.reason = row.reason
-        #expect(Attachment.code(of: task) == row.code)
+        #expect(TaskEnd.code(of: task) == row.code)
         // Who has not got all of the output must not take it for a success.
         let code = row.code == 0 ? 125 : row.code
-        #expect(Attachment.Ending(task: task).code(of: task) == row.code)
-        #expect(Attachment.Ending(task: task, hasGap: true).code(of: task) == code)
-        #expect(Attachment.Ending(task: task, gap: "it is gone").code(of: task) == code)
+        for (ending, code) in [
+            (LogFeed.Ending(), row.code), (.init(hasGap: true), code), (.init(gap: "gone"), code),
+        ] {
+            #expect(TaskEnd.code(of: task, lacksOutput: ending.lacksOutput) == code)
+        }
     }
 }
 
@@ -212,15 +219,15 @@ import Testing
             ("complete", "a limit is not enforced", nil),
         ] as [(String, String, String?)])
     func `a task's end is told in whole sentences`(state: String, reason: String, words: String?) {
-        var task = TaskView(id: "x", state: state, command: ["a"], submitted: "t")
+        var task = TaskView(id: "x", state: RunState(state), command: ["a"], submitted: "t")
         task.reason = reason
-        #expect(Attachment.words(on: task) == words)
+        #expect(TaskEnd.words(on: task) == words)
     }
 }
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct LogFrameTests {
-    @Test func `what a lost attempt lacks does not condemn a later one`() {
-        var progress = Attachment.Progress()
+    @Test func `what a lost attempt lacks does not condemn a later one`() throws {
+        var progress = LogFeed(of: "a", LogSelection(), try Connection("unix:/none"))
         progress.heed(LogFrame(cursor: "1.7-0-5", hasGap: true))
         #expect(progress.hasGap)
         progress.heed(LogFrame(cursor: "1.9-0-0", isNewAttempt: true))
@@ -243,7 +250,7 @@ import Testing
             (UInt64.max, "17179869183.9G"),
         ] as [(UInt64, String)])
     func `a size is shown in its largest unit, however large it is`(bytes: UInt64, text: String) {
-        #expect(size(bytes) == text)
+        #expect(UsageText.short(bytes) == text)
     }
 
     @Test func `a member may say anything of its room`() {
@@ -311,17 +318,17 @@ import Testing
 
     @Test(arguments: ["", "a/b", "a?b", "../x", "zz"])
     func `what can be no task's ID is not sent`(fragment: String) {
-        #expect(throws: InvalidInput.self) { try Connection.task(fragment) }
+        #expect(!Connection.isID(fragment))
     }
 
-    @Test func `an ID may be written large`() throws {
-        #expect(try Connection.task("01A2-F") == "/v1/tasks/01A2-F")
+    @Test func `an ID may be written large`() {
+        #expect(Connection.isID("01A2-F"))
     }
 
     @Test func `a node without a daemon says how to start one`() async {
         do {
             _ = try await Connection("unix:/nonexistent/api.sock")
-                .ask(.GET, "/v1/nodes", as: [NodeView].self)
+                .nodes()
             Issue.record("there is no daemon")
         } catch let error as Unreachable {
             #expect(error.message.contains("daemon start"))

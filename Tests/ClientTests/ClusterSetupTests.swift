@@ -1,9 +1,16 @@
+import StateLiterals
 import ControlAPI
 import Foundation
 import Secrets
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import JobRuntime
+@testable import Setup
+@testable import Submission
+@testable import Workspace
 
 private func refusal(_ body: () throws -> Any) -> String {
     do { return "accepted: \(try body())" } catch {

@@ -7,7 +7,10 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Submission
+@testable import Workspace
 
 /// `client dashboard`'s proxy, on a real listener in front of a fake node.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct DashboardProxyTests {

@@ -1,3 +1,4 @@
+import StateLiterals
 import ArgumentParser
 import ControlAPI
 import FileTrees
@@ -7,7 +8,10 @@ import TestSupport
 import Testing
 import TreeFixtures
 
+@testable import APIClient
 @testable import Client
+@testable import Submission
+@testable import Workspace
 
 /// Which runs are desks, what an older cluster gets, and what the user is told.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct DeskTests {
@@ -23,7 +27,7 @@ import TreeFixtures
         options: String, isDesk: Bool
     ) throws {
         let run = try RunCommand.parse(options.split(separator: " ").map(String.init) + ["sh"])
-        #expect(try Desk.isWanted(by: run, run.spec()) == isDesk)
+        #expect(try run.request().isDesk == isDesk)
     }
 
     /// An older node knows no such field, and a newer one refuses while it has older members.
@@ -35,10 +39,10 @@ import TreeFixtures
             }
             return try FakeNode.refusal(status, "refused")
         } _: { node, connection in
-            let (spec, files) = (SpecView(command: ["sh"]), try FileArguments.parse([]))
+            let (spec, files) = (SpecView(command: ["sh"]), FileOptions())
             var submission = FileSubmission(
                 SubmitRequest(id: Self.id, spec: spec), try UploadPlan(files, for: spec), files,
-                to: BlobAPI(connection: connection))
+                to: BlobAPI(connection))
             let reply = try? await submission.submitDesk()
             #expect((reply == nil) == (status == 403))
             #expect(node.requests.count == ([400, 409].contains(status) ? 2 : 1))
@@ -81,7 +85,7 @@ import TreeFixtures
         } _: { _, connection in
             let files = DeskFiles(
                 of: Self.id, in: home.path, patterns: [], namedFolders: [], records: nil)
-            try await body(Desk(api: BlobAPI(connection: connection), files: files), home, views)
+            try await body(Desk(api: BlobAPI(connection), files: files), home, views)
         }
     }
 

@@ -4,7 +4,9 @@ import Model
 import Secrets
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Workspace
 
 /// Lists for `--each-line`, as people save them.
 @Suite struct EntryListTests {

@@ -7,7 +7,11 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 /// Events of a node that is quicker than whoever reads them.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct EventTests {
@@ -66,7 +70,7 @@ import Testing
             ("a", "queued"), ("b", "queued"), ("a", "queued"), ("a", "running"), ("a", "queued"),
         ]
         let repeats = events.map {
-            filter.isRepeat(TaskView(id: $0, state: $1, command: [], submitted: ""))
+            filter.isRepeat(TaskView(id: $0, state: RunState($1), command: [], submitted: ""))
         }
         #expect(repeats == [false, false, true, false, false])
     }

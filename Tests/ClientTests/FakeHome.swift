@@ -5,7 +5,11 @@ import Foundation
 import Model
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 /// A made-up home with environments; `~` stands for it in all texts.
 struct FakeHome {
@@ -89,7 +93,7 @@ struct FakeHome {
         let words = line.replacing("~", with: path).fields(separatedBy: " ")
         let run = try RunCommand.parse(words.map { $0.replacing("+", with: " ") })
         return try await RunPlan(
-            try run.spec(), run.files, in: "\(path)/\(name)",
+            try run.request().checkedSpec(), run.request().files, in: "\(path)/\(name)",
             variables: variables.mapValues { $0.replacing("~", with: path) })
     }
 

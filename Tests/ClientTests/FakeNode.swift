@@ -5,7 +5,10 @@ import NIOHTTP1
 import NIOPosix
 import Synchronization
 
+@testable import APIClient
 @testable import Client
+@testable import Submission
+@testable import Workspace
 
 /// An API on loopback that answers as a test says.
 final class FakeNode: Sendable {

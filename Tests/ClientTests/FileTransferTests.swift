@@ -1,3 +1,4 @@
+import StateLiterals
 import ArgumentParser
 import ControlAPI
 import FileTrees
@@ -7,7 +8,12 @@ import TestSupport
 import Testing
 import TreeFixtures
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Slurm
+@testable import Submission
+@testable import Workspace
 
 /// Uploads and downloads against a node that answers as the test says.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct FileTransferTests {
@@ -16,7 +22,7 @@ import TreeFixtures
     private static let earlyID = "01942000-0000-7000-8000-000000000001"
 
     private static func task(_ id: String = lateID, _ state: String = "complete") -> TaskView {
-        TaskView(id: id, state: state, command: ["./job.sh"], submitted: "t")
+        TaskView(id: id, state: RunState(state), command: ["./job.sh"], submitted: "t")
     }
 
     struct Upload: CustomTestStringConvertible, Sendable {
@@ -51,7 +57,8 @@ import TreeFixtures
     func `a failed upload stops only a run that asked for it`(row: Upload) async throws {
         let folder = try ScratchFolder(["job.sh"])
         let run = try RunCommand.parse((row.isExplicit ? ["--here"] : []) + ["./job.sh"])
-        let plan = try UploadPlan(run.files, for: try run.spec(), in: folder.path)
+        let plan = try UploadPlan(
+            run.request().files, for: try run.request().checkedSpec(), in: folder.path)
         let refusals = DispatchSemaphore(value: 0)
         refusals.signal()
         try await FakeNode.run { request, _ in
@@ -60,8 +67,9 @@ import TreeFixtures
             return isRefused ? try FakeNode.refusal(row.status, row.code) : try Self.accept(request)
         } _: { node, connection in
             var submission = FileSubmission(
-                SubmitRequest(id: Self.lateID, spec: try run.spec()), plan, run.files,
-                to: BlobAPI(connection: connection))
+                SubmitRequest(id: Self.lateID, spec: try run.request().checkedSpec()), plan,
+                try run.request().files,
+                to: BlobAPI(connection))
             do {
                 try await submission.upload(caches: nil)
                 _ = try await submission.submit()
@@ -96,7 +104,7 @@ import TreeFixtures
             return number == 1 ? .end : .bytes(bytes)
         } _: { _, connection in
             code = await FileReturn(
-                api: BlobAPI(connection: connection), isWanted: isWanted, patterns: patterns,
+                api: BlobAPI(connection), isWanted: isWanted, patterns: patterns,
                 folder: folder.path, catchesSignals: false, records: { nil }
             ).run(for: task)
         }

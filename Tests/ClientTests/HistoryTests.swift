@@ -1,3 +1,4 @@
+import StateLiterals
 import ArgumentParser
 import ControlAPI
 import Foundation
@@ -5,7 +6,10 @@ import Model
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Submission
+@testable import Workspace
 
 /// `client list`, `client status` and names, against a node that ignores the list's window.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct HistoryTests {

@@ -4,7 +4,10 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Client
+@testable import APIClient
+@testable import Slurm
+@testable import Submission
+@testable import Workspace
 
 /// Stored credentials, and pulls through a node of the previous version.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImagePullTests {
@@ -101,10 +104,10 @@ import Testing
             request.path == "/v1/images/pull"
                 ? .whole(201, try FakeNode.text(image)) : try FakeNode.refusal(404, "not_found")
         }) { node, connection in
-            let pull = ImagePull(connection: connection)
-            try await pull.prepare("app", .missing)
+            try await connection.prepare(image: "app", .missing)
             #expect(node.requests.count == 1)
-            _ = try await pull.pull(PullRequest(reference: "app@sha256:\(hex)", credentials: "a:b"))
+            _ = try await connection.pull(
+                PullRequest(reference: "app@sha256:\(hex)", credentials: "a:b"))
             #expect(node.requests.last?.body.contains(#""name":"app:_sha256-\#(hex)""#) == true)
         }
     }

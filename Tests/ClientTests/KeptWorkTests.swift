@@ -1,3 +1,4 @@
+import StateLiterals
 import ControlAPI
 import FileTrees
 import Model
@@ -5,7 +6,11 @@ import TestSupport
 import Testing
 import TreeFixtures
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 /// Which of a task's stored trees a file comes from, and what the user is told of the others.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct KeptWorkTests {
@@ -36,7 +41,8 @@ import TreeFixtures
 
     /// A task whose second attempt has resumed from the first.
     private func task(_ state: String, _ checkpoint: CheckpointView) -> TaskView {
-        var task = TaskView(id: Self.id, state: state, command: ["job"], submitted: Self.early)
+        var task = TaskView(
+            id: Self.id, state: RunState(state), command: ["job"], submitted: Self.early)
         var spec = SpecView(command: task.command)
         (spec.files, spec.checkpoint) = (FilesView(), checkpoint.folder)
         (task.spec, task.checkpoint, task.setAside) = (spec, checkpoint, [])
@@ -65,7 +71,7 @@ import TreeFixtures
             }
             return .bytes(bytes)
         } _: { _, connection in
-            try await body(BlobAPI(connection: connection))
+            try await body(BlobAPI(connection))
         }
     }
 

@@ -1,7 +1,9 @@
 import ArgumentParser
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
 
 @Suite struct LogOptionTests {
     @Test func `options become parameters of the request`() throws {
@@ -9,13 +11,13 @@ import Testing
             "--tail", "5", "--since", "1970-01-01T00:00:01Z", "-t", "--stderr", "-f",
             "--attempt", "2", "abc",
         ]
-        #expect(
-            try LogsCommand.parse(words).selection() == [
-                "tail=5", "attempt=2", "stream=stderr", "timestamps=true",
-                "since=1970-01-01T00:00:01.000Z",
-            ])
-        #expect(
-            try LogsCommand.parse(["-n", "all", "--stdout", "--stderr", "a"]).selection() == [])
+        func path(_ words: [String]) throws -> String {
+            try LogsCommand.parse(words).selection().path(of: "a", follows: true, from: nil)
+        }
+        let all = "/v1/tasks/a/logs?follow=true"
+        let query = "&tail=5&attempt=2&stream=stderr&timestamps=true&since=1970-01-01T00:00:01.000Z"
+        #expect(try path(words) == all + query)
+        #expect(try path(["-n", "all", "--stdout", "--stderr", "a"]) == all)
     }
 
     @Test(arguments: [

@@ -5,7 +5,9 @@ import NIOPosix
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Submission
 
 /// What the client does when its node is gone without a word.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct LossTests {
@@ -78,11 +80,12 @@ import Testing
         Prospect(state: "queued", nodes: ["alive"], voterCount: 0, prospect: .lock),
     ])
     func `a canceled task ends by its node, else by the lock, else not now`(row: Prospect) {
-        var task = TaskView(id: "x", state: row.state, command: ["a"], submitted: "t")
+        var task = TaskView(id: "x", state: RunState(row.state), command: ["a"], submitted: "t")
         task.node = row.state == "queued" ? nil : "n0"
         let nodes = row.nodes.enumerated().map { index, state in
             NodeView(
-                id: "\(index)", name: "n\(index)", address: "a", state: state, eligible: true,
+                id: "\(index)", name: "n\(index)", address: "a", state: NodeState(state),
+                eligible: true,
                 voter: index < row.voterCount, leader: false, running: 0, cpus: 1, memory: 1,
                 load: 0, incarnation: 1, version: "0", labels: [])
         }
@@ -96,7 +99,7 @@ import Testing
     func `a task that was told to end is not to begin anew`(
         state: String, token: String, isAnew: Bool
     ) {
-        var task = TaskView(id: "x", state: state, command: ["a"], submitted: "t")
+        var task = TaskView(id: "x", state: RunState(state), command: ["a"], submitted: "t")
         task.token = token
         #expect(SignalForwarder.isAnew(task, after: "1.7") == isAnew)
     }

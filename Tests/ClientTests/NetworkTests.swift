@@ -2,7 +2,10 @@ import ArgumentParser
 import ControlAPI
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Submission
+@testable import Workspace
 
 /// Ports on the command line, and the hint about a missing network.
 @Suite struct ClientNetworkTests {
@@ -38,7 +41,8 @@ import Testing
     )
         throws
     {
-        let spec = try RunCommand.parse(line.split(separator: " ").map(String.init)).spec()
+        let spec = try RunCommand.parse(line.split(separator: " ").map(String.init)).request()
+            .checkedSpec()
         #expect(JupyterServer.needsFlag(spec) == isAdded)
     }
 

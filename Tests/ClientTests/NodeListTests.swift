@@ -5,7 +5,10 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Submission
+@testable import Workspace
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct NodeListTests {
     @Test(arguments: [

@@ -1,6 +1,9 @@
+@testable import Console
+import StateLiterals
 import ControlAPI
 import Testing
 
+@testable import APIClient
 @testable import Client
 
 /// How the client shows releases and problems, also when an older daemon answers.

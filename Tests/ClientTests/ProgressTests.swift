@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Client
+@testable import Console
 
 @Suite struct ProgressTests {
     @Test func `a line shows bytes, rate and time left, and never wraps`() {

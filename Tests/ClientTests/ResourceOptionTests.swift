@@ -3,12 +3,15 @@ import ControlAPI
 import Model
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Submission
 
 /// `--gpus` and `--resource` set the same counts.
 @Suite struct ResourceOptionTests {
     private func spec(_ flags: String) throws -> TaskSpec {
-        try RunCommand.parse(flags.split(separator: " ").map(String.init) + ["true"]).spec().spec()
+        try RunCommand.parse(flags.split(separator: " ").map(String.init) + ["true"]).request()
+            .checkedSpec().spec()
     }
 
     @Test(arguments: [

@@ -3,7 +3,11 @@ import ControlAPI
 import Foundation
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 @Suite struct RunInputTests {
     @Test func `environment files apply in order, and --env last`() throws {
@@ -26,7 +30,7 @@ import Testing
         let spec = try RunCommand.parse([
             "--cpus", "500m", "--memory", "512Mi", "--timeout", "1-00:00:00", "--grace", "01:30",
             "true",
-        ]).spec()
+        ]).request().checkedSpec()
         #expect(spec.cpus == 0.5)
         #expect(spec.memory == 512 << 20)
         #expect(spec.timeoutSeconds == 86_400)
@@ -47,7 +51,8 @@ import Testing
             (["pyhton", "a b"], "a: command not found", nil), (["/my program"], "", nil),
         ] as [([String], String, String?)])
     func `only shell syntax gets the hint`(command: [String], reason: String, advice: String?) {
-        let hint = ShellHint.text(for: command, exitCode: 127, reason: reason, invocation: "@")
+        let isMissing = TaskCause.all(in: reason, exitCode: 127) == [.programMissing]
+        let hint = isMissing ? ShellHint.text(for: command, invocation: "@") : nil
         #expect(hint?.components(separatedBy: "@ ").last == advice)
     }
 }

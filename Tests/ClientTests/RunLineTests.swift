@@ -3,7 +3,11 @@ import ControlAPI
 import Model
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 @Suite struct RunLineTests {
     @Test(arguments: [
@@ -22,11 +26,11 @@ import Testing
         ["--userns", "sh"],
     ])
     func `the line of a task asks for the same task`(words: [String]) throws {
-        let spec = try RunCommand.parse(words).spec().spec()
+        let spec = try RunCommand.parse(words).request().checkedSpec().spec()
         let line = RunLine(SpecView(spec))
         #expect(line.words.prefix(2) == ["client", "run"])
         let again = try RunCommand.parse(Array(line.words.dropFirst(2)))
-        #expect(try again.spec().spec() == spec, "\(line.text)")
+        #expect(try again.request().checkedSpec().spec() == spec, "\(line.text)")
     }
 
     @Test func `what is usual is not said`() {
@@ -38,6 +42,6 @@ import Testing
         ("it's", #"'it'\''s'"#), ("ä", "'ä'"), ("*", "'*'"), ("~", "'~'"),
     ])
     func `words are quoted where a shell reads something into them`(word: String, quoted: String) {
-        #expect(RunLine.quoted(word) == quoted)
+        #expect(Shell.quoted(word) == quoted)
     }
 }

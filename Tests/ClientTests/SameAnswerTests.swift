@@ -5,7 +5,12 @@ import Model
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Slurm
+@testable import Submission
+@testable import Workspace
 
 /// What `--here` takes from the interpreters and the shell, so that a task sees what the shell sees.
 @Suite(

@@ -5,7 +5,11 @@ import Model
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ScheduleCommandTests {
     private func request(_ words: [String]) throws -> AddScheduleRequest {
@@ -31,7 +35,7 @@ import Testing
         (spec.name, spec.labels) = ("n", ["a=b"])
         let times = ScheduleSpec(
             cron: "0 2 * * *", zone: "Asia/Tokyo", overlap: .allow, deadline: .seconds(90))
-        let id = try #require(TaskID(RunCommand.newID()))
+        let id = try #require(TaskID(TaskID.new()))
         var view = ScheduleView(id: id, times, of: spec, submitted: .now)
         view.spec = SpecView(spec)
         let again = try request(Array(try #require(ScheduleText.addLine(of: view)).dropFirst()))
@@ -42,8 +46,8 @@ import Testing
     @Test func `an older node is named as the cause`() async throws {
         let body = ErrorBody(code: "not_found", message: "unknown path /v1/cron; see /openapi.json")
         try await FakeNode.run(answering: { _, _ in .whole(404, try FakeNode.text(body)) }) {
-            let api = ScheduleAPI(connection: $1)
-            let failure = await #expect(throws: ClientFailure.self) { try await api.list() }
+            let api = $1
+            let failure = await #expect(throws: ClientFailure.self) { try await api.schedules() }
             #expect(failure?.message.contains("cannot run schedules; upgrade") == true)
         }
     }

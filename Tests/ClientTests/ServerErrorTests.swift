@@ -3,7 +3,9 @@ import NIOHTTP1
 import TestSupport
 import Testing
 
-@testable import Client
+@testable import APIClient
+@testable import Submission
+@testable import Workspace
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ServerErrorTests {
     /// What the client makes of a node's refusal.
@@ -48,7 +50,11 @@ import Testing
         let message = "unknown field spec.\(field); see /openapi.json"
         let body = ErrorBody(code: "invalid", subcode: "invalid", message: message)
         let refusal = try await error(400, body)
-        #expect(refusal?.lacksLocalFields == (field != "delete"))
-        #expect(refusal?.lacksDelete == (field == "delete"))
+        let plain = SpecView(command: ["true"])
+        var spec = plain
+        spec.localHome = "/home/me"
+        #expect(refusal?.acceptable(insteadOf: spec) == (field == "delete" ? nil : plain))
+        #expect(refusal?.acceptable(insteadOf: plain) == nil)
+        #expect(refusal?.lackedFeature == (field == "delete" ? "apply --delete" : nil))
     }
 }

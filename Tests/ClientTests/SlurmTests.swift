@@ -1,10 +1,17 @@
+import StateLiterals
 import ArgumentParser
 import ControlAPI
 import Foundation
 import Model
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import JobRuntime
+@testable import Slurm
+@testable import Submission
+@testable import Workspace
 
 /// Slurm's options, scripts and formats; the expected texts are those of Slurm 22.05.
 @Suite struct SlurmTests {
@@ -42,7 +49,7 @@ import Testing
             variables: ["HOME": "/home/a", "A": "1", "MAGPIE_TOKEN": "t", "SLURM_NTASKS": "9"])
         let work = JobPlan.Work.script(try JobScript(wrapping: "true"), arguments: [], path: nil)
         let plan = try JobPlan(arguments(line), work, name: "my job", from: origin)
-        return try RunCommand.parse(plan.runLine(adding: [])).spec()
+        return try plan.request.checkedSpec()
     }
 
     private func failure(_ body: () throws -> Void) -> String {

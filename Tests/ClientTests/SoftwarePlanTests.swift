@@ -6,7 +6,10 @@ import Model
 import TestSupport
 import Testing
 
-@testable import Client
+@testable import APIClient
+@testable import Slurm
+@testable import Submission
+@testable import Workspace
 
 /// Which installed folders a command line sends, and how they appear in the container.
 @Suite(

@@ -1,3 +1,4 @@
+import StateLiterals
 import ArgumentParser
 import ControlAPI
 import FileTrees
@@ -7,7 +8,11 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 /// Sending installed folders to a node that answers as the test says, and showing them.
 @Suite(
@@ -26,8 +31,9 @@ struct SoftwareUploadTests {
         } _: { node, connection in
             do {
                 let plan = try await RunPlan(
-                    try run.spec(), run.files, in: "\(home.path)/project", variables: [:],
-                    refusal: BlobAPI(connection: connection).softwareRefusal)
+                    try run.request().checkedSpec(), run.request().files,
+                    in: "\(home.path)/project", variables: [:],
+                    refusal: BlobAPI(connection).softwareRefusal)
                 #expect(plan.uploads.software == nil && plan.notices.count == 1 && !isNamed)
             } catch let failure as ClientFailure {
                 #expect(isNamed && failure.code == 125)
@@ -65,7 +71,7 @@ struct SoftwareUploadTests {
             return .whole(200, request.path == APIPaths.missingBlobs ? request.body : "{}")
         } _: { node, connection in
             let upload = SoftwareUpload(
-                api: BlobAPI(connection: connection), plan: plan, caches: caches, ack: nil,
+                api: BlobAPI(connection), plan: plan, caches: caches, ack: nil,
                 notices: UploadNotices(for: SpecView(command: [])))
             func starts() -> Int? { LocalPath("\(home.path)/starts").content()?.count }
             let first = try await upload.run()

@@ -4,7 +4,10 @@ import Glibc
 import Model
 import Testing
 
-@testable import Client
+@testable import APIClient
+@testable import Console
+@testable import JobRuntime
+@testable import Slurm
 
 /// The rules of a job's steps that need no process.
 @Suite struct StepTests {
@@ -152,7 +155,7 @@ import Testing
 
     @Test func `the supervisor gets a script's bytes back`() throws {
         let bytes = Array("#!/bin/sh\necho '\\x41\\\\' é\n".utf8) + [0xE9, 0x31, 0x0A]
-        #expect(JobScript.bytes(ofEscaped: try JobScript(bytes: bytes).escaped) == bytes)
+        #expect(JobWork.bytes(ofEscaped: try JobScript(bytes: bytes).escaped) == bytes)
     }
 
     @Test func `a container has a link for each of Slurm's commands`() {

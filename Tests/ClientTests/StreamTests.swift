@@ -4,7 +4,9 @@ import Synchronization
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
 
 /// Standard streams that another program has made non-blocking.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct StreamTests {

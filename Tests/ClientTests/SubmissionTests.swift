@@ -1,19 +1,19 @@
+import StateLiterals
 import ControlAPI
 import Foundation
 import TestSupport
 import Testing
 
-@testable import Client
+@testable import APIClient
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 /// What becomes of a submission whose answer does not come.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct SubmissionTests {
     private static let id = "019b0000-0000-7000-8000-000000000001"
 
-    private func submission(to connection: Connection) -> Submission {
-        Submission(
-            connection: connection,
-            request: SubmitRequest(id: SubmissionTests.id, spec: SpecView(command: ["true"])))
-    }
+    private let request = SubmitRequest(id: id, spec: SpecView(command: ["true"]))
 
     @Test func `it is repeated under its ID until the node has answered`() async throws {
         let task = TaskView(
@@ -27,7 +27,7 @@ import Testing
             default: .whole(201, try FakeNode.text(reply))
             }
         } _: { node, connection in
-            #expect(try await submission(to: connection).submit() == reply)
+            #expect(try await connection.submit(request) == reply)
             let ids = try node.requests.map {
                 try JSONDecoder().decode(SubmitRequest.self, from: Data($0.body.utf8)).id
             }
@@ -60,10 +60,9 @@ import Testing
         try await FakeNode.run { _, number in
             row.answers[number]
         } _: { node, connection in
-            var submission = submission(to: connection)
-            if row.answers.count == 1 { submission.absenceMax = .zero }
+            let absenceMax = row.answers.count == 1 ? .zero : Outage.lengthMax
             let failure = await #expect(throws: ClientFailure.self) {
-                try await submission.submit()
+                try await connection.submit(request, absenceMax: absenceMax)
             }
             let words = "client status \(SubmissionTests.id)"
             #expect(failure?.message.contains(words) == row.isUnknown, "\(failure as Any)")

@@ -1,10 +1,14 @@
+import StateLiterals
 import ArgumentParser
 import ControlAPI
 import Model
 import TestSupport
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Submission
+@testable import Workspace
 
 /// Selecting and showing tasks by submitter, and `client usage`.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct SubmitterTests {

@@ -1,13 +1,16 @@
+import StateLiterals
 import ControlAPI
 import TestSupport
 import Testing
 
-@testable import Client
+@testable import APIClient
+@testable import Submission
+@testable import Workspace
 
 /// Waiting for several tasks, of which each is known for a while only once it has ended.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct TaskEndTests {
     private func task(_ id: String, _ state: String, retain: Double? = nil) -> TaskView {
-        var task = TaskView(id: id, state: state, command: ["true"], submitted: "t")
+        var task = TaskView(id: id, state: RunState(state), command: ["true"], submitted: "t")
         task.exitCode = state == "failed" ? 3 : nil
         task.retainSeconds = retain
         return task

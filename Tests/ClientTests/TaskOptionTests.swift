@@ -4,7 +4,10 @@ import Foundation
 import Model
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Submission
+@testable import Workspace
 
 /// Every task option, through all the forms that follow from its rows.
 @Suite struct TaskOptionTests {
@@ -35,7 +38,8 @@ import Testing
         let spec = try spec(of: sample)
         let line = RunLine(SpecView(spec))
         #expect(line.text == sample.line)
-        var again = try RunCommand.parse(Array(line.words.dropFirst(2))).spec().spec()
+        var again = try RunCommand.parse(Array(line.words.dropFirst(2))).request().checkedSpec()
+            .spec()
         // `-t` takes the size of the terminal in which the tests run.
         if again.options.terminal != nil { again.options.terminal = spec.options.terminal }
         // `--here` takes the folder in which it runs.

@@ -1,8 +1,11 @@
+import StateLiterals
 import ControlAPI
 import Foundation
 import Testing
 
+@testable import APIClient
 @testable import Client
+@testable import Console
 
 /// How `client top` lays out what a node reports.
 struct TopTests {

@@ -4,7 +4,9 @@ import NIOHPACK
 import NIOHTTP2
 import Testing
 
-@testable import Client
+@testable import APIClient
+@testable import Submission
+@testable import Workspace
 
 @Suite struct TunnelTests {
     @Test func `a round trip carries as much as ssh's own window`() throws {

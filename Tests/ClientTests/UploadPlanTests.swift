@@ -7,7 +7,11 @@ import TestSupport
 import Testing
 import TreeFixtures
 
+@testable import APIClient
 @testable import Client
+@testable import Console
+@testable import Submission
+@testable import Workspace
 
 /// What the flags of `client run` send, and under which names.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct UploadPlanTests {
@@ -22,7 +26,8 @@ import TreeFixtures
 
     private func plan(_ line: String) throws -> UploadPlan {
         let run = try RunCommand.parse(line.fields(separatedBy: " "))
-        return try UploadPlan(run.files, for: try run.spec(), in: "\(folder.path)/here")
+        return try UploadPlan(
+            run.request().files, for: try run.request().checkedSpec(), in: "\(folder.path)/here")
     }
 
     /// The command line; then the destinations, the program as it is run, and the fallback.
@@ -73,7 +78,7 @@ import TreeFixtures
     }
 
     @Test func `the line of a task does not hide its uploads`() throws {
-        var spec = try RunCommand.parse(["--download", "/work/*.o", "make"]).spec()
+        var spec = try RunCommand.parse(["--download", "/work/*.o", "make"]).request().checkedSpec()
         #expect(RunLine(spec).text == "client run --download '*.o' make")
         spec.files?.inputs = TreeView(digest: nil, sizeBytes: 1, entries: 1)
         #expect(

@@ -1,3 +1,4 @@
+import StateLiterals
 import ControlAPI
 import Foundation
 import HTTPTypes
@@ -58,7 +59,7 @@ import Testing
         let amount = ResultsView.Amount(count: 1, checkpoints: 0, sizeBytes: 1, entries: 1)
         let removal = ResultsView.Removal(count: 1, time: "t", node: "n", cause: "c")
         task.results = ResultsView(state: "s", total: amount, unfetched: amount, removal: removal)
-        task.keptUntil = "t"
+        (task.keptUntil, task.causes) = ("t", [])
         #expect(try keys(task) == schema("Task"))
         #expect(try keys(task.results) == schema("Results"))
         #expect(try keys(amount) == schema("ResultAmount"))
@@ -199,7 +200,7 @@ import Testing
             "ArrayProgress": progress, "Chunk": chunk,
             "ChunkFrame": ChunkFrame(chunk: chunk, progress: progress, waitsFor: "w", end: task),
             "Member": MemberView(array: "a", index: 1, chunk: 0, entry: "e"),
-            "MemberEnd": MemberEndView(state: "s", exitCode: 0, reason: ""),
+            "MemberEnd": MemberEndView(state: "s", exitCode: 0, reason: "r"),
             "Dependency": DependencyView(task: "t", condition: "any", upload: ""),
             "DependencyStatus": DependencyStatusView(
                 task: "t", condition: "any", upload: "", state: "s", met: true, name: "n",

@@ -1,3 +1,4 @@
+import StateLiterals
 import AsyncHTTPClient
 import Cluster
 import ControlAPI

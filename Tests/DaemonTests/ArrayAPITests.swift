@@ -1,3 +1,4 @@
+import StateLiterals
 import ControlAPI
 import Foundation
 import Model
@@ -22,7 +23,7 @@ import Testing
             let metrics = try await api.ask(.GET, APIPaths.metrics).text
             #expect(metrics.contains(#"magpie_array_members{state="queued"} 1000000"#))
             let member = try await api.task("\(id.suffix(8))_42")
-            expectEqual([member.id, member.state], ["\(id)_42", "queued"])
+            expectEqual([member.id, member.state.name], ["\(id)_42", "queued"])
             expectEqual(member.member, MemberView(array: id, index: 42, chunk: 2))
             let rows: [(HTTPMethod, String, String?, Int, String)] = [
                 (.GET, "\(id)_3", nil, 404, "2-2000000:2"),

@@ -1,3 +1,4 @@
+import StateLiterals
 import AsyncHTTPClient
 import ControlAPI
 import FileTrees
@@ -25,7 +26,7 @@ struct ArrayRunTests {
             let member = frame.member.map { "\($0)" } ?? ""
             if let data = frame.data { return "\(member):\(String(decoding: data, as: UTF8.self))" }
             if let end = frame.memberEnd { return "\(member)=\(end.exitCode ?? -1)" }
-            return frame.chunkEnd.map { "chunk \($0)" } ?? frame.end?.state ?? frame.notice
+            return frame.chunkEnd.map { "chunk \($0)" } ?? frame.end?.state.name ?? frame.notice
         }
     }
 
@@ -103,7 +104,7 @@ struct ArrayRunTests {
             let begun = try await api.frames(LogFrame.self, path) { $0.data != nil }
             expectEqual(words(begun), [":2\n"])
             var states: [String] = []
-            for index in 1...3 { states.append(try await api.task("\(id)_\(index)").state) }
+            for index in 1...3 { states.append(try await api.task("\(id)_\(index)").state.name) }
             expectEqual(states, ["complete", "running", "queued"])
             let stats = try await api.ask(.GET, APIPaths.task("\(id)_2/stats"))
             expectEqual(try stats.value(StatsView.self).id, "\(id)_2")
@@ -149,7 +150,9 @@ struct ArrayRunTests {
                 $0.dependencies = [DependencyView(task: silent)]
             }
             let first = try await api.task("\(slow)_1", isEnded: true)
-            expectEqual([first.state, first.reason], ["failed", "used up its run time of 2.0 s"])
+            expectEqual(
+                [first.state.name, first.reason], ["failed", "used up its run time of 2.0 s"])
+            expectEqual(first.causes, [.timedOut])
             expectEqual(try await api.task("\(slow)_2").state, "complete")
             let retry = try await api.ask(.POST, APIPaths.task("\(slow)_1/retry"))
             let again = try await api.task(try retry.value(SubmitReply.self).task.id)

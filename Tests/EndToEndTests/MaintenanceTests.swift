@@ -1,3 +1,4 @@
+import StateLiterals
 import ControlAPI
 import Foundation
 import Glibc

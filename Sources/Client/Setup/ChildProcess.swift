@@ -1,5 +1,6 @@
-import OperatingSystem
+import Console
 import Glibc
+import OperatingSystem
 
 /// A program that is talked to in lines; it keeps the terminal, at which `ssh` asks its questions.
 final class ChildProcess {
@@ -62,9 +63,7 @@ final class ChildProcess {
     /// Explains its end by its last words.
     private func failure() -> ClientFailure {
         let deadline = ContinuousClock.now + .seconds(1)
-        while .now < deadline, errors?.awaitInput(until: deadline) == true {
-            readErrors()
-        }
+        while .now < deadline, errors?.awaitInput(until: deadline) == true { readErrors() }
         let lines = String(decoding: errorBytes, as: UTF8.self).split(whereSeparator: \.isNewline)
         let words = lines.suffix(Self.errorLinesShown).joined(separator: " ")
         return ClientFailure(words.isEmpty ? "\(name) has ended without an answer" : words)

@@ -1,16 +1,21 @@
-import ArgumentParser
-import ControlAPI
+import APIClient
+package import ArgumentParser
+import Console
 import Secrets
 
 /// `client cluster`: sets nodes up through ssh (decision 99).
-struct ClusterCommand: ParsableCommand {
-    static let configuration = CommandConfiguration(
+package struct ClusterCommand: ParsableCommand {
+    /// Its help and subcommands.
+    package static let configuration = CommandConfiguration(
         commandName: "cluster", abstract: "Set up, upgrade and remove a cluster through ssh.",
         discussion: """
             These commands use your own ssh and its configuration. All state is on the hosts, so \
             you can run them again, from any machine.
             """,
         subcommands: [ClusterUpCommand.self, ClusterStatusCommand.self, ClusterDownCommand.self])
+
+    /// For the parser.
+    package init() {}
 }
 
 /// Which hosts a command is about, and how it gets in.
@@ -86,9 +91,9 @@ struct ClusterStatusCommand: ParsableCommand {
         hosts.inspectInstalled(locks: false)
         let table = ClusterTable(hosts, isWhole: target.hosts.isEmpty)
         switch output {
-        case .table: for line in table.lines { Output.line(line) }
-        case .json: Output.line(try json(table.rows))
+        case .table: Output.lines(table.lines)
+        case .json: try Output.json(table.rows)
         }
-        guard table.isAllUp else { throw ExitCode.failure }
+        guard table.isAllUp else { throw ClientExit(1) }
     }
 }

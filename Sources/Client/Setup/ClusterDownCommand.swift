@@ -1,4 +1,6 @@
+import APIClient
 import ArgumentParser
+import Console
 import ControlAPI
 import Glibc
 
@@ -51,7 +53,7 @@ struct ClusterDownCommand: ParsableCommand {
                 session.failure.map { "FAILED \(session.host): \($0)" }
                     ?? "\(session.host): \(result ?? "has no node")")
         }
-        guard !hosts.haveFailed else { throw ExitCode.failure }
+        guard !hosts.haveFailed else { throw ClientExit(1) }
         let rest = ClusterPlan.otherMembers(than: going)
         if !rest.isEmpty { Output.line("the cluster goes on with \(rest.joined(separator: ", "))") }
     }

@@ -1,3 +1,4 @@
+import Console
 import ControlAPI
 
 /// What is known about a host.
@@ -51,7 +52,7 @@ struct ClusterPlan {
     static func haveMet(_ reports: [HostReport]) -> Bool {
         let running = reports.filter { $0.node != nil }
         return running.allSatisfy { report in
-            let alive = Set(report.members.filter { $0.state == "alive" }.map(\.id))
+            let alive = Set(report.members.filter { $0.state == .alive }.map(\.id))
             return report.members.contains(where: \.leader)
                 && alive.isSuperset(of: running.compactMap(\.nodeID))
                 && report.hasQuorum && report.node?.problems ?? [] == []
@@ -62,7 +63,7 @@ struct ClusterPlan {
     static func otherMembers(than reports: [HostReport]) -> [String] {
         let own = Set(reports.compactMap(\.nodeID))
         let others = reports.flatMap(\.members).filter {
-            $0.state == "alive" && !own.contains($0.id)
+            $0.state == .alive && !own.contains($0.id)
         }
         return Set(others.map(\.name)).sorted()
     }
@@ -74,11 +75,10 @@ struct ClusterPlan {
         -> Bool
     {
         let rest = report.members.filter { member in
-            !["left", "evicted"].contains(member.state)
-                && !going.contains { $0.nodeID == member.id }
+            ![.left, .evicted].contains(member.state) && !going.contains { $0.nodeID == member.id }
         }
-        return report.node?.state != "evicted" && rest.count > silentCount
-            && rest.contains { $0.state != "dead" }
+        return report.node?.state != .evicted && rest.count > silentCount
+            && rest.contains { $0.state != .dead }
     }
 
     /// A step in words.

@@ -1,5 +1,6 @@
+import APIClient
+import Console
 import ControlAPI
-import Model
 import Secrets
 
 /// The hosts and daemon options that the command line and the cluster file ask for.

@@ -1,3 +1,4 @@
+import Console
 import ControlAPI
 import Foundation
 
@@ -29,7 +30,7 @@ struct ClusterTable {
             isWhole && !hosts.haveFailed
             ? ClusterPlan.otherMembers(than: hosts.compactMap(\.report)) : []
         let dead = hosts.compactMap(\.report).filter(\.hasQuorum).flatMap(\.members)
-            .filter { $0.state == "dead" }.map(\.id)
+            .filter { $0.state == .dead }.map(\.id)
         rows = hosts.map { session in
             let (report, node) = (session.report, session.report?.node)
             let member = report?.cluster == nil ? nil : report
@@ -116,7 +117,7 @@ struct ClusterTable {
     private static func ailment(_ report: HostReport, dead: [String]) -> String? {
         guard report.isRunning else { return nil }
         guard let node = report.node else { return "its daemon does not answer" }
-        guard node.state != "evicted" else {
+        guard node.state != .evicted else {
             return "it was evicted; run 'down --delete-data' for this host, and then 'up'"
         }
         if dead.contains(node.id) { return "other nodes do not reach it at \(node.address)" }

@@ -1,7 +1,8 @@
+import APIClient
 import ArgumentParser
+import Console
 import ControlAPI
 import Foundation
-import NIOHTTP1
 
 /// `client cluster up`.
 struct ClusterUpCommand: AsyncParsableCommand {
@@ -61,11 +62,11 @@ struct ClusterUpCommand: AsyncParsableCommand {
             others: fellows.map { ("\($0.host)", $0.state) },
             build: build.stamp, isSeparate: new)
         show(plan, hosts)
-        guard !dryRun else { throw plan.skipsHosts ? ExitCode.failure : .success }
+        guard !dryRun else { throw ClientExit(plan.skipsHosts ? 1 : 0) }
         try await Rollout(hosts: hosts, others: fellows, plan: plan, spec: spec).run()
 
         let table = ClusterTable(hosts, isWhole: fellows.isEmpty)
-        for line in [""] + table.lines { Output.line(line) }
+        Output.lines([""] + table.lines)
         if plan.steps.contains(.found), table.isAllUp, spec.settings.isEmpty {
             Output.error(
                 "for tasks on several nodes, or with internet access: client cluster up "
@@ -113,7 +114,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
                 plan.describe(step, session.report),
             ]
         }
-        for line in table.lines { Output.line(line) }
+        Output.lines(table.lines)
         let busy = zip(hosts, plan.steps).filter { $1 == .restart && $0.report?.node?.running != 0 }
         guard !busy.isEmpty else { return }
         Output.error(
@@ -129,9 +130,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
         }
         guard let member = hosts.first(where: { $0.report?.node != nil }),
             let first = try? NodeList.endpoints(nil, login: nil, environment).first,
-            first.isOnThisMachine,
-            let nodes = try? await Connection(to: first).ask(
-                .GET, APIPaths.nodes, as: [NodeView].self),
+            first.isOnThisMachine, let nodes = try? await Connection(to: first).nodes(),
             !nodes.contains(where: { $0.id == member.report?.nodeID })
         else { return }
         Output.error(

@@ -1,3 +1,5 @@
+import APIClient
+import Console
 import ControlAPI
 import Foundation
 import Secrets

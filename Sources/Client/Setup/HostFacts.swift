@@ -1,5 +1,4 @@
 import ControlAPI
-import Model
 
 /// What a host's shell says, before any of our programs has run there.
 struct HostFacts {

@@ -1,3 +1,4 @@
+import Console
 import ControlAPI
 import Foundation
 
@@ -13,7 +14,7 @@ extension HostGroup {
             do {
                 try step(session)
             } catch {
-                session.failure = (error as? ClientFailure)?.message ?? "\(error)"
+                session.failure = ClientFailure(error).message
             }
         }
     }

@@ -1,5 +1,6 @@
+import APIClient
+import Console
 import ControlAPI
-import Foundation
 
 /// One host for the length of one command: its connection, and what has been learned about it.
 ///

@@ -1,5 +1,6 @@
+import APIClient
+import Console
 import ControlAPI
-import Foundation
 
 /// One ssh connection to a host's `sh`, and to the agent that this starts.
 struct HostShell {

@@ -1,3 +1,4 @@
+import Console
 import ControlAPI
 
 /// Carries a `ClusterPlan` out: nodes that are down first, then restarts in turn, then new nodes.

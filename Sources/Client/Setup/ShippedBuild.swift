@@ -1,7 +1,7 @@
-import OperatingSystem
+import Console
 import ControlAPI
-import FileTrees
 import Foundation
+import OperatingSystem
 import Synchronization
 
 /// The folder of programs that `up` copies to hosts.

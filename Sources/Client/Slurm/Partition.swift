@@ -1,5 +1,5 @@
+import APIClient
 import ControlAPI
-import NIOHTTP1
 
 /// The nodes that have one label: `partition=NAME`, or any other that is written as `KEY=VALUE`.
 struct Partition: Sendable {
@@ -41,21 +41,13 @@ extension NodeView {
 
     var wholeCPUs: Int { Int(cpus) }
     var mebibytes: Int { Int(memory >> 20) }
-    /// Whether it answers.
-    var isUp: Bool { ["alive", "suspect"].contains(state) }
 }
 
 extension Connection {
     /// The members that run tasks, or will when they are back, in order of names.
     func computeNodes() async throws -> [NodeView] {
-        try await ask(.GET, APIPaths.nodes, as: [NodeView].self)
-            .filter { !["left", "evicted"].contains($0.state) }
-            .filter { $0.eligible || $0.drain != nil || !$0.isUp }
-            .sorted { $0.name < $1.name }
-    }
-
-    /// Who the node takes the caller for, and what it offers.
-    func access() async throws -> AccessView {
-        try await ask(.GET, APIPaths.access, as: AccessView.self)
+        try await nodes().filter(\.state.isMember).filter {
+            $0.eligible || $0.drain != nil || !$0.state.isUp
+        }.sorted { $0.name < $1.name }
     }
 }

@@ -1,8 +1,9 @@
-import ArgumentParser
+import APIClient
+import Console
 import ControlAPI
 import Glibc
+import JobRuntime
 import Model
-import NIOHTTP1
 
 /// `scancel`: cancels jobs, or sends them a signal.
 struct Scancel: SlurmProgram {
@@ -56,12 +57,12 @@ struct Scancel: SlurmProgram {
         let tasks = try await list.tasks(filter).filter { !$0.isTerminal }
         var failures: [(id: String, cause: String)] = []
         if signal != nil {
-            let known = Set(tasks.map { JobID.number(of: $0.id) })
+            let known = Set(tasks.map { JobNumber.of($0.id) })
             failures = ids.filter { !known.contains($0.number) }
                 .map { ("\($0.number)", "Invalid job id specified") }
         }
         // Children first, and those that wait before those that run: none starts because another ends.
-        for task in tasks.reversed().sorted(by: { $0.state == "queued" && $1.state != "queued" }) {
+        for task in tasks.reversed().sorted(by: { $0.state == .queued && $1.state != .queued }) {
             let isWhole =
                 signal == nil && filter.members(of: task) == nil && filter.nodes.isEmpty
                 && filter.states.count == 2
@@ -78,7 +79,7 @@ struct Scancel: SlurmProgram {
         for (id, cause) in failures {
             Output.error("scancel: error: Kill job error on job id \(id): \(cause)")
         }
-        guard failures.isEmpty else { throw ExitCode(1) }
+        guard failures.isEmpty else { throw ClientExit(1) }
     }
 
     /// The chosen jobs of a task; a cancel of all that is left of an array is one of the array.
@@ -97,8 +98,7 @@ struct Scancel: SlurmProgram {
             Output.error("scancel: \(signal == nil ? "Terminating" : "Signaling") job \(job.id)")
         }
         switch job.part {
-        case .whole where signal == nil:
-            try await connection.ask(.POST, "\(APIPaths.task(job.task.id))/cancel")
+        case .whole where signal == nil: try await connection.cancel(job.task.id)
         case .whole: try await sendSignal(to: job.task.id, of: job, connection)
         case .member(let index, _) where job.state == .running:
             try await sendSignal(to: "\(job.task.id)_\(index)", of: job, connection)
@@ -110,7 +110,7 @@ struct Scancel: SlurmProgram {
                         + "without their array; cancel that with: scancel \(job.number)")
             }
             // The last first: under a limit on parallel members, each cancel lets a later one start.
-            _ = try await JobList(connection).each(Array(indices.reversed())) { index -> UInt32? in
+            _ = try await Connection.each(Array(indices.reversed())) { index -> UInt32? in
                 try await cancel(waiting: index, of: job, connection)
                 return index
             }
@@ -121,9 +121,9 @@ struct Scancel: SlurmProgram {
     private func cancel(waiting index: UInt32, of job: Job, _ connection: Connection) async throws {
         let id = "\(job.task.id)_\(index)"
         do {
-            try await connection.ask(.POST, "\(APIPaths.task(id))/cancel")
+            try await connection.cancel(id)
         } catch let error as ServerError where error.status == 409 {
-            let state = try await JobList(connection).view(of: id).map { JobState($0) }
+            let state = try await connection.task(ifKept: id).map { JobState($0) }
             guard state != .pending else { throw error }
             guard state == .running,
                 try JobState.set(arguments.list("state"))?.contains(.running) ?? true
@@ -139,7 +139,6 @@ struct Scancel: SlurmProgram {
                 arguments.has("full") ? .all : arguments.has("batch") ? .script : .steps
             number = try JobSignal.request(signal, for: audience)
         }
-        try await connection.ask(
-            .POST, "\(APIPaths.task(id))/signal", SignalRequest(signal: number))
+        try await connection.signal(id, number)
     }
 }

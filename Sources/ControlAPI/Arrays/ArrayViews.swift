@@ -36,7 +36,7 @@ package struct ArrayProgressView: Codable, Hashable, Sendable {
     }
 
     /// How many members have ended, in any way.
-    package var endedCount: Int { TaskView.terminalStates.reduce(0) { $0 &+ (counts[$1] ?? 0) } }
+    package var endedCount: Int { RunState.finished.reduce(0) { $0 &+ counts[$1] } }
 }
 
 /// A member's place in its array.
@@ -62,22 +62,25 @@ package struct MemberView: Codable, Hashable, Sendable {
 /// How a member ended, in the log of an array.
 package struct MemberEndView: Codable, Hashable, Sendable {
     /// `complete`, `failed`, `canceled` or `lost`.
-    package var state: String
+    package var state: RunState
     /// Its exit code, if it has one.
     package var exitCode: Int32?
     /// Why it ended so, when there is more to say.
     package var reason: String
+    /// What its texts say, for programs; absent without a text, and from nodes before 0.5.0.
+    package var causes: [TaskCause]?
 
     enum CodingKeys: String, CodingKey {
-        case state, reason
+        case state, reason, causes
         case exitCode = "exit_code"
     }
 
     /// Makes a view.
-    package init(state: String, exitCode: Int32?, reason: String) {
+    package init(state: RunState, exitCode: Int32?, reason: String) {
         self.state = state
         self.exitCode = exitCode
         self.reason = reason
+        causes = TaskCause.all(in: reason, exitCode: exitCode)
     }
 }
 
@@ -88,7 +91,7 @@ package struct ChunkView: Codable, Hashable, Sendable {
     /// Its members, as ranges.
     package var indices: String
     /// `complete`, `failed`, `canceled` or `lost`.
-    package var state: String
+    package var state: RunState
     /// The members that failed or were lost, as ranges.
     package var failedIndices: String?
     /// Its container's exit code, if it has one.
@@ -114,7 +117,7 @@ package struct ChunkView: Codable, Hashable, Sendable {
     }
 
     /// Makes a view.
-    package init(number: Int, indices: String, state: String) {
+    package init(number: Int, indices: String, state: RunState) {
         self.number = number
         self.indices = indices
         self.state = state

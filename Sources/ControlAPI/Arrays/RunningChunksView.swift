@@ -2,7 +2,7 @@
 package struct RunningChunksView: Codable, Hashable, Sendable {
     struct Attempt: Codable, Hashable, Sendable {
         var task: String
-        var state: String
+        var state: RunState
         /// The index of a chunk's first member; absent for a single task.
         var member: UInt32?
     }
@@ -11,7 +11,7 @@ package struct RunningChunksView: Codable, Hashable, Sendable {
 
     /// The first member of each running chunk of some arrays, by array and index.
     package func firstMembers(of arrays: Set<String>) -> [MemberID] {
-        attempts.filter { $0.state == "running" && arrays.contains($0.task) }
+        attempts.filter { $0.state == .running && arrays.contains($0.task) }
             .compactMap { attempt in attempt.member.map { (attempt.task, $0) } }
             .sorted(by: <).map { MemberID(array: $0, index: $1) }
     }

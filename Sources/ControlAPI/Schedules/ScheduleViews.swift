@@ -59,7 +59,7 @@ package struct ScheduleRunView: Codable, Hashable, Sendable {
     /// Whether a user asked for it.
     package var manual: Bool
     /// `skipped`, or the task's state; absent when that is no longer known.
-    package var state: String?
+    package var state: RunState?
     /// How many runs were skipped, from this one on.
     package var skipped: UInt64?
     /// The task, while it is kept; its `reason` says why a run was skipped.
@@ -67,7 +67,7 @@ package struct ScheduleRunView: Codable, Hashable, Sendable {
 
     /// Makes a view.
     package init(
-        due: String?, manual: Bool, state: String?, skipped: UInt64? = nil, task: TaskView? = nil
+        due: String?, manual: Bool, state: RunState?, skipped: UInt64? = nil, task: TaskView? = nil
     ) {
         (self.due, self.manual, self.state) = (due, manual, state)
         (self.skipped, self.task) = (skipped, task)

@@ -45,7 +45,7 @@ package struct DependencyStatusView: Codable, Hashable, Sendable {
     /// The path in the parent's outputs that becomes an input; empty for all of them.
     package var upload: String?
     /// The parent's state; absent when this node does not know the parent.
-    package var state: String?
+    package var state: RunState?
     /// Whether the parent's end lets the task start.
     package var met: Bool
     /// The parent's name, if it has one.
@@ -55,7 +55,7 @@ package struct DependencyStatusView: Codable, Hashable, Sendable {
 
     /// Makes a view.
     package init(
-        task: String, condition: String, upload: String?, state: String?, met: Bool,
+        task: String, condition: String, upload: String?, state: RunState?, met: Bool,
         name: String? = nil, command: String? = nil
     ) {
         (self.name, self.command) = (name, command)

@@ -114,7 +114,7 @@ package enum Quantities {
     }
 
     /// A number, without a fraction if it is whole.
-    static func text(number: Double) -> String {
+    package static func text(number: Double) -> String {
         number == number.rounded() ? "\(Int(number))" : "\(number)"
     }
 

@@ -29,3 +29,21 @@ extension StringProtocol {
         return next == nil || next == UInt8(ascii: "/") || folder == "/"
     }
 }
+
+extension Collection {
+    /// `nil` in place of an empty list or text.
+    package var nonEmpty: Self? { isEmpty ? nil : self }
+
+    /// The first of `total` items, as in `a, b and 3 more`.
+    package func listed(of total: Int) -> String where Element == String {
+        joined(separator: ", ") + (total > count ? " and \(total - count) more" : "")
+    }
+}
+
+extension [String] {
+    /// The first of each, in order.
+    package var distinct: [String] {
+        var seen: Set<String> = []
+        return filter { seen.insert($0).inserted }
+    }
+}

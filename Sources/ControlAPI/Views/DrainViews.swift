@@ -26,7 +26,7 @@ package struct DrainRequest: KnownFields, Hashable {
 /// A node's drain, as all members know it.
 package struct DrainView: Codable, Hashable, Sendable {
     /// `draining` or `drained`.
-    package var state: String
+    package var state: NodeState
     /// The operator's text.
     package var reason: String?
     /// When the drain began.
@@ -38,7 +38,7 @@ package struct DrainView: Codable, Hashable, Sendable {
 
     /// Makes a view.
     package init(
-        state: String, reason: String? = nil, since: String? = nil, deadline: String? = nil,
+        state: NodeState, reason: String? = nil, since: String? = nil, deadline: String? = nil,
         force: Bool = false
     ) {
         self.state = state
@@ -69,7 +69,7 @@ package struct DrainStatusView: Codable, Hashable, Sendable {
     /// The node's name.
     package var node: String
     /// `active`, `draining` or `drained`.
-    package var state: String
+    package var state: NodeState
     /// The operator's text.
     package var reason: String?
     /// When the drain began.
@@ -92,7 +92,7 @@ package struct DrainStatusView: Codable, Hashable, Sendable {
     package var warnings: [String] = []
 
     /// Makes a view.
-    package init(node: String, state: String) {
+    package init(node: String, state: NodeState) {
         self.node = node
         self.state = state
     }

@@ -3,7 +3,7 @@ package struct RankView: Codable, Hashable, Sendable {
     /// Its number, from 0.
     package var rank: Int
     /// `waiting`, `claimed`, `ready`, `running`, `complete`, `failed`, `stopped` or `lost`.
-    package var state: String
+    package var state: RunState
     /// The name of its node, once it has one.
     package var node: String?
     /// Its program's exit code; rank 0 has that of the whole attempt.
@@ -25,7 +25,7 @@ package struct RankView: Codable, Hashable, Sendable {
     }
 
     /// Makes a view.
-    package init(rank: Int, state: String, node: String? = nil) {
+    package init(rank: Int, state: RunState, node: String? = nil) {
         self.rank = rank
         self.state = state
         self.node = node

@@ -1,7 +1,7 @@
 /// What has become of a task's results: its outputs, and its last checkpoint unless it completed.
 package struct ResultsView: Codable, Hashable, Sendable {
     /// `unfetched`, `removed`, `outdated`, `discarded` or `fetched`: the first that holds for any.
-    package var state: String
+    package var state: ResultState
     /// All results; each chunk and each rank has its own.
     package var total: Amount
     /// Those that nobody has fetched, and that no node has removed.
@@ -50,10 +50,10 @@ package struct ResultsView: Codable, Hashable, Sendable {
     }
 
     /// Whether the owner may still come for any of them.
-    package var isAwaited: Bool { state == "unfetched" || state == "removed" }
+    package var isAwaited: Bool { state == .unfetched || state == .removed }
 
     /// Makes a view.
-    package init(state: String, total: Amount, unfetched: Amount, removal: Removal? = nil) {
+    package init(state: ResultState, total: Amount, unfetched: Amount, removal: Removal? = nil) {
         (self.state, self.total, self.unfetched, self.removal) = (state, total, unfetched, removal)
     }
 }

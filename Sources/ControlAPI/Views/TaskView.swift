@@ -3,7 +3,7 @@ package struct TaskView: Codable, Hashable, Sendable {
     /// The task's ID.
     package var id: String
     /// `queued`, `claimed`, `running`, `complete`, `failed`, `canceled` or `lost`.
-    package var state: String
+    package var state: RunState
     /// The program and its arguments.
     package var command: [String]
     /// What people call it.
@@ -28,6 +28,8 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var ended: String?
     /// Why it is in this state, when there is more to say.
     package var reason: String
+    /// What its texts say, for programs; absent without a text, and from nodes before 0.5.0.
+    package var causes: [TaskCause]?
     /// What it has used up, once it has ended.
     package var usage: UsageView?
     /// Whether it has ended, but the lock has not confirmed the end yet.
@@ -88,16 +90,14 @@ package struct TaskView: Codable, Hashable, Sendable {
     /// What is amiss with checkpoints that were stored; absent from lists.
     package var checkpointRemark: CheckpointWarningView?
 
-    static let terminalStates = ["complete", "failed", "canceled", "lost"]
-
     /// Whether it has ended.
-    package var isTerminal: Bool { TaskView.terminalStates.contains(state) }
+    package var isTerminal: Bool { RunState.finished.contains(state) }
 
     enum CodingKeys: String, CodingKey {
         case id, state, command, node, attempt, token, submitted, started, ended, reason
         case unconfirmed, usage, name, labels, spec, outputs, array, dependencies, member
         case submitter, priority, schedule, waiting
-        case checkpoint, ranks, pause, results
+        case checkpoint, ranks, pause, results, causes
         case keptUntil = "kept_until"
         case patienceSeconds = "patience_seconds"
         case headTask = "head_task"
@@ -115,7 +115,7 @@ package struct TaskView: Codable, Hashable, Sendable {
     }
 
     /// Makes a view of a task that was just submitted.
-    package init(id: String, state: String, command: [String], submitted: String) {
+    package init(id: String, state: RunState, command: [String], submitted: String) {
         self.id = id
         self.state = state
         self.command = command
@@ -158,6 +158,7 @@ package struct TaskView: Codable, Hashable, Sendable {
         try fields.encode(spec, forKey: .spec)
         try fields.encode(submitter, forKey: .submitter)
         try fields.encode(priority, forKey: .priority)
+        try fields.encodeIfPresent(causes, forKey: .causes)
         try fields.encodeIfPresent(headTask, forKey: .headTask)
         try fields.encodeIfPresent(schedule, forKey: .schedule)
         try fields.encodeIfPresent(checkpoint, forKey: .checkpoint)
@@ -187,7 +188,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
     /// The name of the node that claimed it.
     package var node: String
     /// `claimed`, `starting`, `running`, `lost`, `canceled`, `failed` or `complete`.
-    package var state: String
+    package var state: RunState
     /// The process's exit code, once there is one.
     package var exitCode: Int32?
     /// When it was claimed.
@@ -211,7 +212,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
 
     /// The state for people, who tell these two ends from the loss of a node.
     package var shownState: String {
-        abandoned == true ? "requeued" : preemptedFor == nil ? state : "preempted"
+        abandoned == true ? "requeued" : preemptedFor == nil ? state.name : "preempted"
     }
 
     enum CodingKeys: String, CodingKey {
@@ -222,7 +223,7 @@ package struct AttemptView: Codable, Hashable, Sendable {
 
     /// Makes a view.
     package init(
-        attempt: Int, token: String, node: String, state: String, exitCode: Int32?,
+        attempt: Int, token: String, node: String, state: RunState, exitCode: Int32?,
         claimed: String?, started: String?, ended: String?, reason: String
     ) {
         self.attempt = attempt
@@ -264,7 +265,7 @@ package struct NodeView: Codable, Hashable, Sendable {
     /// Where it listens for gossip.
     package var address: String
     /// `alive`, `suspect`, `dead`, `left` or `evicted`.
-    package var state: String
+    package var state: NodeState
     /// Whether it takes work.
     package var eligible: Bool
     /// Whether it votes in the lock.
@@ -304,7 +305,7 @@ package struct NodeView: Codable, Hashable, Sendable {
 
     /// Makes a view.
     package init(
-        id: String, name: String, address: String, state: String, eligible: Bool, voter: Bool,
+        id: String, name: String, address: String, state: NodeState, eligible: Bool, voter: Bool,
         leader: Bool, running: Int, cpus: Double, memory: UInt64, load: Double,
         incarnation: UInt64, version: String, labels: [String]
     ) {

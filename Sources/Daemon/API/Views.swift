@@ -7,7 +7,7 @@ extension TaskView {
     /// What a list shows of a task.
     init(listed task: TaskStatus) {
         self.init(
-            id: "\(task.id)", state: task.state.rawValue, command: task.spec.command,
+            id: "\(task.id)", state: RunState(task.state.rawValue), command: task.spec.command,
             submitted: Quantities.text(task.submitted))
         (name, labels) = (task.spec.name, task.spec.labels)
         node = task.nodeName ?? task.node.map { "\($0)" }
@@ -23,6 +23,7 @@ extension TaskView {
         cancelRequested = task.isCancelRequested
         attempts = task.attempts.map(AttemptView.init)
         waitsFor = task.waitsFor
+        causes = TaskCause.all(in: reason, exitCode: exitCode, waitsFor: waitsFor)
         pause = task.pause.map {
             PauseView(
                 node: $0.node, since: Quantities.text($0.since),
@@ -95,7 +96,7 @@ extension AttemptView {
     init(_ attempt: AttemptStatus) {
         self.init(
             attempt: attempt.number, token: "\(attempt.token)",
-            node: attempt.nodeName ?? "\(attempt.node)", state: "\(attempt.phase)",
+            node: attempt.nodeName ?? "\(attempt.node)", state: RunState("\(attempt.phase)"),
             exitCode: attempt.exit?.code, claimed: attempt.claimed.map(Quantities.text),
             started: attempt.started.map(Quantities.text),
             ended: attempt.ended.map(Quantities.text), reason: attempt.reason)
@@ -107,7 +108,7 @@ extension AttemptView {
 extension RankView {
     /// What a list shows of a rank.
     init(_ rank: RankStatus) {
-        self.init(rank: rank.number, state: rank.state.rawValue)
+        self.init(rank: rank.number, state: RunState(rank.state.rawValue))
         usage = rank.usage.map(UsageView.init)
         guard let claim = rank.attempt.map(AttemptView.init) else { return }
         (node, exitCode, reason) = (claim.node, claim.exitCode, claim.reason)
@@ -120,7 +121,7 @@ extension NodeView {
     init(_ node: NodeStatus) {
         self.init(
             id: "\(node.id)", name: node.name, address: "\(node.address)",
-            state: node.state.rawValue, eligible: node.isEligible, voter: node.isVoter,
+            state: NodeState(node.state.rawValue), eligible: node.isEligible, voter: node.isVoter,
             leader: node.isLeader, running: node.runningCount,
             cpus: Double(node.capacity.cpuMillis) / 1_000, memory: node.capacity.memoryBytes,
             load: (node.load * 1_000).rounded() / 1_000, incarnation: node.incarnation,

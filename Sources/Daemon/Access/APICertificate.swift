@@ -2,7 +2,6 @@ import OperatingSystem
 import ControlAPI
 import Crypto
 import Foundation
-import Glibc
 import Model
 import NIOSSL
 import NodeIO

@@ -10,7 +10,7 @@ extension TaskView {
         (view.spec, view.outputs, view.reason) = (nil, nil, "")
         (view.checkpoint, view.checkpointWarning) = (nil, nil)
         (view.previousCheckpoint, view.setAside, view.checkpointRemark) = (nil, nil, nil)
-        view.results = nil
+        (view.results, view.causes) = (nil, view.causes?.filter { $0 == .memberAway })
         view.member?.entry = nil
         for index in view.attempts.indices {
             view.attempts[index].reason = ""

@@ -1,9 +1,9 @@
+import Runner
 import CShims
 import ControlAPI
 import Foundation
 import Glibc
 import NodeIO
-import Runner
 
 /// The local socket on which the members of one Unix group have the role `user`.
 ///

@@ -1,3 +1,4 @@
+import Splice
 import Cluster
 import ControlAPI
 import HTTPTypes

@@ -1,3 +1,4 @@
+import Splice
 import Cluster
 import Model
 import NIOCore
@@ -87,7 +88,7 @@ final class ForwardService: Sendable {
                 .channelOption(.allowRemoteHalfClosure, value: true)
                 .channelInitializer { channel in
                     loop.makeCompletedFuture {
-                        try channel.pipeline.syncOperations.addHandlers(ForwardFraming(), end)
+                        try channel.pipeline.syncOperations.addHandlers(SpliceEnd.framing(), end)
                     }
                 }.withConnectedSocket(socket).get()
             return Leg(channel: channel, end: end)

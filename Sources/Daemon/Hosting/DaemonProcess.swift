@@ -1,9 +1,8 @@
+import OperatingSystem
 import ArgumentParser
 import ControlAPI
 import Foundation
-import Model
 import NodeIO
-import Runner
 
 /// The daemon on this machine that has a data directory open, however it was started.
 struct DaemonProcess {

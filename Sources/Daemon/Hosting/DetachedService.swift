@@ -1,7 +1,6 @@
-import FileTrees
+import OperatingSystem
 import Foundation
 import NodeIO
-import Runner
 
 /// The node as a process in a session of its own, which cron starts again after a reboot.
 struct DetachedService: NodeService {

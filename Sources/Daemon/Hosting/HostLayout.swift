@@ -1,6 +1,6 @@
+import OperatingSystem
 import Foundation
 import NodeIO
-import Runner
 import Secrets
 
 /// Where `client cluster up` keeps its files on this host.

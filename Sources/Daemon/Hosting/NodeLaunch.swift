@@ -1,7 +1,7 @@
+import OperatingSystem
 import ControlAPI
 import Foundation
 import NodeIO
-import Runner
 import Secrets
 
 /// Turns `daemon host serve` into `daemon start` or `daemon join`.

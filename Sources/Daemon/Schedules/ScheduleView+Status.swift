@@ -36,7 +36,8 @@ extension ScheduleRunView {
     fileprivate init(_ task: TaskStatus?, due: WallTime?, skip: RunSkip?) {
         self.init(
             due: due.map(Quantities.text), manual: false,
-            state: skip == nil ? task?.state.rawValue : "skipped", skipped: skip?.count,
+            state: skip == nil ? task.map { RunState($0.state.rawValue) } : .skipped,
+            skipped: skip?.count,
             task: task.map(TaskView.init(listed:)))
     }
 

@@ -1,5 +1,5 @@
+import OperatingSystem
 import NodeIO
-import Runner
 import Secrets
 
 /// Checks the start of the machine's own node: the one that the systemd unit runs.

@@ -1,8 +1,8 @@
+import OperatingSystem
 import Foundation
 import Glibc
 import Model
 import NodeIO
-import Runner
 import Secrets
 
 /// A node's data directory: made on demand, used by one daemon at a time.

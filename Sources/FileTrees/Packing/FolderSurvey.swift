@@ -1,4 +1,3 @@
-import Glibc
 package import Model
 
 /// What one walk tells about folders that a running task may be changing; it reads no file.

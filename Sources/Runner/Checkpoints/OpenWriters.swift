@@ -1,6 +1,5 @@
 import FileTrees
 import Glibc
-import Model
 
 /// The files of a folder that a container's processes can write without opening them again.
 struct OpenWriters {

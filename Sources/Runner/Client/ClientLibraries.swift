@@ -1,5 +1,4 @@
 import Foundation
-import Glibc
 
 /// The libraries and versions of glibc that the node's client needs of an image.
 ///

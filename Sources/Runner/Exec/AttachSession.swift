@@ -1,6 +1,5 @@
 import Glibc
 import CShims
-import Foundation
 import Model
 
 /// Sends a client's input to a task's main program, through conmon's attach socket.

@@ -1,4 +1,7 @@
+import APIClient
+import Console
 import ControlAPI
+import JobRuntime
 import Model
 
 /// The state of a job, by Slurm's name.
@@ -19,11 +22,8 @@ enum JobState: String, CaseIterable, Sendable {
         RESV_DEL_HOLD RD REQUEUE_FED RF
         """.split(separator: " ").map(String.init)
 
-    /// The exit codes of a job's supervisor for the ends of which the node knows nothing.
-    static let timeoutCode: Int32 = 191
-    static let canceledCode: Int32 = 192
     private static let ownEnds: [Int32: JobState] = [
-        timeoutCode: .timeout, canceledCode: .canceled,
+        JobProgram.timeoutCode: .timeout, JobProgram.canceledCode: .canceled,
     ]
 
     var code: String {
@@ -40,7 +40,7 @@ enum JobState: String, CaseIterable, Sendable {
     }
 
     /// The states of the tasks that may be in this one.
-    var taskStates: [TaskState] {
+    var taskStates: [RunState] {
         switch self {
         case .pending: [.queued, .claimed]
         case .running: [.running]
@@ -52,15 +52,15 @@ enum JobState: String, CaseIterable, Sendable {
     }
 
     init(_ task: TaskView) {
-        switch TaskState(rawValue: task.state) {
+        switch task.state {
         case .running: self = .running
         case .complete: self = .completed
         case .canceled: self = .canceled
         case .lost: self = .nodeFailure
         case .failed:
-            if case .timedOut = task.cause {
+            if task.has(.timedOut) {
                 self = .timeout
-            } else if case .memberCanceled = task.cause {
+            } else if task.has(.memberCanceled) {
                 self = .canceled
             } else if task.outOfMemory {
                 self = .outOfMemory
@@ -111,7 +111,7 @@ struct Job: Sendable {
         "turn": "Priority", "kept_room": "Priority",
     ]
 
-    var number: Int { JobID.number(of: task.id) }
+    var number: Int { JobNumber.of(task.id) }
     /// As in `81234_[2-9%2]`.
     var id: String {
         guard let indices else { return "\(number)" }
@@ -120,7 +120,7 @@ struct Job: Sendable {
     /// The job's own `SLURM_JOB_ID`.
     var rawID: Int {
         guard case .member(let index, let last) = part else { return number }
-        return JobID.number(ofMember: index, in: number, last: last)
+        return JobNumber.of(member: index, in: number, last: last)
     }
     /// As in `2-9%2`.
     var indices: String? {

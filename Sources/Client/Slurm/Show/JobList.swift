@@ -1,7 +1,9 @@
+import APIClient
+import Console
 import ControlAPI
 import Glibc
+import JobRuntime
 import Model
-import NIOHTTP1
 
 /// Which jobs a command means; an empty list stands for any.
 struct JobFilter {
@@ -53,7 +55,7 @@ struct JobFilter {
 
     /// The members of an array that the IDs name; `nil` for all.
     func members(of task: TaskView) -> Set<UInt32>? {
-        let named = ids.filter { $0.number == JobID.number(of: task.id) }.map(\.members)
+        let named = ids.filter { $0.number == JobNumber.of(task.id) }.map(\.members)
         guard !named.isEmpty, !named.contains(nil) else { return nil }
         return Set(named.flatMap { $0?.prefix(JobPlan.membersMax) ?? MemberIndices()[...] })
     }
@@ -63,8 +65,6 @@ struct JobFilter {
 struct JobList: Sendable {
     private let connection: Connection
 
-    /// How many requests are under way at once.
-    private static let requestsMax = 16
     /// How many members one request may ask for.
     private static let pageSize = 10_000
 
@@ -77,14 +77,15 @@ struct JobList: Sendable {
             // An array that has not ended may have members in any state, and one that has in any other.
             let isOpenOnly = filter.states.isSubset(of: [.pending, .running])
             try await connection.forEachTask(
-                in: isOpenOnly ? TaskState.open : [],
+                in: isOpenOnly ? RunState.open : [],
                 submitter: filter.users.count == 1 ? filter.users[0] : nil,
                 window: TaskWindow(since: filter.since)
             ) { if filter.admits($0) { found.append($0) } }
         } else {
             let numbers = Array(Set(filter.ids.map(\.number)))
-            found = try await each(numbers) { try await JobID(number: $0).task(connection) }
-                .filter(filter.admits)
+            found = try await Connection.each(numbers) {
+                try await JobID(number: $0).task(connection)
+            }.filter(filter.admits)
         }
         return found.sorted { $0.id < $1.id }
     }
@@ -102,9 +103,10 @@ struct JobList: Sendable {
 
     /// The tasks with the reasons for their waits, which a list lacks.
     func explaining(_ tasks: [TaskView]) async throws -> [TaskView] {
-        try await each(tasks) { task in
-            let mayWait = task.state == "queued" || task.array?.counts["queued"] ?? 0 > 0
-            return mayWait && task.waiting == nil ? try await view(of: task.id) : task
+        try await Connection.each(tasks) { task in
+            let mayWait = task.state == .queued || task.array?.counts[.queued] ?? 0 > 0
+            return mayWait && task.waiting == nil
+                ? try await connection.task(ifKept: task.id) : task
         }
     }
 
@@ -120,13 +122,13 @@ struct JobList: Sendable {
         let chosen = all.filter { wanted?.contains($0.index) ?? true }
         // The map may be a moment old, so a member that it shows as running may have ended.
         let asked = Set(states.flatMap(\.taskStates) + [.claimed, .running])
-        let isStale = { (state: TaskState) in task.isTerminal && state == .queued }
+        let isStale = { (state: RunState) in task.isTerminal && state == .queued }
         let begun = chosen.filter {
             isStale($0.state) || $0.state != .queued && asked.contains($0.state)
         }
         let last = all.last?.index
-        var jobs = try await each(begun.map(\.index)) { index -> Job? in
-            try await view(of: "\(task.id)_\(index)").map {
+        var jobs = try await Connection.each(begun.map(\.index)) { index -> Job? in
+            try await connection.task(ifKept: "\(task.id)_\(index)").map {
                 Job(task: task, part: .member(index, last: last), state: JobState($0), run: $0)
             }
         }
@@ -139,44 +141,16 @@ struct JobList: Sendable {
     }
 
     private func members(of task: TaskView, count: Int) async throws
-        -> [(index: UInt32, state: TaskState)]
+        -> [(index: UInt32, state: RunState)]
     {
-        var members: [(index: UInt32, state: TaskState)] = []
+        var members: [(index: UInt32, state: RunState)] = []
         for start in stride(from: 0, to: count, by: Self.pageSize) {
             let end = min(start + Self.pageSize, count)
-            let path = "\(APIPaths.members(task.id))?from=\(start)&to=\(end)&cells=\(Self.pageSize)"
-            let map = try await connection.ask(.GET, path, as: MemberMapView.self)
+            let map = try await connection.members(of: task.id, start..<end, cells: Self.pageSize)
             for (name, counts) in map.counts {
-                guard let state = TaskState(rawValue: name) else { continue }
-                members += zip(map.first, counts).filter { $0.1 > 0 }.map { ($0.0, state) }
+                members += zip(map.first, counts).filter { $0.1 > 0 }.map { ($0.0, RunState(name)) }
             }
         }
         return members.sorted { $0.index < $1.index }
-    }
-
-    /// A task or member; `nil` if it was collected meanwhile.
-    func view(of id: String) async throws -> TaskView? {
-        do {
-            return try await connection.ask(.GET, APIPaths.task(id), as: TaskView.self)
-        } catch let error as ServerError where error.code == "not_found" {
-            return nil
-        }
-    }
-
-    /// The answers for some items, in their order.
-    func each<Item: Sendable, Answer: Sendable>(
-        _ items: [Item], _ ask: @escaping @Sendable (Item) async throws -> Answer?
-    ) async throws -> [Answer] {
-        try await withThrowingTaskGroup(of: (Int, Answer?).self) { group in
-            var answers = [Answer?](repeating: nil, count: items.count)
-            for (position, item) in items.enumerated() {
-                if position >= Self.requestsMax, let (done, answer) = try await group.next() {
-                    answers[done] = answer
-                }
-                group.addTask { (position, try await ask(item)) }
-            }
-            for try await (done, answer) in group { answers[done] = answer }
-            return answers.compactMap { $0 }
-        }
     }
 }

@@ -1,4 +1,7 @@
+import APIClient
+import Console
 import ControlAPI
+import JobRuntime
 import Model
 
 /// `sacct`: lists jobs, the ended ones too, with what they have used.

@@ -1,6 +1,8 @@
-import ArgumentParser
+import APIClient
+import Console
 import ControlAPI
 import Glibc
+import JobRuntime
 import Model
 
 /// `scontrol`: shows jobs, nodes, partitions and settings.
@@ -70,7 +72,7 @@ struct Scontrol: SlurmProgram {
         guard jobs.isEmpty else { return jobs.forEach { write(Self.record(of: $0)) } }
         guard id != nil else { return Output.line("No jobs in the system") }
         Output.error("slurm_load_jobs error: Invalid job id specified")
-        throw ExitCode(1)
+        throw ClientExit(1)
     }
 
     private static func record(of job: Job) -> [String] {
@@ -125,7 +127,7 @@ struct Scontrol: SlurmProgram {
         for name in try list.map(SlurmText.hosts) ?? nodes.map(\.name) {
             guard let node = nodes.first(where: { $0.name == name }) else {
                 Output.line("Node \(name) not found")
-                throw ExitCode(1)
+                throw ClientExit(1)
             }
             let partitions = Partition.all(among: [node]).map(\.name).joined(separator: ",")
             write(
@@ -144,7 +146,7 @@ struct Scontrol: SlurmProgram {
         {
             guard !partition.nodes.isEmpty else {
                 Output.line("Partition \(partition.name) not found")
-                throw ExitCode(1)
+                throw ClientExit(1)
             }
             let cpus = partition.nodes.reduce(0) { $0 + $1.wholeCPUs }
             write([

@@ -1,4 +1,7 @@
+import APIClient
+import Console
 import ControlAPI
+import JobRuntime
 
 /// `sinfo`: lists partitions and their nodes.
 struct Sinfo: SlurmProgram {
@@ -141,15 +144,15 @@ struct Sinfo: SlurmProgram {
 }
 
 extension NodeView {
-    var isInService: Bool { isUp && drain == nil }
+    var isInService: Bool { state.isUp && drain == nil }
     var allocatedCPUs: Int { min(wholeCPUs, Int((reserved?.cpus ?? 0).rounded(.up))) }
     var allocatedMebibytes: Int { min(mebibytes, Int((reserved?.memory ?? 0) >> 20)) }
     /// Why it is out of service.
-    var outage: String? { isUp ? drain.map { $0.reason ?? $0.state } : "Not responding" }
+    var outage: String? { state.isUp ? drain.map { $0.reason ?? $0.state.name } : "Not responding" }
 
     var slurmState: (short: String, long: String) {
-        guard isUp else { return ("down", "down") }
-        if let drain { return (drain.state == "drained" ? "drain" : "drng", drain.state) }
+        guard state.isUp else { return ("down", "down") }
+        if let drain { return (drain.state == .drained ? "drain" : "drng", drain.state.name) }
         guard running > 0 else { return ("idle", "idle") }
         return allocatedCPUs < wholeCPUs ? ("mix", "mixed") : ("alloc", "allocated")
     }

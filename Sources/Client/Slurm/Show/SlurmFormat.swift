@@ -1,5 +1,7 @@
+import Console
 import ControlAPI
 import Foundation
+import JobRuntime
 
 /// A column that `squeue` or `sinfo` can show.
 struct SlurmField<Row>: Sendable {

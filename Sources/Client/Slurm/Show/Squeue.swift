@@ -1,5 +1,7 @@
-import ArgumentParser
+import APIClient
+import Console
 import ControlAPI
+import JobRuntime
 import Model
 
 /// `squeue`: lists the jobs that wait or run.
@@ -92,7 +94,7 @@ struct Squeue: SlurmProgram {
         var tasks = try await list.tasks(filter)
         if ids.count == 1, tasks.isEmpty, try await ids[0].task(connection) == nil {
             Output.error("slurm_load_jobs error: Invalid job id specified")
-            throw ExitCode(1)
+            throw ClientExit(1)
         }
         if format.fields.contains(where: { "RrS".contains($0.letter) }) {
             tasks = try await list.explaining(tasks)

@@ -1,6 +1,8 @@
+import Console
 import ControlAPI
 import Foundation
-import Glibc
+import JobRuntime
+import Submission
 
 /// The submitter's variables that a job gets, by `--export`.
 struct JobEnvironment {
@@ -54,43 +56,5 @@ struct JobEnvironment {
             Output.error("\(tool): warning: \(name) is not UTF-8, so not exported")
         }
         return all.filter { !others.contains($0.key) }
-    }
-}
-
-/// The value of `--export`, such as `ALL,SEED=1`.
-struct ExportList {
-    let takesAll: Bool
-    /// A name without a value keeps the one that it has.
-    let items: [(name: String, value: String?)]
-
-    init(_ text: String) {
-        let words = Self.words(in: text)
-        takesAll = words.contains { $0.uppercased() == "ALL" }
-        items = words.filter { !["", "ALL", "NONE", "NIL"].contains($0.uppercased()) }
-            .map { ($0.keyAndValue?.key ?? $0, $0.keyAndValue?.value) }
-    }
-
-    /// Splits at the commas outside quotes.
-    ///
-    /// As under Slurm, only quotes around a whole word are removed. One that is never closed is text.
-    private static func words(in text: String) -> [String] {
-        let quotes = Array(#""'"#.utf8)
-        var rest = Array(text.utf8)[...]
-        var words: [[UInt8]] = [[]]
-        while let byte = rest.popFirst() {
-            guard byte != UInt8(ascii: ",") else {
-                words.append([])
-                continue
-            }
-            words[words.count - 1].append(byte)
-            guard quotes.contains(byte), let end = rest.firstIndex(of: byte) else { continue }
-            words[words.count - 1] += rest[...end]
-            rest = rest[(end + 1)...]
-        }
-        return words.map { word in
-            let isQuoted = word.count > 1 && quotes.contains(word[0]) && word[0] == word.last
-            return String(
-                decoding: isQuoted ? word.dropFirst().dropLast() : word[...], as: UTF8.self)
-        }
     }
 }

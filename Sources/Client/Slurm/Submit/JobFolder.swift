@@ -1,5 +1,7 @@
+import Console
 import ControlAPI
 import Glibc
+import JobRuntime
 import Model
 
 /// The folder in which a job starts: one that the nodes share, or a copy that is sent as `/work`.
@@ -29,11 +31,6 @@ struct JobFolder {
             return LocalPath("\(top)/\(LocalPath(real).below(target))").normalized
         }.first
         (path, shared) = (place ?? real, place == nil ? [] : folders)
-    }
-
-    /// The options of `client run` that give the job this folder; the client must be in it.
-    var runOptions: [String] {
-        isShared ? shared.map { "--volume=\($0):\($0)" } + ["--workdir=\(path)"] : ["--here"]
     }
 
     /// A path of this machine as the job sees it; `nil` if the job does not have it.

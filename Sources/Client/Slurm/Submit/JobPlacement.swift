@@ -1,4 +1,6 @@
+import Console
 import ControlAPI
+import JobRuntime
 import Model
 
 /// The nodes on which a job may run, and the constraints that keep it there.

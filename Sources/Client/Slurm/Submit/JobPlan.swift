@@ -1,8 +1,12 @@
+import Console
 import ControlAPI
 import Glibc
+import JobRuntime
 import Model
+import Submission
+import Workspace
 
-/// Translates the options of `sbatch`, `srun` or `salloc` into those of `client run`.
+/// Translates the options of `sbatch`, `srun` or `salloc` into a `RunRequest`.
 struct JobPlan {
     /// What the job runs.
     enum Work {
@@ -33,9 +37,9 @@ struct JobPlan {
     let nodeCount: Int
     /// On each node.
     let cpus: Int
-    private var options: [String] = []
+    /// The client must be in the job's folder when it submits this.
+    private(set) var request = RunRequest(command: [])
     private var variables: [String: String]
-    private var command: [String] = []
 
     /// The most members of an array; `squeue` and `sacct` ask for each one that has started.
     static let membersMax = 100_001
@@ -61,13 +65,19 @@ struct JobPlan {
             JobEnvironment(
                 export: arguments["export"], own: origin.variables, isShared: origin.folder.isShared
             ).variables
-        options = resources.runOptions + origin.folder.runOptions
-        options += placement.labels.map { "--constraint=\($0)" }
-        options += ["--hostname=\(ContainerOptions.nodeHostname)", "--grace=30s"]
-        if origin.access.hostNetwork == true { options.append("--network=host") }
-        if nodeCount > 1 { options += ["--nodes=\(nodeCount)", "--launcher"] }
-        self[.exported] = (variables.keys.sorted() + StepThreads.names(setBy: work)).joined(
-            separator: ",")
+        resources.reserve(in: &spec)
+        request.files.here = !origin.folder.isShared
+        spec.volumes = origin.folder.shared.map { "\($0):\($0)" }.nonEmpty
+        spec.workdir = origin.folder.isShared ? origin.folder.path : nil
+        spec.constraints = placement.labels.nonEmpty
+        (spec.container.hostname, spec.graceSeconds) = (ContainerOptions.nodeHostname, 30)
+        if origin.access.hostNetwork == true { spec.container.network = "host" }
+        if nodeCount > 1 { (spec.nodes, spec.launcher) = (UInt32(nodeCount), true) }
+        var exported = variables.keys.sorted()
+        if case .script(let script, _, _) = work {
+            exported += StepThreads.names(setBy: script.text)
+        }
+        self[.exported] = exported.joined(separator: ",")
         // Given this, the node sets no count for the libraries that follow it, so a script's own holds.
         let threads = nodeCount > 1 ? cpus / resources.tasks.share(among: nodeCount) : cpus
         variables.merge(["OMP_NUM_THREADS": "\(max(1, threads))"]) { own, _ in own }
@@ -78,16 +88,17 @@ struct JobPlan {
         try readArray(arguments)
         // With an old member, the node refuses what needs the supervisor, and names that member.
         if origin.access.withClient == true || Self.needsSupervisor(work, arguments) {
-            options.append("--with-client")
-            command = [TaskClient.supervisor, JobProgram.Role.job.rawValue]
+            spec.container.withClient = true
+            spec.command = [TaskClient.supervisor, JobProgram.Role.job.rawValue]
             self[.gpus] = "\(resources.gpus)"
             self[.ulimits] = try SoftLimits(propagating: arguments["propagate"]).description
         } else {
             variables["MAGPIE_SLURM_PROGRAM"] = ReleasedJobProgram.text(
                 hasSeveralNodes: nodeCount > 1)
-            command = ["/bin/bash", "-pc", #"eval "$MAGPIE_SLURM_PROGRAM""#, "slurmstepd"]
+            spec.command = ["/bin/bash", "-pc", #"eval "$MAGPIE_SLURM_PROGRAM""#, "slurmstepd"]
         }
         try read(work, arguments, origin.folder)
+        spec.environment = variables.map { "\($0.key)=\($0.value)" }.sorted()
     }
 
     /// What the shell of `salloc` is told about its job.
@@ -110,13 +121,13 @@ struct JobPlan {
         }
     }
 
-    /// The arguments of `client run`, with some more options.
-    func runLine(adding more: [String]) -> [String] {
-        options + more + variables.map { "--env=\($0.key)=\($0.value)" }.sorted() + command
+    private var spec: SpecView {
+        get { request.spec }
+        set { request.spec = newValue }
     }
 
     private mutating func label(_ label: JobLabel, _ value: String?) {
-        if let value { options.append("--label=\(label.setting(value))") }
+        if let value { spec.labels = (spec.labels ?? []) + [label.setting(value)] }
     }
 
     private mutating func describe(
@@ -124,7 +135,7 @@ struct JobPlan {
     ) {
         let plain = String(name.map { TaskFilter.isName("a\($0)") ? $0 : "_" })
             .cut(toBytes: TaskFilter.nameSizeBytesMax)
-        if TaskFilter.isName(plain) { options.append("--name=\(plain)") }
+        if TaskFilter.isName(plain) { spec.name = plain }
         let labels: [(JobLabel, String?)] = [
             (.name, name), (.partition, partition), (.cpus, "\(cpus)"),
             (.tasks, "\(resources.tasks)"), (.memory, resources.memory?.description),
@@ -150,7 +161,7 @@ struct JobPlan {
         if let begin = arguments["begin"] {
             do {
                 let time = try Quantities.startTime(begin, now: .now, zone: .local)
-                options.append("--at=\(Quantities.text(time))")
+                spec.notBefore = Quantities.text(time)
             } catch {
                 throw ClientFailure(slurmUsage: "Invalid --begin specification: \(error.cause)")
             }
@@ -167,7 +178,7 @@ struct JobPlan {
         }
         if mayRequeue { self[.requeues] = "\(Self.requeuesMax)" }
         guard let minutes else { return }
-        if !mayRequeue { options.append("--timeout=\(minutes)m") }
+        if !mayRequeue { spec.timeoutSeconds = Double(minutes) * 60 }
         label(.minutes, "\(minutes)")
         self[.limit] = "\(minutes * 60)"
         guard let warning else { return }
@@ -193,14 +204,14 @@ struct JobPlan {
 
     private mutating func readQueueing(_ arguments: SlurmArguments) throws {
         if arguments.last(of: "requeue", "no-requeue")?.name == "no-requeue" {
-            options.append("--restart=never")
+            spec.restart = "never"
         }
         guard let text = arguments["nice"] else { return }
         guard let nice = Int32(text.isEmpty ? "100" : text) else {
             throw ClientFailure(slurmUsage: "Invalid --nice value '\(text)'; use a whole number")
         }
         let range = TaskSpec.priorities
-        options += ["--priority", "\(-min(max(nice, -range.upperBound), -range.lowerBound))"]
+        spec.priority = -min(max(nice, -range.upperBound), -range.lowerBound)
     }
 
     private mutating func readArray(_ arguments: SlurmArguments) throws {
@@ -217,7 +228,7 @@ struct JobPlan {
                 "Invalid job array specification: it has more than \(Self.membersMax) members; use "
                     + "'client run --array' with --chunk")
         }
-        options += ["--array=\(text)", "--max-failures=\(ArraySpec.failureLimits.upperBound)"]
+        spec.array = ArrayView(indices: text, maxFailures: ArraySpec.failureLimits.upperBound)
         label(.throttle, ranges.parallelMax?.description)
         let steps = Set(zip(indices.dropFirst(), indices).map { $0.0 - $0.1 })
         let numbers: [String: UInt32?] = [
@@ -247,18 +258,21 @@ struct JobPlan {
             label(.script, path)
             label(.output, arguments["output"] ?? usual)
             label(.error, arguments["error"])
-            command += words
+            spec.command += words
         case .step(let words):
             self[.mode] = JobMode.step.rawValue
+            spec.stdin = true
             // The step tells a task's number from a file's name.
             if arguments.inputTask(among: .max) != nil { files["input"] = arguments["input"] }
-            command += files.map { "--\($0.key)=\($0.value)" }.sorted()
-            command += arguments.words { Self.stepOptions.contains($0.name) }
-            command += ["--"] + words
+            spec.command += files.map { "--\($0.key)=\($0.value)" }.sorted()
+            spec.command += arguments.words { Self.stepOptions.contains($0.name) }
+            spec.command += ["--"] + words
         case .terminal(let words):
             self[.mode] = JobMode.terminal.rawValue
-            command += words
-        case .allocation: self[.mode] = JobMode.allocation.rawValue
+            spec.stdin = true
+            spec.terminal = Terminal.sizeHere ?? TerminalView(rows: 24, columns: 80)
+            spec.command += words
+        case .allocation: (self[.mode], spec.restart) = (JobMode.allocation.rawValue, "never")
         }
     }
 }

@@ -1,4 +1,6 @@
+import Console
 import ControlAPI
+import JobRuntime
 
 /// The CPUs, memory and devices that a job's options add up to, on each of its nodes.
 struct JobResources {
@@ -16,9 +18,6 @@ struct JobResources {
     private let isExclusive: Bool
     /// The variables that Slurm sets only when their option is given.
     private var given: [String: String] = [:]
-
-    /// The largest count of anything.
-    fileprivate static let countMax = 1 << 14
 
     init(_ arguments: SlurmArguments, nodeCount: Int) throws {
         self.nodeCount = nodeCount
@@ -83,11 +82,11 @@ struct JobResources {
         return fitted
     }
 
-    /// The options of `client run` that reserve them.
-    var runOptions: [String] {
-        ["--cpus=\(cpus)", "--best-effort"] + (memory.map { ["--memory=\($0 << 20)"] } ?? [])
-            + (gpus > 0 ? ["--gpus=\(gpus)"] : [])
-            + counts.filter { $0.count > 0 }.map { "--resource=\($0.name)=\($0.count)" }
+    /// Has a task reserve them.
+    func reserve(in spec: inout SpecView) {
+        (spec.cpus, spec.memory) = (Double(cpus), memory.map { UInt64($0) << 20 })
+        (spec.gpus, spec.container.bestEffort) = (gpus > 0 ? UInt32(gpus) : nil, true)
+        spec.resources = counts.filter { $0.count > 0 }.map { "\($0.name)=\($0.count)" }.nonEmpty
     }
 
     /// The `SLURM_*` variables that describe them.
@@ -115,68 +114,5 @@ struct JobResources {
 
     private static func variable(_ option: String) -> String {
         option.uppercased().fields(separatedBy: "-").joined(separator: "_")
-    }
-
-    /// Reads `NAME[:TYPE][:COUNT]`.
-    fileprivate static func generic(_ text: String) throws -> (
-        name: String, type: String?, count: Int
-    ) {
-        var parts = text.fields(separatedBy: ":")
-        let count = parts.count > 1 ? parts.last.flatMap { Int($0) } : nil
-        if count != nil { parts.removeLast() }
-        guard parts.count <= (parts[0] == "gpu" ? 2 : 1), !parts.contains(""),
-            (0...countMax).contains(count ?? 1)
-        else {
-            throw ClientFailure(
-                "Invalid generic resource (gres) specification '\(text)'; use NAME:COUNT or "
-                    + "gpu:TYPE:COUNT")
-        }
-        return (parts[0], parts.dropFirst().first, count ?? 1)
-    }
-}
-
-extension SlurmArguments {
-    var tasksPerNode: Int? {
-        get throws { try count("ntasks-per-node") ?? count("tasks-per-node") }
-    }
-
-    /// The GPUs that are asked for, and by which option.
-    var gpuWish: (option: String, type: String?, count: Int)? {
-        get throws {
-            let flag = last(of: "gpus", "gpus-per-node", "gpus-per-task")
-            let gpu =
-                try flag.map { try JobResources.generic("gpu:\($0.value)") }
-                ?? resources("gres").first { $0.name == "gpu" }
-            return gpu.map { (flag?.name ?? "gres", $0.type, $0.count) }
-        }
-    }
-
-    /// The first letter of `--open-mode`.
-    var openMode: String? {
-        get throws {
-            guard let mode = self["open-mode"] else { return nil }
-            guard !mode.isEmpty, ["append", "truncate"].contains(where: { $0.hasPrefix(mode) })
-            else { throw ClientFailure(slurmUsage: "Invalid --open-mode; use append or truncate") }
-            return String(mode.prefix(1))
-        }
-    }
-
-    fileprivate func resources(_ option: String) throws -> [(
-        name: String, type: String?, count: Int
-    )] {
-        try (self[option] ?? "").fields(separatedBy: ",")
-            .filter { !$0.isEmpty && $0.lowercased() != "none" }.map(JobResources.generic)
-    }
-
-    /// The value of an option that counts something.
-    func count(_ option: String) throws -> Int? {
-        guard let text = self[option] else { return nil }
-        let countMax = JobResources.countMax
-        guard let count = Int(text), (1...countMax).contains(count) else {
-            throw ClientFailure(
-                slurmUsage:
-                    "Invalid numeric value \"\(text)\" for --\(option); use 1 to \(countMax)")
-        }
-        return count
     }
 }

@@ -1,9 +1,10 @@
-import ControlAPI
-import Foundation
+import Console
+import JobRuntime
+import OperatingSystem
 import Secrets
 
 /// A batch script with Unix line ends, however it was saved, and its `#SBATCH` lines.
-struct JobScript {
+package struct JobScript {
     private let lines: [[UInt8]]
     /// Whether its line ends or its encoding differ from the file's.
     let isConverted: Bool
@@ -19,16 +20,11 @@ struct JobScript {
 
     /// Reads a file or a pipe; `nil` stands for standard input.
     init(path: String?) throws {
-        var handle: FileHandle? = .standardInput
-        if let path, path != "/dev/stdin" { handle = FileHandle(forReadingAtPath: path) }
-        guard let handle else { throw ClientFailure("Unable to open file \(path ?? "")") }
-        var bytes: [UInt8] = []
-        while bytes.count <= Self.fileSizeBytesMax,
-            let part = try? handle.read(upToCount: 64 << 10), !part.isEmpty
-        {
-            bytes += part
+        let path = path ?? "/dev/stdin"
+        guard let file = path == "/dev/stdin" ? .input : Descriptor(path: path) else {
+            throw ClientFailure("Unable to open file \(path)")
         }
-        try self.init(bytes: bytes)
+        try self.init(bytes: file.read(upTo: Self.fileSizeBytesMax + 1))
     }
 
     /// The script that runs the command of `--wrap`.
@@ -73,19 +69,6 @@ struct JobScript {
         }.joined()
     }
 
-    /// The bytes that `escaped` stands for.
-    static func bytes(ofEscaped text: String) -> [UInt8] {
-        var (bytes, rest) = ([UInt8](), Array(text.utf8)[...])
-        while var byte = rest.popFirst() {
-            if byte == UInt8(ascii: "\\"), rest.popFirst() == UInt8(ascii: "x") {
-                byte = UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16) ?? byte
-                rest = rest.dropFirst(2)
-            }
-            bytes.append(byte)
-        }
-        return bytes
-    }
-
     /// The options in its `#SBATCH` lines; as in Slurm, they end at the first command.
     func directives(_ options: [SlurmOption]) throws -> SlurmArguments {
         var all = try SlurmArguments([], options)
@@ -125,7 +108,7 @@ struct JobScript {
     }
 
     /// Advice for a `client run` of a job script, or of a shell with one.
-    static func hint(for command: [String]) -> String? {
+    package static func hint(for command: [String]) -> String? {
         let isShell = ["sh", "bash", "zsh"].contains(command.first.flatMap { LocalPath($0).name })
         guard let path = command.dropFirst(isShell ? 1 : 0).first,
             let start = LocalPath(path).content(sizeBytesMax: 16 << 10),
@@ -133,7 +116,7 @@ struct JobScript {
             script.header.contains(where: { $0.hasPrefix(mark) })
         else { return nil }
         return "run ignores the \(mark) lines in \(path); to apply them, use: client slurm sbatch "
-            + RunLine.quoted(path)
+            + Shell.quoted(path)
     }
 
     private var texts: [String] { lines.map { String(decoding: $0, as: UTF8.self) } }

@@ -1,5 +1,6 @@
+import Console
 import ControlAPI
-import Model
+import JobRuntime
 
 /// On how many nodes a job's options let it run.
 struct JobShape {
@@ -10,7 +11,9 @@ struct JobShape {
         self.arguments = arguments
         let (tasks, perNode) = (try arguments.count("ntasks"), try arguments.tasksPerNode)
         let listed = Set(try SlurmText.hosts(arguments["nodelist"] ?? "")).count
-        let named = try arguments["nodes"].map(Self.range) ?? (listed > 0 ? listed...listed : nil)
+        let named =
+            try arguments["nodes"].map(SlurmArguments.nodeRange)
+            ?? (listed > 0 ? listed...listed : nil)
         var (least, most) = (named?.lowerBound ?? 1, named?.upperBound ?? .max)
         if let tasks {
             guard tasks >= least else {
@@ -51,25 +54,4 @@ struct JobShape {
         }
         return try smallest.fitted(to: nodes)
     }
-
-    /// Reads `MIN[-MAX]`.
-    static func range(_ text: String) throws -> ClosedRange<Int> {
-        let ends = text.fields(separatedBy: "-").map { Int($0) ?? 0 }
-        guard ends.count <= 2, let least = ends.first, let most = ends.last,
-            RankSpec.counts.contains(least), least <= most
-        else {
-            throw ClientFailure(
-                slurmUsage: "Invalid numeric value \"\(text)\" for --nodes; use 1 to "
-                    + "\(RankSpec.counts.upperBound), or a range such as 2-4")
-        }
-        return least...most
-    }
-}
-
-extension Int {
-    /// The largest of so many even shares.
-    func share(among count: Int) -> Int { (self + count - 1) / count }
-
-    /// So many even shares, largest first.
-    func shares(among count: Int) -> [Int] { (0..<count).map { (self - $0).share(among: count) } }
 }

@@ -1,20 +1,23 @@
-import ArgumentParser
+import APIClient
+import Console
 import ControlAPI
 import Foundation
 import Glibc
-import Model
+import JobRuntime
+import OperatingSystem
+import Submission
+import Workspace
 
-/// A job that is ready to be submitted: a `client run` with the task's ID chosen.
+/// A job that is ready to be submitted, with its task's ID chosen.
 struct JobSubmission {
     let connection: Connection
     let plan: JobPlan
     let folder: JobFolder
-    private(set) var run: RunCommand
+    private(set) var request: RunRequest
 
     /// Asks the cluster what the job's options depend on, and enters the job's folder.
     init(
-        _ arguments: SlurmArguments, _ work: JobPlan.Work, name: String, for tool: SlurmTool,
-        runOptions: [String]
+        _ arguments: SlurmArguments, _ work: JobPlan.Work, name: String, for tool: SlurmTool
     ) async throws {
         let dependencies = try JobDependencies(arguments["dependency"] ?? "")
         connection = try Connection(nil)
@@ -45,14 +48,13 @@ struct JobSubmission {
             Output.error("\(tool): warning: of \(wanted), only \(plan.partition) is used")
         }
         guard chdir(folder.path) == 0 else {
-            throw ClientFailure("cannot enter \(folder.path): \(String(cString: strerror(errno)))")
+            throw ClientFailure("cannot enter \(folder.path): \(errorText())")
         }
-        let parents = try await dependencies.runOptions(
+        request = plan.request
+        request.parents = try await dependencies.find(
             name: plan.name, submitter: origin.access.name, isArray: arguments.has("array"),
             in: folder, connection)
-        run = try RunCommand.parse(plan.runLine(adding: runOptions + parents))
-        run.isJob = true
-        run.chosenID = try await JobID.newTask(connection)
+        request.jobID = try await JobID.newTask(connection)
         guard !folder.isShared else { return }
         if plan.nodeCount > 1, tool != .srun {
             Output.error(
@@ -61,8 +63,8 @@ struct JobSubmission {
         }
         // The client cannot tell what a script starts, so it sends an environment that it may need.
         let choice = try SoftwareChoice(
-            run.files, for: run.spec(), in: folder.path, variables: origin.variables)
-        run.files.withEnv = choice.omitted != nil
+            request.files, for: request.checkedSpec(), in: folder.path, variables: origin.variables)
+        request.files.withEnv = choice.omitted != nil
     }
 
     /// Waits for the job, and fetches the files of one that has a copy of its folder.
@@ -70,7 +72,7 @@ struct JobSubmission {
         var waiter = TaskWaiter(of: [task], connection)
         let ended = try await waiter.end(of: task.id)
         if !folder.isShared, ended.outputs?.files != nil || ended.array != nil {
-            try await CopyCommand.parse(["\(ended.id):", "."]).run()
+            try await TaskCopy(of: ended.id, to: ".", connection).run()
         }
         return ended
     }

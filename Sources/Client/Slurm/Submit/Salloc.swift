@@ -1,10 +1,11 @@
-import OperatingSystem
-import ArgumentParser
+import APIClient
+import Console
 import ControlAPI
-import Foundation
 import Glibc
-import Model
-import NIOHTTP1
+import JobRuntime
+import OperatingSystem
+import Submission
+import Workspace
 
 /// `salloc`: holds a job's nodes while a command runs on this machine, whose `srun` starts steps there.
 struct Salloc: SlurmProgram {
@@ -24,14 +25,12 @@ struct Salloc: SlurmProgram {
 
     func run() async throws {
         let name = arguments.operands.first.flatMap { LocalPath($0).names.last } ?? "interactive"
-        let job = try await JobSubmission(
-            arguments, .allocation, name: name, for: .salloc,
-            runOptions: ["--detach", "--restart=never"])
-        var submission = try await job.run.prepare(job.run.spec(), job.connection).submission
+        let job = try await JobSubmission(arguments, .allocation, name: name, for: .salloc)
+        var submission = try await job.request.prepare(on: job.connection).submission
         let signals = try Descriptor.catching([SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGCHLD])
         let reply = try await submission.submit()
         if let notice = reply.notice { Output.error("salloc: warning: \(notice)") }
-        let (id, number) = (reply.task.id, JobID.number(of: reply.task.id))
+        let (id, number) = (reply.task.id, JobNumber.of(reply.task.id))
         let code: Int32
         do {
             let task = try await awaitStart(of: id, job.connection, signals)
@@ -44,7 +43,7 @@ struct Salloc: SlurmProgram {
             guard !arguments.has("no-shell") else { return }
             code = try runCommand(in: task, job.plan, signals)
         } catch {
-            _ = try? await job.connection.ask(.POST, "\(APIPaths.task(id))/cancel")
+            try? await job.connection.cancel(id)
             throw error
         }
         for number in [SIGINT, SIGTERM] { signal(number, SIG_DFL) }
@@ -53,7 +52,7 @@ struct Salloc: SlurmProgram {
         if state != .completed {
             Output.error("salloc: Job allocation \(number) has been revoked: \(state.rawValue)")
         }
-        throw ExitCode(code)
+        throw ClientExit(code)
     }
 
     private func say(_ text: String) {
@@ -63,9 +62,9 @@ struct Salloc: SlurmProgram {
     private func awaitStart(of id: String, _ connection: Connection, _ signals: Descriptor)
         async throws -> TaskView
     {
-        let number = JobID.number(of: id)
+        let number = JobNumber.of(id)
         for look in 0... {
-            let task = try await connection.ask(.GET, APIPaths.task(id), as: TaskView.self)
+            let task = try await connection.task(id)
             if JobState(task) == .running { return task }
             if task.isTerminal { break }
             if look == Self.quietLookCount { say("job \(number) queued and waiting for resources") }
@@ -101,7 +100,7 @@ struct Salloc: SlurmProgram {
         do {
             try await job.connection.run(.release, inJob: task.id)
         } catch is ServerError {
-            _ = try? await job.connection.ask(.POST, "\(APIPaths.task(task.id))/cancel")
+            try? await job.connection.cancel(task.id)
         }
         return JobState(try await job.end(of: task))
     }

@@ -1,7 +1,8 @@
-import ArgumentParser
+import Console
 import ControlAPI
-import Foundation
-import Glibc
+import JobRuntime
+import Submission
+import Workspace
 
 /// `sbatch`: submits a batch script.
 struct Sbatch: SlurmProgram {
@@ -32,19 +33,18 @@ struct Sbatch: SlurmProgram {
         let work = JobPlan.Work.script(
             script, arguments: Array(arguments.operands.dropFirst()),
             path: arguments.operands.first.flatMap { LocalPath($0).resolved })
-        let job = try await JobSubmission(
-            arguments, work, name: name, for: .sbatch, runOptions: ["--detach"])
-        let spec = try job.run.spec()
+        let job = try await JobSubmission(arguments, work, name: name, for: .sbatch)
+        _ = try job.request.checkedSpec()
         guard !arguments.has("test-only") else {
             return Output.error(
                 "sbatch: Job can start using \(job.plan.cpus * job.plan.nodeCount) processors in "
                     + "partition \(job.plan.partition)")
         }
-        var submission = try await job.run.prepare(spec, job.connection).submission
+        var submission = try await job.request.prepare(on: job.connection).submission
         let reply = try await submission.submit()
         if let notice = reply.notice { Output.error("sbatch: warning: \(notice)") }
         let id = reply.task.id
-        let number = JobID.number(of: id)
+        let number = JobNumber.of(id)
         if arguments.has("parsable") {
             Output.line("\(number)")
         } else if !arguments.has("quiet") {
@@ -60,8 +60,8 @@ struct Sbatch: SlurmProgram {
     /// Exits with the highest exit code of the job's members, and with 1 for any other failure.
     private func wait(for task: TaskView, of job: JobSubmission) async throws {
         let ended = try await job.end(of: task)
-        guard ended.state != "complete" else { return }
+        guard ended.state != .complete else { return }
         let failed = try await JobList(job.connection).jobs(of: ended, in: [.failed])
-        throw ExitCode(max(1, failed.map(\.exit.code).max() ?? 1))
+        throw ClientExit(max(1, failed.map(\.exit.code).max() ?? 1))
     }
 }

@@ -1,5 +1,6 @@
-import ArgumentParser
-import ControlAPI
+import Console
+import JobRuntime
+import Submission
 
 /// `srun`: runs a command as a step of the current job, or else as a job, and stays with it.
 struct Srun: SlurmProgram {
@@ -14,7 +15,7 @@ struct Srun: SlurmProgram {
         if arguments["mpi"] == "list" {
             Output.line("MPI plugin types are...")
             for kind in Self.mpiKinds { Output.line("    \(kind)") }
-            throw ExitCode.success
+            throw ClientExit(0)
         }
         guard !arguments.operands.isEmpty else {
             throw ClientFailure("No command given to execute.")
@@ -52,18 +53,17 @@ struct Srun: SlurmProgram {
                     "srun: warning: ':' and what follows go to \(arguments.operands[0]), since Magpie "
                         + "has no heterogeneous steps; start one step for each program")
             }
-            throw ExitCode(try Step(arguments, in: site).run())
+            throw ClientExit(try Step(arguments, in: site).run())
         }
         guard let job else { return try await runAsJob() }
-        try await StepEntry.run(arguments, inJob: job)
+        try await OutsideStep.run(arguments, inJob: job)
     }
 
     private func runAsJob() async throws {
         let (command, hasTerminal) = (arguments.operands, arguments.has("pty"))
         let job = try await JobSubmission(
             arguments, hasTerminal ? .terminal(command) : .step(command),
-            name: LocalPath(command[0]).names.last ?? "srun", for: .srun,
-            runOptions: ["--stdin"] + (hasTerminal ? ["--tty"] : []))
-        try await job.run.run()
+            name: LocalPath(command[0]).names.last ?? "srun", for: .srun)
+        try await job.request.run(on: job.connection)
     }
 }

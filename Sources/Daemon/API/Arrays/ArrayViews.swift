@@ -86,7 +86,8 @@ extension ChunkView {
     init?(_ task: TaskStatus) {
         guard let chunk = task.spec.chunk else { return nil }
         self.init(
-            number: chunk.number, indices: chunk.indices.description, state: task.state.rawValue)
+            number: chunk.number, indices: chunk.indices.description,
+            state: RunState(task.state.rawValue))
         if task.state == .failed || task.state == .lost {
             let failed = chunk.indices.indices.filter { task.state(ofMemberAt: $0) != .complete }
             failedIndices = MemberIndices(rising: failed.map { chunk.indices[$0] }).description
@@ -110,7 +111,8 @@ extension DependencyStatusView {
     init(_ status: DependencyStatus) {
         self.init(
             task: "\(status.dependency.parent)", condition: status.dependency.condition.name,
-            upload: status.dependency.upload, state: status.parentState?.rawValue,
+            upload: status.dependency.upload,
+            state: status.parentState.map { RunState($0.rawValue) },
             met: status.isMet, name: status.parentName,
             command: status.parentName == nil ? status.parentCommand?.commandStart : nil)
     }

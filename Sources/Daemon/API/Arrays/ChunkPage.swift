@@ -92,7 +92,8 @@ struct ChunkPage {
             if trace == .notStarted, !isLogWhole { trace = .unknown }
             let result = member.status(in: status, trace: trace)
             let view = MemberEndView(
-                state: result.state.rawValue, exitCode: result.exit?.code, reason: result.reason)
+                state: RunState(result.state.rawValue), exitCode: result.exit?.code,
+                reason: result.reason)
             frames.append(LogFrame(member: member.index, memberEnd: view))
             current += 1
         }

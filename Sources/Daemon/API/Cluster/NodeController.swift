@@ -156,7 +156,7 @@ struct NodeController: Sendable {
 extension DrainView {
     init(_ drain: NodeDrain) {
         self.init(
-            state: drain.stateName, reason: drain.reason.isEmpty ? nil : drain.reason,
+            state: NodeState(drain.stateName), reason: drain.reason.isEmpty ? nil : drain.reason,
             since: drain.since.map(Quantities.text), deadline: drain.deadline.map(Quantities.text),
             force: drain.isForced)
     }
@@ -165,7 +165,7 @@ extension DrainView {
 extension DrainStatusView {
     init(_ report: DrainReport, of name: String) {
         let drain = report.drain.map(DrainView.init)
-        self.init(node: name, state: drain?.state ?? "active")
+        self.init(node: name, state: drain?.state ?? .active)
         (reason, since, deadline) = (drain?.reason, drain?.since, drain?.deadline)
         secondsLeft = report.timeLeft.map { ($0.seconds * 1_000).rounded(.up) / 1_000 }
         running = report.runningCount

@@ -95,7 +95,7 @@ extension ResultsView {
         let tally = keeping.summary.tally
         guard let fate = tally.fate else { return nil }
         self.init(
-            state: "\(fate)", total: Amount(tally.sum()),
+            state: ResultState("\(fate)"), total: Amount(tally.sum()),
             unfetched: Amount(tally.sum { $0 == .unfetched }))
         let count = tally.sum { $0 == .removed }.count
         guard count > 0, let latest = keeping.summary.removal, let node = keeping.removerName

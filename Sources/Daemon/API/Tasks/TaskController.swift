@@ -77,11 +77,11 @@ struct TaskController: Sendable {
         if task.state.isTerminal, let files = task.outputs.files {
             view.outputs?.lost = await trees.isLost(files.digest)
             // A node that was out of reach has brought another copy back.
-            if view.outputs?.lost == false, let results = view.results, results.state == "removed",
+            if view.outputs?.lost == false, let results = view.results, results.state == .removed,
                 results.total.count == 1
             {
                 view.results = ResultsView(
-                    state: "unfetched", total: results.total, unfetched: results.total)
+                    state: .unfetched, total: results.total, unfetched: results.total)
             }
         }
         if task.state.isTerminal, !task.ranks.isEmpty {

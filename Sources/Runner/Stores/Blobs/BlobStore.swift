@@ -1,6 +1,5 @@
 import FileTrees
 import Foundation
-import Glibc
 package import Model
 
 /// One node's content-addressed blobs: those of images, and those of inputs, outputs and logs.

@@ -1,5 +1,4 @@
 import FileTrees
-import Glibc
 import Model
 
 /// Reads a file, or what a program makes, from beginning to end, and hashes all of it on the way.

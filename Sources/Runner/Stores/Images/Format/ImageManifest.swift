@@ -1,4 +1,3 @@
-import Foundation
 package import Model
 
 /// Names a blob, and says how large it is.

@@ -1,4 +1,3 @@
-import Foundation
 import Glibc
 
 /// Runs skopeo in a work directory, with bounds on its time and output; blocks.

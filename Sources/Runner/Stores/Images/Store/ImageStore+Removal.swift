@@ -1,4 +1,3 @@
-import Glibc
 package import Model
 
 /// Images that go, with all that only they need.

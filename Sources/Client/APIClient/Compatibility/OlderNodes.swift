@@ -1,0 +1,62 @@
+import Console
+import ControlAPI
+import Model
+import NIOHTTP1
+
+// Versions 0.1.0 and 0.2.0 send no subcode, and none names a field, so their messages are read.
+extension ServerError {
+    /// Whether the node has no such route.
+    var isUnknownPath: Bool {
+        subcode == ErrorBody.unknownPath || status == 404 && wasWorded(.unknownPath)
+    }
+
+    /// Whether the task takes no input, or takes none any more.
+    var isNoInput: Bool { subcode == ErrorBody.noInput || code == .conflict && wasWorded(.noInput) }
+
+    /// What the node is too old to do, if it refuses a field of a submission for that.
+    var lackedFeature: String? {
+        if ReleasedError.unknownField("delete").isSaid(by: message) { return "apply --delete" }
+        if ReleasedError.unknownField("index_argument").isSaid(by: message) {
+            return "put a member's index in place of {}"
+        }
+        let lacksArrays = ["array", "dependencies"].contains { wasWorded(.unknownField($0)) }
+        return lacksArrays ? "run arrays or dependencies" : nil
+    }
+
+    /// The spec without what describes the submitter's folder and shell, if the node refuses that.
+    func acceptable(insteadOf spec: SpecView) -> SpecView? {
+        var older = spec
+        (older.localPaths, older.localHome, older.localVariables) = (nil, nil, nil)
+        return older != spec && ReleasedError.unknownLocalField.isSaid(by: message) ? older : nil
+    }
+
+    private func wasWorded(_ error: ReleasedError) -> Bool {
+        subcode == nil && error.isSaid(by: message)
+    }
+}
+
+extension Connection {
+    /// What to say when the node is too old to do something, such as `transfer files`.
+    package func upgradeAdvice(for action: String) -> String {
+        "the node at \(name) runs a version that cannot \(action); upgrade the daemon on every node"
+    }
+
+    /// Calls a route that an older daemon lacks, which then cannot do `action`.
+    func call<Answer: Decodable>(
+        _ method: HTTPMethod, _ path: String, _ body: (any Encodable & Sendable)? = nil,
+        timeout: Duration = answerWait, to action: String
+    ) async throws -> Answer {
+        try await askNewRoute(for: action) { try await call(method, path, body, timeout: timeout) }
+    }
+
+    /// Makes a request that an older daemon does not know, and then says to upgrade it.
+    func askNewRoute<Answer>(for action: String, _ ask: () async throws -> Answer) async throws
+        -> Answer
+    {
+        do {
+            return try await ask()
+        } catch let error as ServerError where error.isUnknownPath {
+            throw ClientFailure(upgradeAdvice(for: action))
+        }
+    }
+}

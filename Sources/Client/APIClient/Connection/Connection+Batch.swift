@@ -1,0 +1,42 @@
+import Console
+
+extension Connection {
+    /// How many requests of a batch are under way at once.
+    private static let requestsMax = 16
+
+    /// The answers for some items, in their order.
+    package static func each<Item: Sendable, Answer: Sendable>(
+        _ items: [Item], _ ask: @escaping @Sendable (Item) async throws -> Answer?
+    ) async throws -> [Answer] {
+        try await withThrowingTaskGroup(of: (Int, Answer?).self) { group in
+            var answers = [Answer?](repeating: nil, count: items.count)
+            for (position, item) in items.enumerated() {
+                if position >= Self.requestsMax, let (done, answer) = try await group.next() {
+                    answers[done] = answer
+                }
+                group.addTask { (position, try await ask(item)) }
+            }
+            for try await (done, answer) in group { answers[done] = answer }
+            return answers.compactMap { $0 }
+        }
+    }
+
+    /// Asks the same of the tasks that a user named, many at a time, so that none of a batch that is
+    /// canceled begins because another has ended.
+    ///
+    /// - Throws: With one task its failure; with several each is printed, and the exit code is 1.
+    package func askOfEach(
+        _ names: [String], _ ask: @escaping @Sendable (String) async throws -> Void
+    ) async throws {
+        let refused = try await Self.each(names) { name -> String? in
+            do {
+                try await reporting { try await ask(onlyTask(name)) }
+                return nil
+            } catch let failure as ClientFailure where names.count > 1 {
+                Output.notice(failure.message)
+                return name
+            }
+        }
+        if !refused.isEmpty { throw ClientExit(1) }
+    }
+}

@@ -1,0 +1,117 @@
+import Console
+
+/// Finds the first of some nodes that answers.
+///
+/// Each gets a head start, and then the next is tried beside it.
+struct NodeSearch {
+    struct Found: Sendable {
+        let endpoint: Endpoint
+        let identity: NodeIdentity
+    }
+
+    private enum Event {
+        case tried(Endpoint, Result<Found, Unreachable>)
+        /// The head start of the node with this name is over.
+        case late(String)
+    }
+
+    /// The node that the command has used so far; another one must match it.
+    private let earlier: Found?
+    private var untried: [Endpoint]
+    /// Why nodes cannot be used, by name.
+    private(set) var failures: [String: Unreachable] = [:]
+
+    /// More than most logins take, and little to wait for a dead host.
+    private static let headStart: Duration = .seconds(1)
+    /// That of the node in use, which is not left for a short stall.
+    private static let ownHeadStart: Duration = .seconds(5)
+
+    init(among endpoints: [Endpoint], after earlier: Found?) {
+        (untried, self.earlier) = (endpoints, earlier)
+    }
+
+    /// ssh prompts for one host at a time, and only at a command's start: later, what is typed may go
+    /// to a task.
+    mutating func run() async -> Found? {
+        while !untried.isEmpty {
+            if untried.count > 1 || earlier != nil, let found = await race() { return found }
+            guard !untried.isEmpty else { break }
+            let endpoint = untried.removeFirst()
+            switch await Self.probe(endpoint, after: earlier, mayPrompt: true) {
+            case .success(let found): return found
+            case .failure(let failure): failures[endpoint.name] = failure
+            }
+        }
+        return nil
+    }
+
+    /// Tries without prompts; stops early for a node that a prompt may help, and puts that first.
+    private mutating func race() async -> Found? {
+        await withTaskGroup(of: Event.self) { group in
+            defer { group.cancelAll() }
+            var (waiting, newest) = (untried[...], String?.none)
+            while !untried.isEmpty {
+                if newest == nil, let next = waiting.popFirst() {
+                    newest = next.name
+                    start(next, in: &group)
+                }
+                switch await group.next() {
+                case .tried(let endpoint, .success(let found)):
+                    guard found.identity.isEvicted, untried.count > 1 else { return found }
+                    untried.removeAll { $0.name == endpoint.name }
+                    failures[endpoint.name] = Unreachable(
+                        node: endpoint.name, cause: "it is no longer a member",
+                        remedy: "Select another node with --node")
+                    if newest == endpoint.name { newest = nil }
+                case .tried(let endpoint, .failure(let failure)):
+                    untried.removeAll { $0.name == endpoint.name }
+                    if failure.needsPrompt, earlier == nil, SSHProcess.hasTerminal {
+                        untried.insert(endpoint, at: 0)
+                        return nil
+                    }
+                    failures[endpoint.name] = failure
+                    if newest == endpoint.name { newest = nil }
+                case .late(let name): if newest == name { newest = nil }
+                case nil: return nil
+                }
+            }
+            return nil
+        }
+    }
+
+    private func start(_ endpoint: Endpoint, in group: inout TaskGroup<Event>) {
+        group.addTask { [earlier] in
+            .tried(endpoint, await Self.probe(endpoint, after: earlier, mayPrompt: false))
+        }
+        // A dead daemon on this machine fails at once, and a busy one must not lose to another cluster.
+        guard earlier != nil || !endpoint.isOnThisMachine else { return }
+        let time = endpoint.name == earlier?.endpoint.name ? Self.ownHeadStart : Self.headStart
+        group.addTask {
+            try? await Task.sleep(for: time)
+            return .late(endpoint.name)
+        }
+    }
+
+    private static func probe(_ endpoint: Endpoint, after earlier: Found?, mayPrompt: Bool) async
+        -> Result<Found, Unreachable>
+    {
+        do {
+            try await endpoint.tunnel?.open(mayPrompt: mayPrompt)
+            let identity = try await NodeIdentity(of: Connection(to: endpoint))
+            guard let earlier, let difference = identity.difference(from: earlier.identity) else {
+                return .success(Found(endpoint: endpoint, identity: identity))
+            }
+            return .failure(
+                Unreachable(
+                    node: endpoint.name, cause: difference,
+                    remedy: "List only nodes of one cluster that know you by one name"))
+        } catch let failure as Unreachable {
+            return .failure(endpoint.tunnel?.refusal ?? failure)
+        } catch {
+            return .failure(
+                Unreachable(
+                    node: endpoint.name, cause: ClientFailure(error).message,
+                    remedy: "Try again, or select another node with --node"))
+        }
+    }
+}

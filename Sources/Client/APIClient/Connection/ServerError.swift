@@ -1,0 +1,48 @@
+package import Console
+import ControlAPI
+import FileTrees
+
+/// The node refused.
+package struct ServerError: WordedError {
+    /// The kinds of refusal on which the client acts.
+    package enum Code: OpenEnum {
+        case notFound, conflict, unavailable, overloaded
+        case unknown(String)
+
+        /// The words in JSON.
+        package static let names: [Self: String] = [
+            notFound: "not_found", conflict: "conflict", unavailable: "unavailable",
+            overloaded: "overloaded",
+        ]
+    }
+
+    /// The HTTP status.
+    package var status: Int
+    /// The kind of refusal.
+    package var code: Code
+    /// The node's words for the user.
+    package var message: String
+    var subcode: String?
+}
+
+extension ClientFailure {
+    /// The node's answer if it has refused the request, which then certainly had no effect.
+    package var refusal: ServerError? { source as? ServerError }
+}
+
+/// Runs a command's body; its errors become messages for people.
+package func reporting<Value>(
+    code: Int32 = 1, _ body: () async throws -> Value
+) async throws -> Value {
+    do {
+        return try await body()
+    } catch let error
+        where error is any WordedError || error is FileTreeError || error is InvalidInput
+    {
+        throw ClientFailure(error, code: code)
+    } catch let error as DecodingError {
+        throw ClientFailure(
+            "cannot decode the node's response; it may run a different version " + "(\(error))",
+            code: code)
+    }
+}

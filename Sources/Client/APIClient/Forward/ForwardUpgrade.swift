@@ -1,0 +1,137 @@
+import AsyncHTTPClient
+import ControlAPI
+import NIOCore
+import NIOHTTP1
+import Splice
+
+/// Asks a node to turn a connection to its API into a forwarded one, and joins that to a local one.
+final class ForwardUpgrade: ChannelInboundHandler, RemovableChannelHandler,
+    NIOHTTPClientProtocolUpgrader
+{
+    typealias InboundIn = HTTPClientResponsePart
+    typealias OutboundOut = HTTPClientRequestPart
+
+    /// The node's answer, if it is no upgrade.
+    struct Refused: Error {
+        let status: HTTPResponseStatus
+        var body = ByteBuffer()
+    }
+
+    let supportedProtocol = APIPaths.forwardProtocol
+    let requiredUpgradeHeaders: [String] = []
+
+    private let local: SpliceEnd
+    /// `nil` once it has its result.
+    private var outcome: EventLoopPromise<Void>?
+    private var refusal: Refused?
+
+    /// The largest refusal that is read, in bytes.
+    private static let refusalSizeBytesMax = 64 << 10
+
+    private init(local: SpliceEnd, outcome: EventLoopPromise<Void>) {
+        self.local = local
+        self.outcome = outcome
+    }
+
+    /// Sends the request; on the event loop of both connections.
+    ///
+    /// - Returns: A future that fails with `Refused`, or with what broke the connection.
+    static func begin(
+        _ request: HTTPRequestHead, on channel: any NIOCore.Channel, joining local: SpliceEnd
+    ) -> EventLoopFuture<Void> {
+        let outcome = channel.eventLoop.makePromise(of: Void.self)
+        let upgrade = ForwardUpgrade(local: local, outcome: outcome)
+        do {
+            let pipeline = channel.pipeline.syncOperations
+            try pipeline.addHTTPClientHandlers(
+                leftOverBytesStrategy: .forwardBytes,
+                withClientUpgrade: (upgraders: [upgrade], completionHandler: { _ in }))
+            try pipeline.addHandler(upgrade)
+        } catch {
+            upgrade.outcome.take()?.fail(error)
+            return outcome.futureResult
+        }
+        channel.write(HTTPClientRequestPart.head(request), promise: nil)
+        channel.writeAndFlush(HTTPClientRequestPart.end(nil), promise: nil)
+        let timer = channel.eventLoop.assumeIsolated().scheduleTask(
+            in: .init(Connection.answerWait)
+        ) {
+            upgrade.outcome.take()?.fail(HTTPClientError.deadlineExceeded)
+        }
+        return outcome.futureResult.always { _ in timer.cancel() }
+    }
+
+    // MARK: An upgrade
+
+    func addCustom(upgradeRequestHeaders: inout HTTPHeaders) {}
+
+    func shouldAllowUpgrade(upgradeResponse: HTTPResponseHead) -> Bool { outcome != nil }
+
+    func upgrade(context: ChannelHandlerContext, upgradeResponse: HTTPResponseHead)
+        -> EventLoopFuture<Void>
+    {
+        let (pipeline, end) = (context.pipeline.syncOperations, SpliceEnd())
+        let result = Result {
+            try pipeline.addHandler(end, position: .before(self))
+            end.join(local)
+        }
+        outcome.take()?.completeWith(result)
+        return context.eventLoop.makeCompletedFuture(result)
+    }
+
+    // MARK: Anything else
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        switch unwrapInboundIn(data) {
+        case .head(let head): refusal = Refused(status: head.status)
+        case .body(let bytes):
+            guard refusal?.body.readableBytes ?? 0 < Self.refusalSizeBytesMax else { return }
+            refusal?.body.writeImmutableBuffer(bytes)
+        case .end: if let refusal { outcome.take()?.fail(refusal) }
+        }
+    }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        outcome.take()?.fail(error)
+    }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        outcome.take()?.fail(HTTPClientError.remoteConnectionClosed)
+    }
+}
+
+extension Connection {
+    /// Joins a local connection, which lives on `loop`, to a port of a task.
+    func forward(
+        _ local: SpliceEnd, on loop: any EventLoop, to port: UInt16, of task: String,
+        rank: Int? = nil
+    ) async throws {
+        let path = APIPaths.path(APIPaths.forward(task, port: port), rank: rank)
+        do {
+            try await withNode { try await $0.upgrade(path, joining: local, on: loop) }
+        } catch let refused as ForwardUpgrade.Refused {
+            throw refusal(refused.status, refused.body)
+        }
+    }
+
+    /// Refuses now what every connection to a task's port would be refused for.
+    package func checkForwarding(to port: UInt16, of task: String) async throws {
+        do {
+            _ = try await askNewRoute(for: "forward ports") {
+                try await ask(.POST, APIPaths.forward(task, port: port))
+            }
+        } catch let error as ServerError where error.status == 426 {
+            // The caller has the right, and only the upgrade is missing.
+        }
+    }
+
+    /// Refuses a node that cannot forward ports at all.
+    package func checkForwarding() async throws {
+        do {
+            try await ask(.GET, APIPaths.forward("0", port: 1))
+        } catch let error as ServerError {
+            // A node that has the route refuses only the method.
+            if error.isUnknownPath { throw InvalidInput(upgradeAdvice(for: "forward ports")) }
+        }
+    }
+}

@@ -1,0 +1,119 @@
+import Console
+import ControlAPI
+import NIOCore
+import Synchronization
+
+/// The local connections of a `PortForwarder`, and the attempt to which new ones go.
+final class ForwardedConnections: Sendable {
+    /// One run of the task.
+    struct Attempt: Sendable {
+        let task: String
+        let number: Int
+        /// When it was first seen running, unless it already ran when the client began.
+        let seenStarting: ContinuousClock.Instant?
+    }
+
+    private enum Phase: Equatable {
+        case waiting
+        case joined(attempt: Int)
+        /// The task has closed its direction, and the kernel has all of its bytes.
+        case delivered
+    }
+
+    private struct State {
+        var open: [ObjectIdentifier: (channel: any NIOCore.Channel, phase: Phase)] = [:]
+        var latest: Attempt?
+        var isRunning = false
+        /// When each problem was last reported.
+        var reported: [String: ContinuousClock.Instant] = [:]
+    }
+
+    /// How many connections are open at a time; a node takes 256 from one address.
+    static let countMax = 200
+    /// How long the same problem is not reported again: a browser retries many times.
+    private static let reportInterval: Duration = .seconds(10)
+
+    private let state = Mutex(State())
+
+    // MARK: The task
+
+    /// The attempt that runs; `nil` while connections have to wait.
+    var attempt: Attempt? { state.withLock { $0.isRunning ? $0.latest : nil } }
+
+    func noteWait() { state.withLock { $0.isRunning = false } }
+
+    /// Notes that the task runs; connections to an earlier attempt, whose node may be gone, are closed.
+    func noteAttempt(of task: TaskView, rank: Int? = nil, isStarting: Bool) {
+        let stale: [any NIOCore.Channel]? = state.withLock { state in
+            state.isRunning = true
+            let earlier = state.latest?.number
+            guard earlier != task.attempt else { return nil }
+            state.latest = Attempt(
+                task: task.id, number: task.attempt,
+                seenStarting: isStarting || earlier != nil ? .now : nil)
+            guard let earlier else { return nil }
+            return state.open.values.filter { $0.phase == .joined(attempt: earlier) }.map(\.channel)
+        }
+        guard let stale else { return }
+        let node = task.ranks?.first { $0.rank == rank }?.node ?? task.node
+        Output.notice(
+            "forwarding to attempt \(task.attempt) on node \(node ?? "?"); earlier "
+                + "connections are closed")
+        for channel in stale { channel.close(promise: nil) }
+    }
+
+    // MARK: Connections
+
+    /// Keeps a connection until it closes; `false` if there are too many.
+    func add(_ channel: any NIOCore.Channel) -> Bool {
+        let id = ObjectIdentifier(channel)
+        let isAdded = state.withLock { state in
+            guard state.open.count < Self.countMax else { return false }
+            state.open[id] = (channel, .waiting)
+            return true
+        }
+        channel.closeFuture.whenComplete { [self] _ in state.withLock { $0.open[id] = nil } }
+        return isAdded
+    }
+
+    func isOpen(_ channel: any NIOCore.Channel) -> Bool {
+        state.withLock { $0.open[ObjectIdentifier(channel)] != nil }
+    }
+
+    func noteJoin(of channel: any NIOCore.Channel, to attempt: Attempt) {
+        state.withLock { state in
+            let id = ObjectIdentifier(channel)
+            // The node has chosen the attempt, which may be newer than the one that was known then.
+            let number = max(attempt.number, state.latest?.number ?? 0)
+            if state.open[id]?.phase == .waiting {
+                state.open[id]?.phase = .joined(attempt: number)
+            }
+        }
+    }
+
+    func noteDelivery(on channel: any NIOCore.Channel) {
+        state.withLock { $0.open[ObjectIdentifier(channel)]?.phase = .delivered }
+    }
+
+    /// How many connections may have bytes of the task on their way.
+    var deliveringCount: Int {
+        state.withLock { $0.open.values.count { ![.waiting, .delivered].contains($0.phase) } }
+    }
+
+    func closeAll() async {
+        for channel in state.withLock({ $0.open.values.map(\.channel) }) {
+            try? await channel.close()
+        }
+    }
+
+    /// Tells the user why a connection was closed, unless the same was just said.
+    func report(_ problem: String) {
+        let isNew = state.withLock { state in
+            state.reported = state.reported.filter { .now - $0.value < Self.reportInterval }
+            guard state.reported[problem] == nil else { return false }
+            state.reported[problem] = .now
+            return true
+        }
+        if isNew { Output.notice(problem) }
+    }
+}

@@ -1,0 +1,150 @@
+import Console
+package import ControlAPI
+import Glibc
+import NIOCore
+import NIOPosix
+import OperatingSystem
+import Splice
+
+/// Listens on loopback, and carries each connection to a task, wherever and whenever that runs.
+package final class PortForwarder: Sendable {
+    private let node: Connection
+    private let rank: Int?
+    private let connections = ForwardedConnections()
+
+    /// The pause between two looks at a task that does not run, and between two tries to connect.
+    private static let retryInterval: Duration = .milliseconds(200)
+    /// The pause between two looks at a task that runs.
+    private static let watchInterval: Duration = .seconds(1)
+    /// How long after a task's start a connection waits for its program to listen.
+    private static let startupTimeMax: Duration = .seconds(10)
+    /// How long connections may take to deliver their rest after the task's end.
+    private static let drainTimeMax: Duration = .seconds(30)
+
+    /// Connections go to rank 0 unless another is named.
+    package init(through node: Connection, rank: Int? = nil) {
+        (self.node, self.rank) = (node, rank)
+    }
+
+    // MARK: Listening
+
+    /// Opens the local ports, on which connections wait until `follow` finds the task running.
+    ///
+    /// - Returns: The mappings with the ports that were chosen. They stay open until the process ends.
+    /// - Throws: `InvalidInput` with the cause when a port cannot be had.
+    package func listen(on mappings: [PortMapping]) async throws -> [PortMapping] {
+        var opened: [PortMapping] = []
+        for var mapping in mappings {
+            let isChosen = mapping.local != 0
+            mapping.local = try await listen(on: "127.0.0.1", mapping)
+            // Browsers try ::1 first for localhost, so another program there would get their requests.
+            _ = try await listen(on: "::1", mapping) { isChosen && $0 == EADDRINUSE }
+            opened.append(mapping)
+        }
+        return opened
+    }
+
+    private func listen(
+        on host: String, _ mapping: PortMapping, isFatal: (Int32) -> Bool = { _ in true }
+    ) async throws -> UInt16 {
+        do {
+            let listener = try await ServerBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+                .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+                .serverChannelOption(.backlog, value: Int32(ForwardedConnections.countMax))
+                .childChannelOption(.allowRemoteHalfClosure, value: true)
+                .childChannelInitializer { [self] channel in
+                    channel.eventLoop.makeCompletedFuture {
+                        try accept(channel, for: mapping.remote)
+                    }
+                }
+                .bind(to: SocketAddress(ipAddress: host, port: Int(mapping.local))).get()
+            return UInt16(listener.localAddress?.port ?? 0)
+        } catch let error as IOError {
+            guard isFatal(error.errnoCode) else { return mapping.local }
+            let address = host.contains(":") ? "[\(host)]" : host
+            throw InvalidInput(
+                "cannot listen on \(address):\(mapping.local): "
+                    + "\(errorText(error.errnoCode)); choose another local port "
+                    + "with LOCAL:\(mapping.remote), or any free one with 0:\(mapping.remote)")
+        }
+    }
+
+    private func accept(_ channel: any NIOCore.Channel, for port: UInt16) throws {
+        let end = SpliceEnd()
+        let framing = SpliceEnd.framing { [connections] in connections.noteDelivery(on: channel) }
+        try channel.pipeline.syncOperations.addHandlers(framing, end)
+        guard connections.add(channel) else {
+            connections.report(
+                "more than \(ForwardedConnections.countMax) connections are open; refusing new ones"
+            )
+            throw ChannelError.ioOnClosedChannel
+        }
+        Task {
+            do {
+                try await carry(channel, end, to: port)
+            } catch {
+                connections.report("cannot forward a connection: \(ClientFailure(error).message)")
+                channel.close(promise: nil)
+            }
+        }
+    }
+
+    /// Tries until the connection is joined to the task, or closed.
+    private func carry(_ channel: any NIOCore.Channel, _ end: SpliceEnd, to port: UInt16)
+        async throws
+    {
+        var outage = Outage()
+        while connections.isOpen(channel) {
+            if let attempt = connections.attempt {
+                do {
+                    try await node.forward(
+                        end, on: channel.eventLoop, to: port, of: attempt.task, rank: rank)
+                    return connections.noteJoin(of: channel, to: attempt)
+                } catch let error as ServerError where error.subcode == ErrorBody.notListening {
+                    guard let start = attempt.seenStarting, .now - start < Self.startupTimeMax
+                    else { throw error }
+                } catch let error where error.isAway {
+                    try outage.endure(error)
+                }
+            } else {
+                outage.end()
+            }
+            try await Task.sleep(for: Self.retryInterval)
+        }
+    }
+
+    // MARK: The task
+
+    /// Keeps track of where the task runs until it has ended, and returns it then.
+    ///
+    /// - Throws: What keeps the node from answering, when that lasts; `CancellationError`.
+    package func follow(_ first: TaskView, isNew: Bool) async throws -> TaskView {
+        var (task, wasWaiting) = (first, isNew)
+        while !task.isTerminal {
+            let isRunning = task.state == .running
+            if isRunning {
+                connections.noteAttempt(of: task, rank: rank, isStarting: wasWaiting)
+            } else {
+                connections.noteWait()
+            }
+            wasWaiting = !isRunning
+            try await Task.sleep(for: isRunning ? Self.watchInterval : Self.retryInterval)
+            task = try await Outage.outlast { try await node.task(first.id) }
+        }
+        return task
+    }
+
+    /// Lets the connections of a task that has ended deliver what it sent, and closes the others.
+    package func finish() async {
+        connections.noteWait()
+        let deadline = ContinuousClock.now + Self.drainTimeMax
+        while connections.deliveringCount > 0, .now < deadline {
+            guard (try? await Task.sleep(for: .milliseconds(20))) != nil else { break }
+        }
+        let count = connections.deliveringCount
+        if count > 0 {
+            Output.notice("closing \(count) connection(s) that have not read all of their data")
+        }
+        await connections.closeAll()
+    }
+}

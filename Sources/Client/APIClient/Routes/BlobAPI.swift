@@ -1,0 +1,141 @@
+import Foundation
+import AsyncHTTPClient
+import ControlAPI
+import FileTrees
+package import Model
+import NIOCore
+import NIOHTTP1
+
+/// A node's routes for blobs and trees.
+///
+/// Every request can be repeated safely, and is repeated while the daemon restarts or is busy.
+package struct BlobAPI: Sendable {
+    /// The way to the node.
+    package let connection: Connection
+    /// How long one request is repeated.
+    package var absenceMax = Outage.lengthMax
+
+    /// How long a node may take to store one blob, on a slow link that others share.
+    private static let blobWait: Duration = .seconds(300)
+    /// How long a node may take to check and sync a whole tree.
+    static let treeWait: Duration = .seconds(3_600)
+
+    /// Uses the nodes of a connection.
+    package init(_ connection: Connection) { self.connection = connection }
+
+    /// Checks that the node is there and can store files.
+    package func checkSupport() async throws {
+        do {
+            try await probe(software: nil)
+        } catch let error as ServerError where [404, 405].contains(error.status) {
+            throw InvalidInput(connection.upgradeAdvice(for: "transfer files"))
+        }
+    }
+
+    /// Why the cluster cannot run tasks with installed folders; `nil` if it can.
+    package func softwareRefusal() async throws -> String? {
+        do {
+            try await probe(software: true)
+            return nil
+        } catch let error as ServerError where [400, 404, 405].contains(error.status) {
+            return connection.upgradeAdvice(for: "mount installed folders")
+        } catch let error as ServerError where error.status == 409 {
+            return error.message
+        }
+    }
+
+    /// Those of the blobs that the node lacks.
+    package func missing(of digests: [BlobDigest]) async throws -> Set<BlobDigest> {
+        var missing: Set<BlobDigest> = []
+        for start in stride(from: 0, to: digests.count, by: BlobList.countMax) {
+            let batch = digests[start...].prefix(BlobList.countMax).map(\.description)
+            let reply = try await repeating { try await askMissing(batch) }
+            missing.formUnion(reply.digests.compactMap { BlobDigest($0) })
+        }
+        return missing
+    }
+
+    /// Stores one blob.
+    package func put(_ bytes: [UInt8], as digest: BlobDigest) async throws {
+        let body = ByteBuffer(bytes: bytes)
+        try await repeating {
+            _ = try await connection.upload(
+                .PUT, "\(APIPaths.blobs)/\(digest)", .bytes(body), timeout: Self.blobWait)
+        }
+    }
+
+    /// Reads one blob of a tree; the caller verifies it.
+    package func blob(_ digest: BlobDigest, of tree: BlobDigest) async throws -> [UInt8] {
+        try await repeating {
+            let body = try await connection.stream(
+                "\(APIPaths.blobs)/\(digest)?tree=\(tree)", accept: "application/octet-stream")
+            var bytes: [UInt8] = []
+            do {
+                for try await chunk in body {
+                    chunk.withUnsafeReadableBytes { bytes.append(contentsOf: $0) }
+                    guard bytes.count <= TreeLimits.blobSizeBytesMax else {
+                        throw InvalidInput("the node sent more data than a blob can hold")
+                    }
+                }
+            } catch let error where Unreachable.isBreak(error) {
+                throw Unreachable(node: connection.name, error)
+            }
+            return bytes
+        }
+    }
+
+    /// Has the node store a tree whose blobs were sent.
+    ///
+    /// - Throws: `ServerError` with status 409 if the node lacks some of them.
+    package func store(_ tree: FileTree) async throws {
+        try await repeating {
+            _ = try await connection.ask(
+                .POST, APIPaths.trees, TreeView(tree), timeout: BlobAPI.treeWait)
+        }
+    }
+
+    /// Waits until other nodes have copied a tree, as far as they can be reached.
+    package func copy(_ tree: BlobDigest, ack: String?, progress: (UInt64) -> Void) async throws {
+        try await repeating {
+            let isDone = try await connection.readFrames(
+                "\(APIPaths.trees)/\(tree)/copies", method: .POST, TreeCopyRequest(ack: ack)
+            ) { (lines: [TreeCopyProgress]) -> Bool? in
+                for line in lines {
+                    if let error = line.error { throw InvalidInput(error) }
+                    if line.copies != nil { return true }
+                    progress(line.bytes)
+                }
+                return nil
+            }
+            guard isDone != nil else { throw connection.earlyEnd }
+        }
+    }
+
+    /// Asks about no blobs; does not wait for a node at whose address nobody listens.
+    private func probe(software: Bool?) async throws {
+        do {
+            _ = try await askMissing([], software: software)
+        } catch let error where error.isPassing && (error as? Unreachable)?.isRefused != true {
+            _ = try await repeating { try await askMissing([], software: software) }
+        }
+    }
+
+    private func askMissing(_ digests: [String], software: Bool? = nil) async throws -> BlobList {
+        try await connection.call(
+            .POST, APIPaths.missingBlobs, BlobList(digests: digests, software: software),
+            timeout: digests.isEmpty ? Connection.answerWait : BlobAPI.blobWait)
+    }
+
+    private func repeating<Value>(_ request: () async throws -> Value) async throws -> Value {
+        try await Outage.outlast(upTo: absenceMax, whileBusy: true, request)
+    }
+}
+
+/// Runs blocking work on a thread of its own, so that the requests it waits for can proceed.
+package func onThread<Value: Sendable>(_ work: @escaping @Sendable () throws -> Value) async throws
+    -> Value
+{
+    try await withCheckedThrowingContinuation { continuation in
+        Thread.detachNewThread { continuation.resume(with: Result(catching: work)) }
+    }
+}

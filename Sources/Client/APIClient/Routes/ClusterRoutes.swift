@@ -1,0 +1,76 @@
+package import ControlAPI
+package import Model
+import NIOHTTP1
+
+extension Connection {
+    /// Who the node takes the caller for, and what it offers.
+    package func access() async throws -> AccessView { try await call(.GET, APIPaths.access) }
+
+    /// The membership; for `withStores` the node asks the others how full they are.
+    package func nodes(withStores: Bool = false, timeout: Duration = answerWait) async throws
+        -> [NodeView]
+    {
+        try await call(.GET, APIPaths.nodes + (withStores ? "?stores=true" : ""), timeout: timeout)
+    }
+
+    /// Whether work can start, and what is wrong.
+    package func health() async throws -> HealthView {
+        try await call(.GET, APIPaths.clusterHealth, to: "report the cluster's health")
+    }
+
+    /// Declares a dead node permanently lost.
+    package func forget(node: String) async throws {
+        try await ask(.POST, path(of: node, "forget"))
+    }
+
+    /// Bans a node, and with `cascade` those that it admitted.
+    package func evict(node: String, cascade: Bool) async throws -> EvictionView {
+        try await call(.POST, path(of: node, "evict"), EvictRequest(cascade: cascade))
+    }
+
+    /// Begins or changes a node's drain.
+    package func drain(node: String, _ request: DrainRequest) async throws -> DrainStatusView {
+        try await call(.POST, path(of: node, "drain"), request, to: "drain nodes")
+    }
+
+    /// How far a drain is; outlasts the node's restarts.
+    package func drainStatus(of node: String) async throws -> DrainStatusView {
+        try await Outage.outlast { try await call(.GET, path(of: node, "drain")) }
+    }
+
+    /// Undoes a drain.
+    package func resume(node: String) async throws -> DrainStatusView {
+        try await call(.POST, path(of: node, "resume"), to: "drain nodes")
+    }
+
+    /// The submitters' limits, and what counts against them.
+    package func limits() async throws -> LimitsView {
+        try await call(.GET, APIPaths.limits, to: "show limits")
+    }
+
+    /// Sets or removes limits.
+    package func change(_ request: LimitRequest) async throws -> LimitsView {
+        try await call(.POST, APIPaths.limitChange, request, to: "set limits")
+    }
+
+    /// What the tasks of one submitter, or of each, have taken in a period.
+    package func usage(since: WallTime?, until: WallTime?, of name: String?) async throws
+        -> UsageReport
+    {
+        let period = [("since", since), ("until", until)].map { ($0, $1.map(Quantities.text)) }
+        let path = Self.path(APIPaths.usage, period + [("submitter", name)])
+        return try await call(.GET, path, timeout: .seconds(120), to: "report usage")
+    }
+
+    /// Checks that the node knows the caller, and has a dashboard.
+    package func checkDashboard() async throws {
+        try await askNewRoute(for: "serve a dashboard") {
+            for path in [APIPaths.access, APIPaths.dashboard] { try await ask(.GET, path) }
+        }
+    }
+
+    private func path(of node: String, _ verb: String) throws -> String {
+        guard !node.isEmpty else { throw InvalidInput("nodes \(verb): specify a node name or ID") }
+        return "\(APIPaths.nodes)/\(Self.escaped(node))/\(verb)"
+    }
+}

@@ -1,0 +1,51 @@
+import ControlAPI
+package import Model
+import NIOHTTP1
+
+/// Tells the cluster which results of a task are whole on this machine, so that it need not keep them.
+///
+/// A report that fails only keeps them longer, so it is not repeated, and nobody is told.
+package struct FetchedResults: Sendable {
+    /// The task's whole ID.
+    package let task: String
+    private let connection: Connection
+    private var trees: [BlobDigest] = []
+    private var chunks: [Int] = []
+    private var lastReport = ContinuousClock.now
+
+    /// How long the results of an array's chunks gather.
+    private static let interval: Duration = .seconds(1)
+    private static let answerWait: Duration = .seconds(5)
+
+    /// Begins with nothing to report.
+    package init(of task: String, _ connection: Connection) {
+        (self.task, self.connection) = (task, connection)
+    }
+
+    /// Reports one tree at once.
+    package static func report(_ tree: BlobDigest, of task: String, _ connection: Connection) async
+    {
+        var results = FetchedResults(of: task, connection)
+        results.trees = [tree]
+        await results.report()
+    }
+
+    /// Notes the outputs of a chunk or a rank, and reports them along with others.
+    package mutating func add(_ tree: BlobDigest, chunk: Int) async {
+        trees.append(tree)
+        chunks.append(chunk)
+        if trees.count == FetchedRequest.countMax || .now - lastReport >= Self.interval {
+            await report()
+        }
+    }
+
+    /// Reports what has gathered.
+    package mutating func report() async {
+        guard !trees.isEmpty else { return }
+        let request = FetchedRequest(trees: trees.map(\.description), chunks: chunks)
+        (trees, chunks) = ([], [])
+        _ = try? await connection.ask(
+            .POST, "\(APIPaths.task(task))/fetched", request, timeout: Self.answerWait)
+        lastReport = .now
+    }
+}

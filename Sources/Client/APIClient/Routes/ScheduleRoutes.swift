@@ -1,0 +1,48 @@
+import Console
+package import ControlAPI
+import Model
+import NIOHTTP1
+
+extension Connection {
+    /// Has the node check an expression and a zone, and whether the cluster can run schedules.
+    package func check(cron: String, zone: String) async throws {
+        let path = Self.path(APIPaths.cron, [("cron", cron), ("time_zone", zone)])
+        let _: [String] = try await call(.GET, path, to: "run schedules")
+    }
+
+    /// All schedules.
+    package func schedules() async throws -> [ScheduleView] {
+        try await call(.GET, APIPaths.schedules, to: "run schedules")
+    }
+
+    /// The schedule with a name, an ID or a part of one.
+    package func schedule(_ name: String) async throws -> ScheduleView {
+        try await call(.GET, of: name)
+    }
+
+    /// Its runs, oldest first.
+    package func runs(of name: String) async throws -> [ScheduleRunView] {
+        try await call(.GET, of: name, "/runs")
+    }
+
+    /// Pauses or resumes it.
+    package func set(schedule name: String, isPaused: Bool) async throws -> ScheduleView {
+        try await call(.POST, of: name, isPaused ? "/pause" : "/resume")
+    }
+
+    /// Ends it.
+    package func remove(schedule name: String) async throws {
+        let _: ScheduleView = try await call(.DELETE, of: name)
+    }
+
+    private func call<Answer: Decodable>(_ method: HTTPMethod, of name: String, _ rest: String = "")
+        async throws -> Answer
+    {
+        // Every part of an ID that is worth typing is a valid name too.
+        guard TaskFilter.isName(name) else {
+            throw InvalidInput(
+                "\(Shell.quoted(name)) is not a schedule's name or ID; see: client schedule list")
+        }
+        return try await call(method, APIPaths.schedule(name) + rest, to: "run schedules")
+    }
+}

@@ -1,0 +1,101 @@
+import Console
+package import ControlAPI
+package import Model
+import NIOHTTP1
+
+// A submission is repeated until a node has answered; its ID makes that harmless.
+extension Connection {
+    /// Submits a task; once an answer was missed, asks again for up to `absenceMax`.
+    package func submit(_ request: SubmitRequest, absenceMax: Duration = Outage.lengthMax)
+        async throws -> SubmitReply
+    {
+        do {
+            return try await submit(
+                request, to: APIPaths.tasks, Self.subject(request.id), errorCode: 125, absenceMax)
+        } catch let failure as ClientFailure {
+            if let feature = failure.refusal?.lackedFeature {
+                throw ClientFailure(upgradeAdvice(for: feature), code: 125)
+            }
+            guard let spec = failure.refusal?.acceptable(insteadOf: request.spec) else {
+                throw failure
+            }
+            return try await submit(SubmitRequest(id: request.id, spec: spec, ack: request.ack))
+        }
+    }
+
+    /// Submits what another task did not complete.
+    package func retry(_ id: String, _ request: RetryRequest) async throws -> SubmitReply {
+        do {
+            return try await submit(
+                request, to: "\(APIPaths.task(id))/retry", Self.subject(request.id))
+        } catch let failure as ClientFailure where failure.refusal?.isUnknownPath == true {
+            throw ClientFailure(upgradeAdvice(for: "retry tasks"))
+        }
+    }
+
+    /// Adds a schedule.
+    package func add(_ request: AddScheduleRequest) async throws -> AddScheduleReply {
+        do {
+            return try await submit(
+                request, to: APIPaths.schedules, ("schedule", "client schedule list"))
+        } catch let failure as ClientFailure {
+            guard let spec = failure.refusal?.acceptable(insteadOf: request.spec) else {
+                throw failure
+            }
+            var older = request
+            older.spec = spec
+            return try await add(older)
+        }
+    }
+
+    /// Submits an extra run of a schedule.
+    package func runNow(_ schedule: ScheduleView, ack: String?) async throws -> SubmitReply {
+        let run = RetryRequest(id: TaskID.new(), ack: ack)
+        return try await submit(
+            run, to: "\(APIPaths.schedule(schedule.id))/runs", Self.subject(run.id))
+    }
+
+    private static func subject(_ id: String?) -> (noun: String, look: String) {
+        ("task", id.map { "client status \($0)" } ?? "client list")
+    }
+
+    /// Where the cluster may have it despite a failure, the message names the command that shows that:
+    /// a second submission would run it twice.
+    private func submit<Reply: Decodable>(
+        _ request: any Encodable & Sendable, to path: String,
+        _ subject: (noun: String, look: String),
+        errorCode: Int32 = 1, _ absenceMax: Duration = Outage.lengthMax
+    ) async throws -> Reply {
+        var wasMissed = false
+        func post() async throws -> Reply {
+            do {
+                return try await call(.POST, path, request)
+            } catch let error as Unreachable where error.isRefused && !wasMissed {
+                // Where nobody has listened so far, nobody has the task.
+                throw ClientFailure(error, code: errorCode)
+            } catch let error where error.isAway {
+                wasMissed = true
+                throw error
+            }
+        }
+        let delay = "has not confirmed the submission; retrying; check with: \(subject.look)"
+        do {
+            return try await reporting(code: errorCode) {
+                try await Outage.outlast(
+                    upTo: absenceMax, onDelay: { Output.notice("the node at \(name) \(delay)") },
+                    post)
+            }
+        } catch let failure as ClientFailure where wasMissed {
+            let doubt = "The \(subject.noun) may have been accepted; check with: \(subject.look)"
+            throw ClientFailure("\(failure.message). \(doubt)", code: failure.code)
+        }
+    }
+}
+
+extension TaskID {
+    /// An ID for a task that is submitted now.
+    package static func new() -> String {
+        var generator = SystemRandomNumberGenerator()
+        return TaskID(at: .now, using: &generator).description
+    }
+}

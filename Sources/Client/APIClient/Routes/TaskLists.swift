@@ -1,0 +1,72 @@
+import AsyncHTTPClient
+package import ControlAPI
+package import Model
+import NIOHTTP1
+
+extension Connection {
+    /// What `keep` makes of each matching task within a window, and how many are outside it.
+    package func tasks<Item>(
+        in states: [RunState] = [], _ filter: TaskFilter, submitter: String? = nil,
+        window: TaskWindow,
+        keeping keep: (TaskView) -> Item
+    ) async throws -> (items: [Item], omittedCount: Int) {
+        var items: [Item] = []
+        let omittedCount = try await forEachTask(
+            in: states, filter, submitter: submitter, window: window
+        ) {
+            items.append(keep($0))
+        }
+        return (items, omittedCount)
+    }
+
+    /// Hands over the tasks in some states, or in all, that are called so, one after the other in order of
+    /// submission.
+    ///
+    /// - Returns: How many tasks were left out for `window`.
+    /// - Throws: `Unreachable`, also when only a part of them has come.
+    @discardableResult
+    package func forEachTask(
+        in states: [RunState] = [], _ choice: TaskFilter = TaskFilter(), submitter: String? = nil,
+        window: TaskWindow = TaskWindow(), isUnfetched: Bool = false,
+        _ take: (TaskView) throws -> Void
+    ) async throws -> Int {
+        var parameters =
+            states.map { ("state", $0.name) } + choice.names.map { ("name", $0) }
+            + choice.labels.map { ("label", $0) } + window.parameters
+        if let submitter { parameters.append(("submitter", submitter)) }
+        if isUnfetched { parameters.append(("unfetched", "true")) }
+        let response = try await send(
+            .GET, Connection.path(APIPaths.tasks, parameters), nil,
+            accept: APIPaths.frames, timeout: Connection.answerWait)
+        // A node of an earlier version knows neither names nor windows, and sends all tasks.
+        let omittedCount = response.headers.first(name: TaskWindow.omittedHeader).flatMap {
+            Int($0)
+        }
+        var held = omittedCount == nil && !window.isWhole ? TaskWindowFilter<TaskView>(window) : nil
+        try await forEachTask(in: response, states) { task in
+            guard !isUnfetched || task.keptUntil != nil else {
+                throw InvalidInput(upgradeAdvice(for: "tell which results were fetched"))
+            }
+            guard choice.contains(name: task.name, labels: task.labels ?? []) else { return }
+            if held == nil { try take(task) } else { held?.add(task, ended: task.endTime) }
+        }
+        guard let selection = held?.finish() else { return omittedCount ?? 0 }
+        try selection.items.forEach(take)
+        return selection.omittedCount
+    }
+
+    private func forEachTask(
+        in response: HTTPClientResponse, _ states: [RunState], _ body: (TaskView) throws -> Void
+    ) async throws {
+        guard response.headers.first(name: "content-type") == APIPaths.frames else {
+            // A node of the version before knows neither frames nor states here.
+            let all: [TaskView] = try await collect(response).decoded()
+            for task in all where states.isEmpty || states.contains(task.state) { try body(task) }
+            return
+        }
+        _ = try await readFrames(in: response.body) { (tasks: [TaskView]) -> Never? in
+            try tasks.forEach(body)
+            return nil
+        }
+    }
+}

@@ -1,0 +1,136 @@
+import Console
+package import ControlAPI
+import Model
+
+extension Connection {
+    /// The task that a person means by an ID, a part of one, or a name.
+    ///
+    /// An ID wins over a name. Of several tasks with the name it is the newest, and a note on standard
+    /// error says so. For the role `user`, its own tasks come before those of others. With
+    /// `orScript`, the word may also be the script of an unfinished task.
+    package func findTask(_ idOrName: String, orScript: Bool = false) async throws -> TaskView {
+        var failure = Connection.noTask(idOrName)
+        try Self.refuseEmpty(idOrName)
+        if Self.isID(idOrName) {
+            do {
+                return try await task(idOrName)
+            } catch let error as ServerError where [.notFound, .conflict].contains(error.code) {
+                // A name such as "cafe" or "42" looks like a part of an ID.
+                failure = error
+            }
+        }
+        guard let named = try await newestTask(named: idOrName) else {
+            guard let (id, script) = await task(running: idOrName) else { throw failure }
+            guard orScript else {
+                throw ServerError(
+                    status: 404, code: .notFound,
+                    message: "there is no task with the name or ID \(idOrName); task \(id) runs "
+                        + "\(script); to name a task, use: client run --name \(idOrName)")
+            }
+            Output.notice("no task is named \(idOrName); showing \(id), which runs \(script)")
+            return try await task(id)
+        }
+        named.announce()
+        return try await task(named.id)
+    }
+
+    /// The ID, or the part of one, for the task that a command is about to stop, signal or enter.
+    ///
+    /// It is the task of `findTask`. But if the word also names another task that has not finished, it
+    /// is refused.
+    package func onlyTask(_ idOrName: String) async throws -> String {
+        try Self.refuseEmpty(idOrName)
+        guard TaskID(idOrName) == nil else { return idOrName }
+        guard let named = try await newestTask(named: idOrName) else {
+            guard Self.isID(idOrName) else { throw Connection.noTask(idOrName) }
+            return idOrName
+        }
+        var byID: String?
+        do {
+            if Self.isID(idOrName) { byID = try await task(idOrName).id }
+        } catch let error as ServerError where [.notFound, .conflict].contains(error.code) {
+            // It only looks like a part of an ID.
+        }
+        let id = byID ?? named.id
+        let open = try await tasks(
+            in: RunState.open, TaskFilter(names: [idOrName]), submitter: named.submitter,
+            window: TaskWindow(limit: Connection.candidatesShownMax)
+        ) { $0.id }
+        guard open.items.allSatisfy({ $0 == id }) else {
+            let ids = (open.items.contains(id) ? [] : [id]) + open.items
+            let word = Shell.quoted(idOrName)
+            throw ServerError(
+                status: 409, code: .conflict,
+                message: "\(word) is ambiguous: it matches "
+                    + ids.listed(of: ids.count + open.omittedCount)
+                    + "; give an ID; see: client list --name \(word)")
+        }
+        if byID == nil { named.announce() }
+        return id
+    }
+
+    /// Whether a word can be a part of an ID; any other might lead to another route.
+    static func isID(_ word: String) -> Bool {
+        !word.isEmpty && word.allSatisfy { $0.isHexDigit || $0 == "-" } || MemberID(word) != nil
+    }
+
+    private static func refuseEmpty(_ word: String) throws {
+        if word.isEmpty { throw InvalidInput("'' is not a valid task ID; see: client list") }
+    }
+
+    /// How many unfinished tasks the refusal of an ambiguous name lists.
+    private static let candidatesShownMax = 5
+
+    /// How many unfinished tasks are searched for a script that an unknown name may stand for.
+    private static let suggestionScanMax = 200
+
+    /// The newest of the tasks with a name.
+    private struct NamedTask {
+        let name: String
+        let id: String
+        let olderCount: Int
+        /// Whose tasks were looked at; `nil` for everyone's.
+        var submitter: String?
+
+        func announce() {
+            guard olderCount > 0 else { return }
+            Output.notice("\(olderCount + 1) tasks are named \(name); using the newest, \(id)")
+        }
+    }
+
+    private func newestTask(named name: String) async throws -> NamedTask? {
+        func newest(of submitter: String?) async throws -> NamedTask? {
+            let found = try await tasks(
+                TaskFilter(names: [name]), submitter: submitter, window: TaskWindow(limit: 1)
+            ) { $0.id }
+            return found.items.first.map {
+                NamedTask(name: name, id: $0, olderCount: found.omittedCount, submitter: submitter)
+            }
+        }
+        guard let named = try await newest(of: nil) else { return nil }
+        guard named.olderCount > 0, let access = try? await access(), access.role == .user else {
+            return named
+        }
+        return try await newest(of: access.name) ?? named
+    }
+
+    /// People call a task after its script, as `train` for `python train.py`.
+    private func task(running word: String) async -> (id: String, script: String)? {
+        guard !Self.isID(word) else { return nil }
+        let open = try? await tasks(
+            in: RunState.open, TaskFilter(), window: TaskWindow(limit: Self.suggestionScanMax)
+        ) { task in
+            let script = task.command.first {
+                $0.split(separator: "/").last?.hasPrefix("\(word).") == true
+            }
+            return script.map { (id: task.id, script: $0) }
+        }
+        return open?.items.compactMap { $0 }.last.map { ($0.id, Shell.quoted($0.script)) }
+    }
+
+    private static func noTask(_ idOrName: String) -> ServerError {
+        ServerError(
+            status: 404, code: .notFound,
+            message: "there is no task with the name or ID \(idOrName); see: client list --all")
+    }
+}

@@ -1,0 +1,108 @@
+import Console
+package import ControlAPI
+import Foundation
+import NIOHTTP1
+
+extension Connection {
+    /// A task or member, by its ID; the node first waits up to `seconds` for its end.
+    package func task(_ id: String, waiting seconds: Int? = nil, timeout: Duration = answerWait)
+        async throws -> TaskView
+    {
+        try await call(
+            .GET, Self.path(APIPaths.task(id), [("wait", seconds?.description)]), timeout: timeout)
+    }
+
+    /// The same; `nil` if the node does not know it.
+    package func task(ifKept id: String) async throws -> TaskView? {
+        do { return try await task(id) } catch let error as ServerError
+            where error.code == .notFound
+        { return nil }
+    }
+
+    /// Cancels a task, an array or a member that waits.
+    package func cancel(_ id: String, timeout: Duration = answerWait) async throws {
+        try await ask(.POST, "\(APIPaths.task(id))/cancel", timeout: timeout)
+    }
+
+    /// Cancels all selected tasks, and returns their number; `nil` if the node is too old for that.
+    package func cancel(all request: CancelRequest) async throws -> Int? {
+        do {
+            let count = try await readFrames(APIPaths.bulkCancel, method: .POST, request) {
+                (frames: [CancelFrame]) in
+                if let error = frames.compactMap(\.error).first { throw ClientFailure(error) }
+                return frames.compactMap(\.count).first
+            }
+            guard let count else { throw earlyEnd }
+            return count
+        } catch let error as ServerError where [404, 405].contains(error.status) {
+            return nil
+        }
+    }
+
+    /// Sends a signal to a task's main process.
+    package func signal(_ id: String, _ number: Int32, timeout: Duration = answerWait) async throws
+    {
+        try await ask(
+            .POST, "\(APIPaths.task(id))/signal", SignalRequest(signal: number), timeout: timeout)
+    }
+
+    /// Why each node has not claimed a task.
+    package func why(_ id: String) async throws -> [WhyView] {
+        try await call(.GET, "\(APIPaths.task(id))/why")
+    }
+
+    /// What a running task uses.
+    package func stats(of id: String, rank: Int? = nil, timeout: Duration = answerWait) async throws
+        -> StatsView
+    {
+        try await call(
+            .GET, APIPaths.path("\(APIPaths.task(id))/stats", rank: rank), timeout: timeout)
+    }
+
+    /// The chunks that run in the whole cluster.
+    package func runningChunks(limit: Int) async throws -> RunningChunksView {
+        try await call(.GET, "\(APIPaths.timeline)?since=1s&limit=\(limit)")
+    }
+
+    /// The states of an array's members at some positions.
+    package func members(of id: String, _ range: Range<Int>, cells: Int) async throws
+        -> MemberMapView
+    {
+        let query = "from=\(range.lowerBound)&to=\(range.upperBound)&cells=\(cells)"
+        return try await call(.GET, "\(APIPaths.members(id))?\(query)")
+    }
+
+    /// Has the node of a task or rank store its present files, or those below a path.
+    package func snapshot(of id: String, rank: Int?, below path: String?) async throws -> TreeView {
+        let route = APIPaths.path("\(APIPaths.task(id))/snapshot", rank: rank)
+        return try await call(.POST, route, SnapshotRequest(path: path), timeout: BlobAPI.treeWait)
+    }
+
+    /// Gives up a task's results.
+    package func discard(_ task: TaskView) async throws {
+        do {
+            try await ask(.POST, "\(APIPaths.task(task.id))/discard")
+        } catch let error as ServerError where error.status == 404 && task.keptUntil == nil {
+            throw ClientFailure(upgradeAdvice(for: "discard results"))
+        }
+    }
+
+    /// Hands over a task whenever it changes, until its end is confirmed; outlasts the node's restarts.
+    package func watch(_ id: String, _ take: (TaskView) throws -> Void) async throws {
+        while true {
+            let body = try await Outage.outlast {
+                try await stream("\(APIPaths.task(id))/events", accept: "text/event-stream")
+            }
+            do {
+                for try await event in EventData(body: body, node: name) {
+                    // After a gap comes the task's state, which has its whole history.
+                    guard let task = try? JSONDecoder().decode(TaskView.self, from: event.data)
+                    else { continue }
+                    try take(task)
+                    if task.isTerminal, !task.unconfirmed { return }
+                }
+            } catch is Unreachable {}
+            try await Task.sleep(for: Outage.pause)
+        }
+    }
+}

@@ -1,0 +1,54 @@
+import Console
+package import ControlAPI
+package import Model
+
+extension TaskView {
+    /// When the task finished; `nil` if it has not, or no node knows when.
+    package var endTime: WallTime? { isTerminal ? WallTime(api: ended) : nil }
+
+    /// For how long its newest attempt ran, or has run so far.
+    package func runTime(at now: WallTime) -> Duration? {
+        guard let start = WallTime(api: started) else { return nil }
+        if state == .running { return now - start }
+        // A task that was lost or canceled between attempts may have ended long after its program.
+        let end = attempts.isEmpty ? ended : attempts.last?.ended
+        return isTerminal ? WallTime(api: end).map { $0 - start } : nil
+    }
+
+    /// Why the outputs cannot be had, when no reachable node has them.
+    package var lossText: String { results?.absence ?? "no reachable node has them" }
+
+    /// What the task has left: one entry for each rank, if it has ranks.
+    package var allOutputs: [OutputsView] { (ranks?.map(\.outputs) ?? [outputs]).compactMap { $0 } }
+
+    /// Refuses a rank that the task lacks; a node of an earlier version would ignore it.
+    package func check(rank number: Int?) throws(InvalidInput) {
+        guard let number else { return }
+        guard let ranks else {
+            throw InvalidInput("--rank needs a task with --nodes, and \(id) is not one")
+        }
+        guard ranks.indices.contains(number) else {
+            throw InvalidInput(
+                "--rank: task \(id) has no rank \(number); use 0 to \(ranks.count - 1)")
+        }
+    }
+}
+
+extension ResultsView {
+    /// Why no node may have them any more, if that is known.
+    package var absence: String? {
+        if let removal {
+            let cause =
+                removal.cause == "files_max"
+                ? "unfetched results took more than its --files-max" : "its disk was nearly full"
+            return "node \(removal.node) removed the last copy at "
+                + "\(ClockZone.local.text(removal.time)), because \(cause)"
+        }
+        return switch state {
+        case .fetched: "they were fetched, and nodes remove such files when they need room"
+        case .discarded: "they were given up with 'client discard'"
+        case .outdated: "newer runs of the schedule have taken their place"
+        default: nil
+        }
+    }
+}

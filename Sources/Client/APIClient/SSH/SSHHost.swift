@@ -1,0 +1,70 @@
+package import ControlAPI
+
+/// A machine that the user's own `ssh` reaches: `[USER@]HOST[:PORT]`, with or without `ssh://`.
+///
+/// No name has a character that a shell or `ssh` would act on, because `ProxyCommand` and `Match exec`
+/// put names into shell text.
+package struct SSHHost: Hashable, Sendable, CustomStringConvertible {
+    /// What marks a node as one that ssh reaches.
+    package static let scheme = "ssh://"
+
+    /// `nil` leaves the user to ssh's configuration.
+    let user: String?
+    /// A name, an alias of ssh's configuration, or an address without brackets.
+    package let host: String
+    /// `nil` leaves the port to ssh's configuration.
+    package let port: UInt16?
+
+    /// - Throws: `InvalidInput`, which says what is wrong but does not repeat `text`.
+    package init(_ text: String) throws(InvalidInput) {
+        var rest = text.dropFirst(text.hasPrefix(Self.scheme) ? Self.scheme.count : 0)
+        if text.hasPrefix(Self.scheme), rest.hasSuffix("/") { rest.removeLast() }
+        let at = rest.lastIndex(of: "@")
+        user = at.map { String(rest[..<$0]) }
+        if let at { rest = rest[at...].dropFirst() }
+        let colon = rest.hasSuffix("]") ? nil : rest.lastIndex(of: ":")
+        port = colon.flatMap { UInt16(rest[$0...].dropFirst()) }
+        if let colon { rest = rest[..<colon] }
+        let isBracketed = rest.hasPrefix("[") && rest.hasSuffix("]")
+        host = String(isBracketed ? rest.dropFirst().dropLast() : rest)
+        guard Self.isName(host, or: isBracketed ? ":" : ""), Self.isName(user ?? "_", or: "@")
+        else {
+            throw InvalidInput(
+                "expected [USER@]HOST[:PORT], with names of letters, digits, '.', '_' and '-', or "
+                    + "an IPv6 address in brackets")
+        }
+        guard colon == nil || port ?? 0 > 0 else {
+            throw InvalidInput("the port must be a number from 1 to 65535")
+        }
+    }
+
+    /// The name without the scheme.
+    package var description: String {
+        (user.map { "\($0)@" } ?? "") + (host.contains(":") ? "[\(host)]" : host)
+            + (port.map { ":\($0)" } ?? "")
+    }
+
+    /// The host's node, as `--node` takes it.
+    package var node: String { Self.scheme + description }
+
+    /// The command line, from `ssh` on, that gives `command` to the host's login shell.
+    ///
+    /// It turns off what a configuration for interactive logins would add, and leaves the check of host
+    /// keys alone. `options` are further arguments of `ssh`.
+    package func arguments(running command: String, options: [String] = []) -> [String] {
+        var words = ["ssh", "-T", "-x", "-a"] + options
+        for option in ["ClearAllForwardings=yes", "RemoteCommand=none", "PermitLocalCommand=no"] {
+            words += ["-o", option]
+        }
+        if let user { words += ["-l", user] }
+        if let port { words += ["-p", String(port)] }
+        return words + ["--", host, command]
+    }
+
+    private static func isName(_ name: String, or others: String) -> Bool {
+        !name.isEmpty && !name.hasPrefix("-")
+            && name.allSatisfy {
+                $0.isASCII && ($0.isLetter || $0.isNumber || "._-\(others)".contains($0))
+            }
+    }
+}

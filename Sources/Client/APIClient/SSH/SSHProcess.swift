@@ -1,0 +1,160 @@
+import Console
+import Foundation
+import Glibc
+import OperatingSystem
+import Synchronization
+
+/// The user's `ssh`, running `SSHBridge` on a host.
+///
+/// It ends with this process, however that ends.
+final class SSHProcess: Sendable {
+    private enum State {
+        case new
+        case running(pid_t)
+        case ended
+    }
+
+    private let host: SSHHost
+    private let mayPrompt: Bool
+    private let state = Mutex(State.new)
+
+    /// How long a login may take for which nobody is asked anything.
+    private static let loginTimeMax: Duration = .seconds(30)
+    /// After how long a person sees what ssh says: it may wait for a touch, or a visit to a page.
+    private static let quietTime: Duration = .seconds(3)
+    /// How long ssh may take to exit after the end of its output.
+    private static let exitTimeMax: Duration = .seconds(2)
+    /// How long the client's exit waits for that of ssh.
+    private static let reapTimeMax: Duration = .milliseconds(100)
+    /// How much a login script may print.
+    private static let chatterSizeBytesMax = 1 << 20
+    /// How much of it, and of ssh's own messages, is kept for an error.
+    private static let tailSizeBytesMax = 2 << 10
+
+    /// Those that `exit` ends and waits for: in a container, nobody else may reap them.
+    private static let unreaped: Mutex<[SSHProcess]> = {
+        atexit { SSHProcess.reapAll() }
+        return Mutex([])
+    }()
+
+    /// Whether ssh has a terminal on which it can ask.
+    static let hasTerminal = Descriptor(path: "/dev/tty") != nil
+
+    init(_ host: SSHHost, mayPrompt: Bool) { (self.host, self.mayPrompt) = (host, mayPrompt) }
+
+    /// Logs in, and returns the socket that leads to the bridge.
+    ///
+    /// - Throws: `SSHFailure`; ssh has ended then.
+    func start() async throws -> Descriptor {
+        try await withTaskCancellationHandler {
+            try await withCheckedThrowingContinuation { login in
+                // The kernel ends ssh with the thread that has started it.
+                Thread.detachNewThread { [self] in
+                    do { try run { login.resume(returning: $0) } } catch {
+                        login.resume(throwing: error)
+                    }
+                }
+            }
+        } onCancel: {
+            stop()
+        }
+    }
+
+    /// Ends ssh with the signal after which it restores a terminal that it is asking on.
+    func stop() {
+        state.withLock {
+            // With its group, if it leads one: a jump host's ssh may still be connecting.
+            if case .running(let id) = $0, kill(-id, SIGALRM) != 0 { kill(id, SIGALRM) }
+            $0 = .ended
+        }
+    }
+
+    private static func reapAll() {
+        for process in unreaped.withLock({ $0 }) { process.stop() }
+        let deadline = ContinuousClock.now + reapTimeMax
+        while !unreaped.withLock({ $0.isEmpty }), .now < deadline { usleep(500) }
+    }
+
+    /// Stays until ssh has ended; throws only before `ready`.
+    private func run(ready: (Descriptor) -> Void) throws {
+        let (ssh, link, errors) = try spawn()
+        Self.unreaped.withLock { $0.append(self) }
+        defer { Self.unreaped.withLock { $0.removeAll { $0 === self } } }
+        var (printed, said) = ([UInt8](), [UInt8]())
+        let isReady = awaitGreeting(link, errors, &printed, &said)
+        if isReady { ready(link) }
+        let deadline = isReady ? nil : ContinuousClock.now + Self.exitTimeMax
+        while deadline.map({ .now < $0 }) ?? true {
+            guard !Descriptor.ready(reading: [errors], until: deadline).isEmpty else { continue }
+            guard let part = errors.read() else { break }
+            said = (said + part).suffix(Self.tailSizeBytesMax)
+        }
+        // A wrapper of ssh may have closed its standard error.
+        if isReady { _ = ssh.hasEnded(waits: true) }
+        stop()
+        let code = ssh.wait().code
+        guard !isReady else { return }
+        let words = said.isEmpty ? printed.suffix(Self.tailSizeBytesMax) : said
+        throw SSHFailure(host: host, code: code, said: String(decoding: words, as: UTF8.self))
+    }
+
+    private func spawn() throws -> (ssh: Child, link: Descriptor, errors: Descriptor) {
+        let isAttended = mayPrompt && Self.hasTerminal
+        // Never a master, whose end would cut off others. The timeout includes a jump host's prompts.
+        let settings =
+            [
+                "ControlMaster=no", "ServerAliveInterval=5", "ServerAliveCountMax=3",
+                "ConnectTimeout=\(isAttended ? 30 : 10)",
+            ] + (mayPrompt ? [] : ["BatchMode=yes"])
+        let words = host.arguments(
+            running: SSHBridge.remoteCommand, options: settings.flatMap { ["-o", $0] })
+        let ((near, far), errors) = (try Descriptor.socketPair(), try Descriptor.makePipe())
+        var ssh = Invocation(searching: words)
+        (ssh.input, ssh.output, ssh.errors) = (far, far, errors.writer)
+        ssh.group = isAttended ? .callers : .ownSession
+        ssh.ignoredSignals = isAttended ? .terminating : .nothing
+        ssh.parentDeathSignal = SIGALRM
+        return try state.withLock { state in
+            guard case .new = state else { throw CancellationError() }
+            do throws(SystemError) {
+                let child = try ssh.start()
+                state = .running(child.id)
+                return (child, near, errors.reader)
+            } catch  where error.code == EAGAIN || error.code == ENOMEM {
+                throw ClientFailure(errno: error.code, to: "start ssh")
+            } catch {
+                throw SSHFailure(host: host, code: SSHFailure.notStartedCode, said: "")
+            }
+        }
+    }
+
+    /// Skips what login scripts print, and reads nothing beyond the greeting.
+    private func awaitGreeting(
+        _ link: Descriptor, _ errors: Descriptor, _ printed: inout [UInt8], _ said: inout [UInt8]
+    ) -> Bool {
+        let (begin, greeting) = (WakingClock.now, Array(SSHBridge.greeting.utf8))
+        var (sources, unshown) = ([link, errors], [UInt8]())
+        while !printed.reversed().starts(with: greeting.reversed()) {
+            let waited = WakingClock.now - begin
+            guard printed.count < Self.chatterSizeBytesMax,
+                waited < Self.loginTimeMax || mayPrompt && Self.hasTerminal,
+                case .running = state.withLock({ $0 })
+            else { return false }
+            let ready = Descriptor.ready(reading: sources, until: .now + .milliseconds(250))
+            if ready.contains(link.number) {
+                guard let byte = link.read(atMost: 1) else { return false }
+                printed += byte
+            } else if ready.contains(errors.number) {
+                let part = errors.read() ?? []
+                if part.isEmpty { sources = [link] }
+                said = (said + part).suffix(Self.tailSizeBytesMax)
+                unshown = (unshown + part).suffix(Self.tailSizeBytesMax)
+            } else if Self.hasTerminal, waited > Self.quietTime {
+                let text = String(decoding: unshown, as: UTF8.self)
+                for line in text.split(whereSeparator: \.isNewline) { Output.error(String(line)) }
+                unshown = []
+            }
+        }
+        return true
+    }
+}

@@ -1,0 +1,89 @@
+import NIOCore
+import NIOHPACK
+import NIOHTTP2
+import Splice
+
+/// Carries the bytes of one connection to the API in one HTTP/2 stream; a reset ends both.
+///
+/// Each stream has a window of its own, so one that nobody reads holds up no other.
+final class TunnelStream: ChannelDuplexHandler {
+    typealias InboundIn = HTTP2Frame.FramePayload
+    typealias InboundOut = ByteBuffer
+    typealias OutboundIn = ByteBuffer
+    typealias OutboundOut = HTTP2Frame.FramePayload
+
+    /// The headers in which the bridge says why it cannot reach its daemon, percent-encoded.
+    static let causeHeader = "magpie-cause"
+    static let remedyHeader = "magpie-remedy"
+
+    /// How much may be under way: twice ssh's own window, as ours is renewed only when half is used.
+    private static let windowSizeBytes = 4 << 20
+    /// More than a daemon lets one user have.
+    private static let streamCountMax = 8_192
+
+    private let onHeaders: (HPACKHeaders, TunnelStream) -> Void
+    private var context: ChannelHandlerContext?
+
+    init(onHeaders: @escaping (HPACKHeaders, TunnelStream) -> Void) { self.onHeaders = onHeaders }
+
+    /// Makes one end of a tunnel out of a channel, on its event loop.
+    static func multiplex(
+        _ channel: any Channel, as mode: NIOHTTP2Handler.ParserMode,
+        accept: @escaping @Sendable (any Channel) throws -> Void
+    ) throws {
+        var connection = NIOHTTP2Handler.ConnectionConfiguration()
+        connection.initialSettings = [
+            HTTP2Setting(parameter: .maxConcurrentStreams, value: streamCountMax),
+            HTTP2Setting(parameter: .maxFrameSize, value: SpliceEnd.bufferSizeBytesMax),
+        ]
+        connection.targetWindowSize = windowSizeBytes
+        var stream = NIOHTTP2Handler.StreamConfiguration()
+        stream.targetWindowSize = windowSizeBytes
+        stream.outboundBufferSizeHighWatermark = SpliceEnd.bufferSizeBytesMax
+        stream.outboundBufferSizeLowWatermark = SpliceEnd.bufferSizeBytesMax / 2
+        // Both ends are one user's, and what a web server takes for a flood is how streams end here.
+        connection.maximumSequentialEmptyDataFrames = .max
+        connection.maximumConnectionGlitches = .max
+        connection.maximumRecentlyResetStreams = streamCountMax
+        stream.streamResetFrameRateLimit.windowLength = .nanoseconds(1)
+        stream.streamErrorRateLimit.windowLength = .nanoseconds(1)
+        _ = try channel.pipeline.syncOperations.configureHTTP2Pipeline(
+            mode: mode, connectionConfiguration: connection, streamConfiguration: stream
+        ) { stream in stream.eventLoop.makeCompletedFuture { try accept(stream) } }
+        try channel.pipeline.syncOperations.addHandler(BreakHandler())
+    }
+
+    /// Sends the headers that must precede this side's bytes.
+    func send(_ headers: HPACKHeaders) {
+        context?.writeAndFlush(wrapOutboundOut(.headers(.init(headers: headers))), promise: nil)
+    }
+
+    func handlerAdded(context: ChannelHandlerContext) { self.context = context }
+
+    func handlerRemoved(context: ChannelHandlerContext) { self.context = nil }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        switch unwrapInboundIn(data) {
+        case .headers(let frame): onHeaders(frame.headers, self)
+        case .data(let frame):
+            guard case .byteBuffer(let bytes) = frame.data else { return }
+            context.fireChannelRead(wrapInboundOut(bytes))
+        default: break
+        }
+    }
+
+    func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
+        let bytes = unwrapOutboundIn(data)
+        context.write(wrapOutboundOut(.data(.init(data: .byteBuffer(bytes)))), promise: promise)
+    }
+
+    /// Closes a tunnel after an error that concerns more than one stream.
+    private final class BreakHandler: ChannelInboundHandler {
+        typealias InboundIn = HTTP2Frame
+
+        func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+            // The side that finds such an error sends this.
+            if case .goAway = unwrapInboundIn(data).payload { context.close(promise: nil) }
+        }
+    }
+}

@@ -1,0 +1,67 @@
+package import ControlAPI
+
+/// Learns of an array's ended chunks, each once, over broken connections and restarts of the node.
+package struct ChunkFeed {
+    let connection: Connection
+    /// The array's whole ID.
+    let array: String
+    /// The chunks that were handled.
+    private var seen = RangeSet<Int>()
+
+    /// How many ranges of chunk numbers one request names, so that its URL stays short.
+    static let rangesMax = 2_000
+
+    /// Begins with no chunk handled.
+    package init(of array: String, _ connection: Connection) {
+        self.connection = connection
+        self.array = array
+    }
+
+    /// Hands over the chunks as they end; if `handle` throws, the next call has them again.
+    ///
+    /// - Returns: The array once it has ended.
+    package mutating func follow(
+        progress: (ArrayProgressView) -> Void = { _ in }, handle: ([ChunkView]) async throws -> Void
+    ) async throws -> TaskView {
+        try await NodeAbsence.outlasting(connection, task: array) { noteSign in
+            try await read(follows: true, handle) { frames in
+                noteSign()
+                if let latest = frames.compactMap(\.progress).last { progress(latest) }
+            }
+        }
+    }
+
+    /// Hands over the chunks that have ended so far.
+    package mutating func readEnded(handle: ([ChunkView]) async throws -> Void) async throws {
+        _ = try await NodeAbsence.outlasting(connection, task: array) { noteSign in
+            _ = try await read(follows: false, handle) { _ in noteSign() }
+            return true
+        }
+    }
+
+    /// The first ranges of some chunk numbers, as the API takes them.
+    static func text(of numbers: RangeSet<Int>) -> String {
+        numbers.ranges.prefix(rangesMax).map {
+            $0.count == 1 ? "\($0.lowerBound)" : "\($0.lowerBound)-\($0.upperBound - 1)"
+        }.joined(separator: ",")
+    }
+
+    private mutating func read(
+        follows: Bool, _ handle: ([ChunkView]) async throws -> Void,
+        _ observe: ([ChunkFrame]) -> Void
+    ) async throws -> TaskView? {
+        let skip = seen.isEmpty ? "" : "&skip=\(Self.text(of: seen))"
+        let path = "\(APIPaths.chunks(array))?follow=\(follows)\(skip)"
+        return try await connection.readFrames(path) { (frames: [ChunkFrame]) in
+            observe(frames)
+            let chunks = frames.compactMap(\.chunk).filter { !seen.contains($0.number) }
+            if !chunks.isEmpty { try await handle(chunks) }
+            for chunk in chunks { seen.insert(number: chunk.number) }
+            return frames.last { $0.end != nil }?.end
+        }
+    }
+}
+
+extension RangeSet<Int> {
+    mutating func insert(number: Int) { insert(contentsOf: number..<(number + 1)) }
+}

@@ -1,0 +1,63 @@
+import Console
+import ControlAPI
+package import Foundation
+
+/// The changes of all tasks and nodes, over broken connections.
+struct ClusterEvents {
+    var connection: Connection
+    /// How long the node may stay away.
+    var absenceMax = Outage.lengthMax
+    /// Tells the user of a lost connection, or of missing events.
+    var notify: (String) -> Void = { Output.notice($0) }
+
+    /// Hands over the data of each event; it ends only with an error.
+    ///
+    /// - Throws: `Unreachable` when the first connection fails, or the node stays away.
+    ///   `ClientFailure` when the only node shuts down.
+    func follow(_ take: (Data) throws -> Void) async throws {
+        var connection = connection
+        var lostAt: Duration?
+        while true {
+            do {
+                let body = try await connection.stream(APIPaths.events, accept: "text/event-stream")
+                if lostAt != nil { notifyOfReturn(isResumed: connection.lastEventID != nil) }
+                var events = EventData(body: body, node: connection.name).makeAsyncIterator()
+                do {
+                    while let event = try await events.next() { try deliver(event, to: take) }
+                    if connection.hasAlternatives { throw connection.earlyEnd }
+                    throw ClientFailure(
+                        "the node at \(connection.name) is shutting down; later events are not shown"
+                    )
+                } catch is Unreachable {
+                    connection.lastEventID = events.lastID ?? connection.lastEventID
+                }
+                lostAt = WakingClock.now
+                notify("lost the connection to \(connection.name); trying to resume")
+            } catch let error where error.isAway {
+                guard let lostAt, WakingClock.now - lostAt < absenceMax else { throw error }
+            }
+            try await Task.sleep(for: Outage.pause)
+        }
+    }
+
+    private func deliver(_ event: StreamEvent, to take: (Data) throws -> Void) throws {
+        guard event.name == EventGap.name else { return try take(event.data) }
+        notifyOfGap(try JSONDecoder().decode(EventGap.self, from: event.data).message)
+    }
+
+    private func notifyOfReturn(isResumed: Bool) {
+        notify("connected again")
+        if !isResumed { notifyOfGap("the node gave no event ID to resume after") }
+    }
+
+    private func notifyOfGap(_ cause: String) {
+        notify("events may be missing: \(cause); 'client list' shows the present state")
+    }
+}
+
+extension Connection {
+    /// Hands over the data of each event in the cluster; it ends only with an error.
+    package func followEvents(_ take: (Data) throws -> Void) async throws {
+        try await ClusterEvents(connection: self).follow(take)
+    }
+}

@@ -1,0 +1,174 @@
+import AsyncHTTPClient
+package import Console
+package import ControlAPI
+import Dispatch
+import Foundation
+import Model
+import NIOCore
+import NIOHTTP1
+import OperatingSystem
+
+/// Forwards standard input to a task or exec session, and resumes after a lost connection.
+///
+/// One chunk at a time is under way: the program's node answers when it has room for more, and says
+/// up to where it has taken what was sent, so that nothing is lost or given twice.
+package final class InputForwarder: @unchecked Sendable {
+    /// To whom input goes.
+    package enum Receiver: Sendable {
+        /// A call that is open.
+        case call(String, inputAt: UInt64)
+        /// A task; the link opens calls to its input itself.
+        case task(String)
+    }
+
+    private let connection: Connection
+    private let sendsInput: Bool
+    private let terminal: Terminal?
+    private let lock = NSLock()
+    private let source = DispatchQueue(label: "magpie.input")
+    /// The open call, and the only node that knows it.
+    private var call: (id: String, node: Connection)?
+    private var tasks: [Task<Void, Never>] = []
+    private var pending: PendingInput
+
+    /// How much is read at once, in bytes; a node takes no more.
+    private static let chunkSizeBytesMax = 64 << 10
+    private static let pause: Duration = .milliseconds(100)
+
+    /// With a terminal, its changes of size are passed on too.
+    package init(connection: Connection, sendsInput: Bool, terminal: Terminal?) {
+        self.connection = connection
+        self.sendsInput = sendsInput
+        self.terminal = terminal
+        pending = PendingInput(isTyped: terminal != nil, isSent: sendsInput)
+    }
+
+    /// Why some of the input did not arrive; `nil` when all is well.
+    package var loss: String? { lock.withLock { pending.loss } }
+
+    /// Forwards in the background, until `end`.
+    package func begin(_ receiver: Receiver) {
+        var tasks: [Task<Void, Never>] = []
+        switch receiver {
+        case .call(let id, let place): connect(to: id, on: connection, at: place)
+        case .task(let id):
+            heard()
+            tasks.append(Task { [self] in await holdCall(to: id) })
+        }
+        if sendsInput { tasks.append(Task { [self] in await sendAll() }) }
+        terminal?.onResize { [self] in Task { await self.tellSize() } }
+        lock.withLock { self.tasks = tasks }
+    }
+
+    /// The program has ended; its task tells whether its input was closed early.
+    package func end(of task: TaskView? = nil) {
+        let tasks = lock.withLock {
+            if task?.has(.inputClosed) == true { pending.lose(AttemptFact.inputClosed.rawValue) }
+            pending.taskEnded(at: .now)
+            return self.tasks
+        }
+        for task in tasks { task.cancel() }
+    }
+
+    // MARK: The call
+
+    private func connect(to id: String, on node: Connection, at place: UInt64) {
+        lock.withLock {
+            pending.connected(at: place)
+            call = (id, node)
+        }
+    }
+
+    /// Keeps a call to a task's input open until the task has ended.
+    private func holdCall(to task: String) async {
+        while !Task.isCancelled {
+            do {
+                let node = try await connection.pinned()
+                _ = try await node.readFrames("\(APIPaths.task(task))/attach", method: .POST) {
+                    (frames: [ExecSessionFrame]) -> Never? in
+                    // The last frame may say that the task's node is out of reach.
+                    if !frames.contains(where: { $0.exitCode != nil }) { heard() }
+                    for frame in frames {
+                        guard let id = frame.call else { continue }
+                        terminal?.passInterrupt()
+                        connect(to: id, on: node, at: frame.inputAt ?? 0)
+                        await tellSize()
+                    }
+                    return nil
+                }
+            } catch let error as ServerError where error.code == .conflict {
+                // Queued, or ended, or its node has lost the input; the task's state tells.
+                if await isOver(task, error) { return }
+            } catch {
+                // The node is away; whoever reads the task's output tells of it.
+                if !(error is ServerError) { lock.withLock { pending.missedNode() } }
+            }
+            lock.withLock { call = nil }
+            try? await Task.sleep(for: InputForwarder.pause)
+        }
+    }
+
+    private func isOver(_ task: String, _ error: ServerError) async -> Bool {
+        let view = try? await connection.task(task)
+        guard let view else { return false }
+        if view.isTerminal {
+            lock.withLock { pending.taskEnded(at: .now) }
+            return true
+        }
+        guard view.state == .running else {
+            heard()
+            return false
+        }
+        guard error.isNoInput else { return false }
+        lock.withLock { pending.lose(error.message) }
+        Output.notice(error.message)
+        return true
+    }
+
+    private func heard() { lock.withLock { pending.heard(at: .now) } }
+
+    private func tellSize() async {
+        guard terminal != nil, let size = Terminal.sizeHere, let call = lock.withLock({ call })
+        else { return }
+        _ = try? await call.node.ask(.POST, APIPaths.call(call.id) + "/resize", size)
+    }
+
+    // MARK: Input
+
+    private func sendAll() async {
+        while !Task.isCancelled {
+            if lock.withLock({ pending.bytes.isEmpty && !pending.isAtEnd }) { await read() }
+            guard await sendOnce() else {
+                try? await Task.sleep(for: InputForwarder.pause)
+                continue
+            }
+            if lock.withLock({ pending.isWhole }) { return }
+        }
+    }
+
+    /// Sends what is pending; whether the node has said something about it.
+    private func sendOnce() async -> Bool {
+        let (known, input) = lock.withLock { (self.call, pending) }
+        guard let call = known else { return false }
+        let end = input.isAtEnd ? "&end=true" : ""
+        let path = "\(APIPaths.call(call.id))/input?at=\(input.place)\(end)"
+        let answer = try? await call.node.upload(
+            .POST, path, .bytes(ByteBuffer(bytes: input.bytes)))
+        guard let view: InputView = try? answer?.decoded() else { return false }
+        lock.withLock { pending.confirm(upTo: view.taken) }
+        return true
+    }
+
+    /// Waits for input; on a thread that may block.
+    private func read() async {
+        let bytes = await withCheckedContinuation { continuation in
+            source.async { continuation.resume(returning: InputForwarder.chunk(of: 0)) }
+        }
+        lock.withLock { pending.read(bytes) }
+    }
+
+    /// What comes next; nothing at the end.
+    static func chunk(of descriptor: Int32) -> [UInt8] {
+        Descriptor(borrowing: descriptor).read(atMost: chunkSizeBytesMax) ?? []
+    }
+}

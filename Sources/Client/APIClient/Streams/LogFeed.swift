@@ -1,0 +1,141 @@
+import Console
+package import ControlAPI
+package import Model
+
+/// Which part of a task's output is asked for.
+package struct LogSelection {
+    /// How many of the last lines, and of which attempt.
+    package var tail, attempt: UInt32?
+    /// Of which rank.
+    package var rank: Int?
+    /// Whether only standard error, or only standard output; `nil` for both.
+    package var isError: Bool?
+    /// Whether each line comes with its time.
+    package var hasTimes = false
+    /// Of which period.
+    package var since, until: WallTime?
+
+    /// Selects everything.
+    package init() {}
+
+    func path(of task: String, follows: Bool, from cursor: String?) -> String {
+        let parameters = [
+            ("follow", "\(follows)"), ("tail", tail?.description),
+            ("attempt", attempt?.description),
+            ("rank", rank?.description), ("stream", isError.map { $0 ? "stderr" : "stdout" }),
+            ("timestamps", hasTimes ? "true" : nil), ("since", since.map(Quantities.text)),
+            ("until", until.map(Quantities.text)), ("from", cursor),
+        ]
+        let query = parameters.compactMap { name, value in value.map { "\(name)=\($0)" } }
+        return "\(APIPaths.task(task))/logs?\(query.joined(separator: "&"))"
+    }
+}
+
+/// Reads a task's output, each frame once, over broken connections and restarts of the node.
+package struct LogFeed {
+    /// How reading came to its end.
+    package struct Ending {
+        /// The task, if it has ended.
+        package var task: TaskView?
+        /// Why the rest of the output is missing.
+        package var gap: String?
+        /// Whether output was gone before it was read.
+        package var hasGap = false
+        /// Whether either holds.
+        package var lacksOutput: Bool { hasGap || gap != nil }
+    }
+
+    private let connection: Connection
+    private let task: String
+    private let selection: LogSelection
+    private(set) var cursor: String?
+    private var absence = NodeAbsence()
+    /// When there was output, or could have been.
+    private var lastOutput = WakingClock.now
+    private var isGapTold = false
+    private(set) var hasGap = false
+
+    /// How long the output of a task that has ended may stay away: until a lost node is known as such.
+    private static let outputAbsenceMax: Duration = .seconds(20)
+
+    /// Prepares to read from the task with this whole ID.
+    package init(of task: String, _ selection: LogSelection, _ connection: Connection) {
+        (self.task, self.selection, self.connection) = (task, selection, connection)
+    }
+
+    /// Hands over the frames that there are, or with `follows` all up to the task's end.
+    package mutating func read(follows: Bool, _ take: (LogFrame) throws -> Void) async throws
+        -> Ending
+    {
+        while follows {
+            do {
+                if let ending = try await request(follows: true, take) { return ending }
+            } catch let error as ServerError {
+                if let ending = try await ending(without: error) { return ending }
+            } catch let error where !(error is ClientFailure) {
+                // The next node gets its full time to find the output.
+                lastOutput = WakingClock.now
+                try absence.check(connection, task: task, after: error)
+            }
+            try await Task.sleep(for: Outage.pause)
+        }
+        return try await request(follows: false, take) ?? Ending(hasGap: hasGap)
+    }
+
+    /// Notes what a frame says of the output; what a lost attempt lacks is no loss to a later one.
+    mutating func heed(_ frame: LogFrame) {
+        if frame.hasGap == true { hasGap = true }
+        if frame.isNewAttempt == true { hasGap = false }
+        if let next = frame.cursor { cursor = next }
+    }
+
+    /// Returns `nil` if the answer ends before the output does.
+    private mutating func request(follows: Bool, _ take: (LogFrame) throws -> Void) async throws
+        -> Ending?
+    {
+        let path = selection.path(of: task, follows: follows, from: cursor)
+        let body = try await connection.stream(path, accept: APIPaths.frames)
+        // The node was there until the connection broke.
+        defer { absence.noteSign() }
+        // Output is shown once its cursor is known: after a break it is not shown twice.
+        var held: [LogFrame] = []
+        return try await connection.readFrames(in: body) { (frames: [LogFrame]) in
+            lastOutput = WakingClock.now
+            absence.noteReturn()
+            for frame in frames {
+                held.append(frame)
+                let isLast = follows && (frame.end != nil || frame.isPast == true)
+                guard frame.cursor != nil || isLast || !follows else { continue }
+                for frame in exchange(&held, with: []) {
+                    try take(frame)
+                    heed(frame)
+                }
+                if isLast { return Ending(task: frame.end, hasGap: hasGap) }
+            }
+            return nil
+        }
+    }
+
+    /// The output can't be had now: the task's end is still to be learned.
+    private mutating func ending(without error: ServerError) async throws -> Ending? {
+        guard selection.attempt == nil, error.isPassing || error.code == .notFound else {
+            throw error
+        }
+        let view: TaskView
+        do {
+            view = try await connection.task(task)
+        } catch let second where second.isAway {
+            try absence.check(connection, task: task)
+            return nil
+        }
+        absence.noteSign()
+        // A node that is only slow, or asked too much, will give the output later.
+        let isWorthWaiting =
+            error.code == .overloaded
+            || error.code == .unavailable && WakingClock.now - lastOutput < Self.outputAbsenceMax
+        if view.isTerminal, !isWorthWaiting { return Ending(task: view, gap: error.message) }
+        if !isGapTold { Output.notice(error.message) }
+        isGapTold = true
+        return nil
+    }
+}

@@ -1,0 +1,47 @@
+import Console
+
+/// Decides for how long a command that follows a task goes on asking a node that is away.
+struct NodeAbsence {
+    private var outage = Outage()
+    private var isTold = false
+
+    /// Notes that the node was there until this moment.
+    mutating func noteSign() { outage.end() }
+
+    /// Notes that the node has sent something, so that its next absence is reported again.
+    mutating func noteReturn() { self = NodeAbsence() }
+
+    /// Reports an absence that is longer than a restart, and throws when it is too long.
+    mutating func check(_ connection: Connection, task: String, after error: (any Error)? = nil)
+        throws(ClientFailure)
+    {
+        let absence = outage.noteFailure()
+        let loss = "lost the connection to the node at \(connection.name); the task continues"
+        guard absence < connection.patience else {
+            if let failure = error as? Unreachable { Output.notice(failure.message) }
+            throw ClientFailure("\(loss); see: client wait \(task)", code: 125)
+        }
+        guard absence > Outage.silentMax, !isTold else { return }
+        isTold = true
+        Output.notice("\(loss); reconnecting")
+    }
+
+    /// Repeats a request until it returns a value, over broken connections and restarts of the node.
+    ///
+    /// `request` calls its argument whenever the node has sent something.
+    static func outlasting<Value>(
+        _ connection: Connection, task: String, _ request: (() -> Void) async throws -> Value?
+    ) async throws -> Value {
+        var absence = NodeAbsence()
+        while true {
+            var hasAnswered = false
+            var failure: (any Error)?
+            do {
+                if let value = try await request({ hasAnswered = true }) { return value }
+            } catch let error where error.isPassing { failure = error }
+            if hasAnswered { absence.noteReturn() }
+            try absence.check(connection, task: task, after: failure)
+            try await Task.sleep(for: .milliseconds(200))
+        }
+    }
+}

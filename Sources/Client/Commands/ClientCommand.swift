@@ -1,0 +1,124 @@
+import APIClient
+import ArgumentParser
+import Console
+import ControlAPI
+import Glibc
+import JobRuntime
+import Model
+import Setup
+import Slurm
+
+/// Runs the program `client` with this process's arguments; returns when it has done what they ask for.
+package func runClient() async { await ClientCommand.main() }
+
+/// The client's command line.
+struct ClientCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "client",
+        abstract: "Run and manage tasks on a Magpie cluster.",
+        discussion: """
+            The client can talk to any node of the cluster. It uses --node, then the MAGPIE_NODE \
+            environment variable, then the socket of the daemon on this machine, then the cluster \
+            that 'client cluster up' made. You can shorten \
+            a task ID to a unique prefix or suffix. ID_17 names member 17 of an array.
+
+            'run', 'wait' and 'exec' exit with the program's exit code, or with:
+              124    the task timed out, and its program exited with 0
+              125    Magpie reported an error
+              126    the program is not executable
+              127    the program was not found
+              128+N  signal N ended the program (137 also means out of memory)
+
+            Other commands exit with 0 on success, 1 on error and 64 on invalid usage.
+            """,
+        version: SoftwareVersion.text,
+        subcommands: [
+            RunCommand.self, NodesCommand.self, ListCommand.self, StatusCommand.self,
+            LogsCommand.self, CopyCommand.self, DiscardCommand.self, EventsCommand.self,
+            CancelCommand.self,
+            WaitCommand.self, RetryCommand.self,
+            WhyCommand.self, KillCommand.self, StatsCommand.self, UsageCommand.self,
+            DashboardCommand.self, TopCommand.self,
+            ExecCommand.self, ForwardCommand.self, ScheduleCommand.self,
+            HealthCommand.self, SlurmCommand.self, LimitsCommand.self, ClusterCommand.self,
+            ImageCommand.self, LoginCommand.self, LogoutCommand.self,
+        ])
+
+    static func main() async {
+        // A reader that went away (`client list | head`) is no reason to die by a signal.
+        signal(SIGPIPE, SIG_IGN)
+        if let code = JobProgram.run(CommandLine.arguments) { Glibc.exit(code) }
+        if CommandLine.arguments.dropFirst() == [SSHBridge.argument] {
+            Glibc.exit((try? await SSHBridge.run()) == nil ? 1 : 0)
+        }
+        if let (tool, words) = SlurmTool.called(by: CommandLine.arguments) {
+            Glibc.exit(await tool.run(words, check: checkArguments))
+        }
+        let words = withNodeBehindCommand(Array(CommandLine.arguments.dropFirst()))
+        // Commands that exit with a program's code have one of their own for errors, as with docker.
+        let ownErrorCode: Int32? = ["run", "wait", "exec"].contains(words.first) ? 125 : nil
+        var code: Int32 = 0
+        var advice = ""
+        do {
+            try checkArguments()
+            try SlurmCommand.restartIfNodeIsGiven(Array(CommandLine.arguments.dropFirst()))
+            var command = try parseAsRoot(words)
+            if let add = command as? ScheduleAddCommand {
+                command = try add.takingName(from: words)
+            }
+            if var asynchronous = command as? any AsyncParsableCommand {
+                try await reporting(code: ownErrorCode ?? 1) { try await asynchronous.run() }
+            } else {
+                try command.run()
+            }
+            if command is RunCommand { advice = "; the task was submitted; see: client list" }
+        } catch let failure as ClientFailure {
+            Output.notice(failure.message)
+            Glibc.exit(failure.code)
+        } catch let ending as ClientExit { code = ending.code } catch {
+            code = exitCode(for: error).rawValue
+            if code != 0, let meant = UnknownCommand.advice(for: words, of: Self.self) {
+                Output.notice(meant)
+                Glibc.exit(code)
+            }
+            let text = TerminalText.escapedLines(fullMessage(for: error)) + "\n"
+            try? Output.deliver(text.utf8, to: code == 0 ? 1 : 2)
+            if code != 0 { Glibc.exit(ownErrorCode ?? code) }
+        }
+        if let failure = Output.failure, !failure.isClosedPipe {
+            Output.notice("\(failure.message)\(advice)")
+            code = ownErrorCode ?? 1
+        }
+        Glibc.exit(code)
+    }
+
+    /// Looks at the command line as it was given: Swift has put other characters in the place of
+    /// what is not UTF-8.
+    private static func checkArguments() throws {
+        let arguments = UnsafeBufferPointer(
+            start: CommandLine.unsafeArgv, count: Int(CommandLine.argc))
+        do {
+            try UTF8Input.check(arguments.compactMap { $0.map { UTF8Input.bytes(of: $0) } })
+        } catch {
+            throw ValidationError(error.description)
+        }
+    }
+}
+
+extension ClientCommand {
+    /// Lets `client -N NODE run …` mean `client run -N NODE …`.
+    static func withNodeBehindCommand(_ words: [String]) -> [String] {
+        guard let first = words.first else { return words }
+        let count = first.hasPrefix("--node=") ? 1 : ["-N", "--node"].contains(first) ? 2 : 0
+        guard count > 0, words.count > count else { return words }
+        let rest = words.dropFirst(count)
+        // Some have commands of their own, which the option must follow too.
+        let isNested =
+            rest.first == "nodes"
+            && ["list", "drain", "resume", "forget", "evict"].contains(rest.dropFirst().first)
+            || ["image", "limits", "schedule", "slurm"].contains(rest.first)
+                && rest.dropFirst().first?.hasPrefix("-") == false
+        let names = isNested ? 2 : 1
+        return Array(rest.prefix(names)) + words.prefix(count) + rest.dropFirst(names)
+    }
+}

@@ -1,0 +1,177 @@
+import APIClient
+import ArgumentParser
+import Console
+import ControlAPI
+import Model
+
+/// `client limits`: how much of the cluster each submitter may have.
+struct LimitsCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "limits", abstract: "Show and set the limits of submitters.",
+        discussion: """
+            A task stays queued while it would put its submitter over a limit of GPUs, cores or \
+            memory. A submission is refused if it would exceed the limit of unfinished tasks. \
+            Preemptible tasks are not counted, and no running task is stopped.
+
+            Examples:
+              client limits set alice --gpus 2 --cpus 32 --memory 128G --tasks 10000
+              client limits set --default --gpus 1
+              client limits set ci --gpus unlimited
+              client limits unset alice --gpus
+            """,
+        subcommands: [LimitsListCommand.self, LimitsSetCommand.self, LimitsUnsetCommand.self],
+        defaultSubcommand: LimitsListCommand.self)
+}
+
+/// `client limits list`: the limits, with what counts against them.
+struct LimitsListCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "list", abstract: "Show each submitter's use and limits.", aliases: ["ls"])
+
+    /// How the limits are shown.
+    enum Format: String, ExpressibleByArgument, CaseIterable {
+        case table, json
+    }
+
+    @OptionGroup var common: CommonOptions
+    @Option(name: .shortAndLong, help: .format) var output: Format = .table
+    @Flag(name: .customLong("json"), help: "Same as '-o json'.") var isJSON = false
+
+    func run() async throws {
+        let view = try await common.connection.limits()
+        guard !isJSON, output == .table else { return try Output.json(view) }
+        Output.lines(view.lines)
+    }
+}
+
+/// Whose limits a command changes.
+struct LimitOwner: ParsableArguments {
+    @Argument(help: "Unix user or API token name, as 'client list -o wide' shows it.")
+    var submitter: String?
+    @Flag(
+        name: .customLong("default"), help: "Change the limits of those who have none of their own."
+    )
+    var isDefault = false
+
+    func validate() throws {
+        guard (submitter == nil) == isDefault else {
+            throw ValidationError("give either a submitter's name or --default")
+        }
+    }
+
+    /// Sends a change, and shows the limits that it has led to.
+    func send(to node: String?, _ fill: (inout LimitRequest) throws -> Void) async throws {
+        var request = LimitRequest(submitter: submitter)
+        try fill(&request)
+        var view = try await Connection(node).change(request)
+        view.submitters.removeAll { submitter == nil || $0.submitter != submitter }
+        Output.lines(view.lines)
+        for warning in view.warnings ?? [] { Output.notice("warning: \(warning)") }
+    }
+}
+
+/// `client limits set`: changes the named limits, and keeps the others.
+struct LimitsSetCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "set", abstract: "Set limits of a submitter, or the default (admin only).",
+        discussion: """
+            Limits that are not named stay as they are. The value 'unlimited' exempts a submitter \
+            from the default, and 0 allows nothing.
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @OptionGroup var owner: LimitOwner
+    @Option(help: ArgumentHelp("GPUs that running tasks may reserve.", valueName: "count"))
+    var gpus: String?
+    @Option(help: ArgumentHelp("CPU cores that running tasks may reserve.", valueName: "cores"))
+    var cpus: String?
+    @Option(help: ArgumentHelp("Memory that running tasks may reserve.", valueName: "size"))
+    var memory: String?
+    @Option(
+        help: ArgumentHelp(
+            "Queued and running tasks; an array counts as its members.", valueName: "count"))
+    var tasks: String?
+
+    func validate() throws {
+        guard gpus != nil || cpus != nil || memory != nil || tasks != nil else {
+            throw ValidationError("name a limit: --gpus, --cpus, --memory or --tasks")
+        }
+    }
+
+    func run() async throws {
+        try await owner.send(to: common.node) { request in
+            func read<Value>(_ kind: LimitKind, _ text: String?, _ parse: (String) throws -> Value)
+                throws -> Value?
+            {
+                guard text != "unlimited" else {
+                    request.unlimited = (request.unlimited ?? []) + [kind.name]
+                    return nil
+                }
+                do {
+                    return try text.map(parse)
+                } catch {
+                    throw InvalidInput("--\(kind.name): \(error), or 'unlimited'")
+                }
+            }
+            var limits = LimitAmounts()
+            limits.gpus = try read(.gpus, gpus, Self.count)
+            limits.cpus = try read(.cpus, cpus, Quantities.cpus)
+            limits.memory = try read(.memory, memory, Quantities.bytes)
+            limits.tasks = try read(.tasks, tasks, Self.count)
+            request.limits = limits
+        }
+    }
+
+    private static func count(_ text: String) throws -> UInt64 {
+        guard let count = UInt64(text) else {
+            throw InvalidInput("\(text) is not a count; use a whole number")
+        }
+        return count
+    }
+}
+
+/// `client limits unset`: removes limits.
+struct LimitsUnsetCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "unset",
+        abstract: "Remove limits of a submitter, or the default (admin only).",
+        discussion: """
+            Removes the named limits, or all four if none is named. The submitter then has the \
+            default limits, if there are any.
+            """, aliases: ["rm"])
+
+    @OptionGroup var common: CommonOptions
+    @OptionGroup var owner: LimitOwner
+    @Flag(help: "Remove the limit of GPUs.") var gpus = false
+    @Flag(help: "Remove the limit of CPU cores.") var cpus = false
+    @Flag(help: "Remove the limit of memory.") var memory = false
+    @Flag(help: "Remove the limit of unfinished tasks.") var tasks = false
+
+    func run() async throws {
+        let flags = [(LimitKind.gpus, gpus), (.cpus, cpus), (.memory, memory), (.tasks, tasks)]
+        let named = flags.filter(\.1).map(\.0)
+        try await owner.send(to: common.node) {
+            $0.unset = (named.isEmpty ? LimitKind.allCases : named).map(\.name)
+        }
+    }
+}
+
+extension LimitsView {
+    /// A table with `USED/LIMIT` in each cell.
+    fileprivate var lines: [String] {
+        var table = Table(header: ["SUBMITTER"] + LimitKind.allCases.map { $0.name.uppercased() })
+        func limit(_ kind: LimitKind, _ limits: LimitAmounts) -> String {
+            limits[kind].map(kind.number) ?? "-"
+        }
+        table.rows.append(["(default)"] + LimitKind.allCases.map { limit($0, defaults) })
+        for view in submitters {
+            let cells = LimitKind.allCases.map { kind in
+                let isInherited = view.limits[kind] != nil && !view.own.contains(kind.name)
+                return "\(kind.number(view.used[kind] ?? 0))/\(limit(kind, view.limits))"
+                    + (isInherited ? " (default)" : "")
+            }
+            table.rows.append([view.submitter ?? "-"] + cells)
+        }
+        return table.lines
+    }
+}

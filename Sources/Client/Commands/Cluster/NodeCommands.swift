@@ -1,0 +1,150 @@
+import APIClient
+import ArgumentParser
+import Console
+import ControlAPI
+import Foundation
+
+/// `client nodes`: the membership view, and what a person can say about a member.
+struct NodesCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "nodes", abstract: "List, drain, resume, forget or evict nodes.",
+        subcommands: [
+            NodesListCommand.self, NodesDrainCommand.self, NodesResumeCommand.self,
+            ForgetCommand.self, EvictCommand.self,
+        ],
+        defaultSubcommand: NodesListCommand.self)
+}
+
+/// `client nodes list`, or `client nodes` for short.
+struct NodesListCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "list", abstract: "List the cluster's nodes.",
+        discussion: """
+            Shows the membership as the connected node sees it. LOCK is the node's role in the \
+            cluster lock (leader or voter). LOAD is the largest reserved share of its CPU, memory \
+            or a countable resource. If any node has GPUs or other countable resources, RESOURCES \
+            shows them as NAME=USED/TOTAL.
+
+            STATE is 'draining' or 'drained' for a live node that is out of service, and for \
+            example 'dead,drained' while it is down. REASON is the note given to 'client nodes drain'.
+
+            VERSION appears when the nodes run different releases, and PROBLEMS when a node reports \
+            one, such as a full disk; 'client health' gives the remedy.
+
+            With -o wide, STORE is the disk space of a node's task files, UNFETCHED how much of \
+            that nobody has fetched, and FREE what is left on its disk.
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @OptionGroup var list: ListOptions
+
+    func run() async throws {
+        let nodes = try await common.connection.nodes(
+            withStores: list.isWide || list.output == .json
+        ).sorted { ($0.name, $0.id) < ($1.name, $1.id) }
+        try list.show(nodes, name: \.name) { Self.table($0, isWide: list.isWide).lines }
+    }
+
+    static func table(_ nodes: [NodeView], isWide: Bool) -> Table {
+        let hasResources = nodes.contains { $0.resources?.isEmpty == false }
+        let hasReasons = nodes.contains { $0.drain?.reason != nil }
+        let hasProblems = nodes.contains { $0.problems?.isEmpty == false }
+        // A daemon that reports no node's problems also takes release 0.2.0 for 0.1.0.
+        let isDaemonOlder = nodes.allSatisfy { $0.problems == nil }
+        let current = nodes.filter(\.state.isMember)
+        let hasVersions = !isWide && Set(current.map(\.version)).count > 1
+        let hasStores = isWide && nodes.contains { $0.store != nil }
+        var table = Table(
+            header: ["NAME", "STATE", "ADDRESS", "LOCK", "TASKS", "LOAD", "CPUS", "MEMORY"]
+                + (isWide ? ["ELIGIBLE", "INCARNATION", "VERSION", "LABELS", "ID", "EVICTED"] : [])
+                + (hasResources ? ["RESOURCES"] : []) + (hasReasons ? ["REASON"] : [])
+                + (hasVersions ? ["VERSION"] : []) + (hasProblems ? ["PROBLEMS"] : [])
+                + (hasStores ? ["STORE", "UNFETCHED", "FREE"] : []))
+        for node in nodes {
+            let version = isDaemonOlder && node.version == "0.1.0" ? "0.1.0/0.2.0" : node.version
+            var row = [
+                node.name, state(of: node), node.address,
+                node.leader ? "leader" : node.voter ? "voter" : "-", "\(node.running)",
+                String(format: "%.0f %%", node.load * 100), Quantities.text(number: node.cpus),
+                UsageText.short(node.memory),
+            ]
+            if isWide {
+                row += [
+                    node.eligible ? "yes" : "no", "\(node.incarnation)", version,
+                    node.labels.isEmpty ? "-" : node.labels.joined(separator: ","), node.id,
+                    node.evicted.map {
+                        "\(ClockZone.local.text($0, showsMilliseconds: true)) at \(node.evictedBy ?? "?")"
+                    } ?? "-",
+                ]
+            }
+            if hasResources { row.append(text(node.resources ?? [:])) }
+            if hasReasons { row.append(node.drain?.reason ?? "-") }
+            if hasVersions { row.append(version) }
+            if hasProblems { row.append(problems(of: node)) }
+            if hasStores {
+                let sizes = node.store.map { [$0.usedBytes, $0.unfetchedBytes, $0.freeBytes] }
+                row += sizes?.map(UsageText.bytes) ?? ["-", "-", "-"]
+            }
+            table.rows.append(row)
+        }
+        return table
+    }
+
+    static func state(of node: NodeView) -> String {
+        guard let drain = node.drain else { return node.state.name }
+        return node.state == .alive ? drain.state.name : "\(node.state),\(drain.state)"
+    }
+
+    private static func problems(of node: NodeView) -> String {
+        guard let problems = node.problems else { return node.state == .alive ? "unknown" : "-" }
+        return problems.isEmpty ? "-" : problems.joined(separator: ",")
+    }
+
+    static func text(_ resources: [String: ResourceView]) -> String {
+        guard !resources.isEmpty else { return "-" }
+        return resources.sorted { $0.key < $1.key }
+            .map { "\($0.key)=\($0.value.used)/\($0.value.total)" }.joined(separator: ",")
+    }
+}
+
+/// `client nodes forget`: declares a node gone for good.
+struct ForgetCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "forget", abstract: "Declare a dead node permanently lost.",
+        discussion: """
+            Tasks that are paused on the node or wait for it can then run elsewhere at \
+            once. Fails while the node is alive or its lease has not expired. If the node \
+            returns, it stops its containers before it accepts new tasks.
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @Argument(help: .node) var node: String
+
+    func run() async throws { try await common.connection.forget(node: node) }
+}
+
+/// `client nodes evict`: shuts a node's key out for good.
+struct EvictCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "evict", abstract: "Permanently ban a node from the cluster.",
+        discussion: """
+            The cluster rejects all messages from the node's key, and its join tokens become \
+            invalid. The node cannot rejoin with that key.
+
+            Its tasks run elsewhere once its lease expires, including tasks with '--on-partition \
+            wait'. Turn the machine off first, or such a task may run twice until the node learns \
+            of its eviction.
+
+            Eviction needs a quorum of the lock's voters; the command waits until there is one. \
+            Prints the names of the evicted nodes.
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @Flag(help: "Also evict every node that this node admitted, directly or indirectly.")
+    var cascade = false
+    @Argument(help: .node) var node: String
+
+    func run() async throws {
+        Output.lines(try await common.connection.evict(node: node, cascade: cascade).evicted)
+    }
+}

@@ -1,0 +1,91 @@
+import APIClient
+package import ArgumentParser
+import Console
+package import ControlAPI
+
+/// Options that every command takes.
+struct CommonOptions: ParsableArguments {
+    @Option(
+        name: [.customShort("N"), .long],
+        help: ArgumentHelp(
+            "Node to connect to: ssh://HOST, HOST:PORT or unix:PATH, or several with commas "
+                + "(default: $MAGPIE_NODE, the local daemon, or the saved cluster).",
+            valueName: "address")
+    )
+    var node: String?
+
+    var connection: Connection { get throws { try Connection(node) } }
+}
+
+/// How lists are shown.
+enum Format: String, ExpressibleByArgument, CaseIterable { case table, wide, json, name }
+
+/// Options of commands that list.
+struct ListOptions: ParsableArguments {
+    @Option(name: .shortAndLong, help: .format) var output: Format = .table
+
+    var isWide: Bool { output == .wide }
+
+    /// Prints the items in the chosen format.
+    func show<Item: Encodable>(
+        _ items: [Item], name: (Item) -> String?, table: ([Item]) -> [String]
+    ) throws {
+        guard output != .json else { return try Output.json(items) }
+        Output.lines(output == .name ? items.compactMap(name) : table(items))
+    }
+}
+
+/// The option with which a command picks one rank of a task.
+struct RankOption: ParsableArguments {
+    @Option(
+        name: .customLong("rank"),
+        help: ArgumentHelp("Use this rank of a task that has --nodes, from 0.", valueName: "rank"))
+    var number: Int?
+}
+
+extension ArgumentHelp {
+    /// The help of an argument that `Connection.findTask` resolves.
+    static var taskIDOrName: ArgumentHelp {
+        "Task ID, a unique prefix or suffix, or a name (its newest task)."
+    }
+
+    /// The same for a command that also works on one member of an array.
+    static var taskOrMember: ArgumentHelp {
+        "Task ID, a unique prefix or suffix, or a name (its newest task). ID_17 is member 17 of an array."
+    }
+
+    /// The same for any number of tasks.
+    static var tasks: ArgumentHelp {
+        ArgumentHelp("Task IDs, unique prefixes or suffixes, or names.", valueName: "id")
+    }
+
+    static var format: ArgumentHelp { ArgumentHelp("Output format.", valueName: "format") }
+    static var node: ArgumentHelp { "Node name, ID or ID prefix." }
+
+    static var pull: ArgumentHelp {
+        ArgumentHelp(
+            "When to pull --image from its registry (default: missing).", valueName: "policy")
+    }
+
+    /// The help of `--ack`.
+    static var ack: ArgumentHelp {
+        ArgumentHelp(
+            "Number of nodes that must store the task on disk before the submission succeeds: "
+                + "1 or more, or majority (default: 2).", valueName: "count")
+    }
+}
+
+extension RunState: ExpressibleByArgument {
+    /// The states that a task can have.
+    package static var allValueStrings: [String] { (open + finished).map(\.name) }
+    /// Completes them.
+    package static var defaultCompletionKind: CompletionKind { .list(allValueStrings) }
+
+    /// Refuses any other word.
+    package init?(argument: String) {
+        guard Self.allValueStrings.contains(argument) else { return nil }
+        self.init(argument)
+    }
+}
+
+extension PullPolicy: ExpressibleByArgument {}

@@ -1,0 +1,68 @@
+import APIClient
+import Console
+import ControlAPI
+import Model
+import Submission
+
+/// The table of `client list` on a terminal: short IDs, ages and run times within its width.
+enum CompactTaskTable {
+    private static let header = [
+        "ID", "STATE", "AGE", "TIME", "SUBMITTER", "NODE", "NAME", "COMMAND",
+    ]
+    private static let (nameColumns, commandColumn) = (4...6, 7)
+    /// Names of submitters, nodes and tasks are cut, down to `nameWidthMin`, to leave this much for commands.
+    private static let commandWidthWanted = 16
+    private static let nameWidthMin = 9
+    /// No terminal shows more of a command than this.
+    private static let commandLengthMax = 512
+
+    /// The last group of an ID: 48 random bits, whereas its beginning is the time of submission.
+    ///
+    /// Twelve digits without a hyphen are never the prefix of an ID either.
+    static func shortID(_ id: String) -> String {
+        guard let member = MemberID(id) else { return String(id.suffix(12)) }
+        return MemberID(array: shortID(member.array), index: member.index).description
+    }
+
+    /// A task's cells, still with its full ID.
+    static func row(of task: TaskView, now: WallTime) -> [String] {
+        var state = ListCommand.shownState(of: task)
+        if state == RunState.failed.name, let code = task.exitCode { state += " (\(code))" }
+        let command = task.command.joined(separator: " ").replacing("\n", with: " ")
+        return [
+            task.id, state,
+            WallTime(api: task.submitted).map { DurationText.rough(now - $0) } ?? "-",
+            task.runTime(at: now).map(DurationText.precise) ?? "-",
+            task.submitter ?? "-", task.node ?? "-", task.name ?? "-",
+            ArrayText.prefix(of: task) + RankText.prefix(of: task)
+                + command.prefix(commandLengthMax),
+        ]
+    }
+
+    static func lines(of rows: [[String]], width: Int) -> [String] {
+        // A client may choose its IDs, and those need not be random.
+        let uses = Dictionary(rows.map { (shortID($0[0]), 1) }, uniquingKeysWith: +)
+        var table = Table(header: header)
+        table.rows += rows.map { row in
+            let id = uses[shortID(row[0])] == 1 ? shortID(row[0]) : row[0]
+            return [id] + row.dropFirst().map(TerminalText.escaped)
+        }
+        var widths = header.indices.map { column in
+            table.rows.lazy.map { Screen.width(of: $0[column]) }.max() ?? 0
+        }
+        widths[commandColumn] = min(widths[commandColumn], commandWidthWanted)
+        while widths.reduce(0, +) + 2 * commandColumn > width {
+            guard let widest = nameColumns.max(by: { widths[$0] < widths[$1] }),
+                widths[widest] > nameWidthMin
+            else { break }
+            widths[widest] -= 1
+        }
+        for index in table.rows.indices {
+            for column in nameColumns {
+                table.rows[index][column] = Screen.cut(
+                    table.rows[index][column], to: widths[column])
+            }
+        }
+        return table.lines.map { Screen.cut($0, to: width) }
+    }
+}

@@ -1,0 +1,41 @@
+import Console
+import ControlAPI
+
+/// Writes a long list to standard output as it is made, in blocks.
+///
+/// Its methods throw `ClientExit` once nothing can be written; the cause is reported at the exit.
+struct ListWriter {
+    private let write: ([UInt8]) throws -> Void
+    private var block: [UInt8] = []
+    private var elementCount = 0
+
+    private static let blockSizeBytes = 32 << 10
+
+    init(write: @escaping ([UInt8]) throws -> Void = { try Output.deliver($0, to: 1) }) {
+        self.write = write
+    }
+
+    /// Adds a line, with its control characters escaped.
+    mutating func line(_ text: String) throws { try add((TerminalText.escaped(text) + "\n").utf8) }
+
+    /// Adds an element to a JSON array, laid out as `json` would lay out the whole array.
+    mutating func element(_ value: some Encodable) throws {
+        let alone = Array(try JSONText(of: [value]).text.utf8)
+        block += (elementCount == 0 ? "[\n" : ",\n").utf8
+        elementCount += 1
+        try add(alone.dropFirst("[\n".utf8.count).dropLast("\n]".utf8.count))
+    }
+
+    /// Ends the JSON array; a list that broke off is left open, so that no parser accepts it.
+    mutating func closeArray() throws { try add((elementCount == 0 ? "[\n\n]\n" : "\n]\n").utf8) }
+
+    mutating func flush() throws {
+        defer { block.removeAll(keepingCapacity: true) }
+        do { try write(block) } catch { throw ClientExit(0) }
+    }
+
+    private mutating func add(_ bytes: some Sequence<UInt8>) throws {
+        block += bytes
+        if block.count >= Self.blockSizeBytes { try flush() }
+    }
+}

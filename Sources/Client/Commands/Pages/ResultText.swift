@@ -1,0 +1,73 @@
+import Console
+import ControlAPI
+import Model
+
+/// The words in which the client tells what has become of results, and how long they are kept.
+enum ResultText {
+    /// What bounds the results of a schedule's runs.
+    static let scheduleBound =
+        "kept for the newest 100 runs, or fewer if they are large; get them with 'client cp'"
+
+    private static let months = [
+        "January", "February", "March", "April", "May", "June", "July", "August", "September",
+        "October", "November", "December",
+    ]
+
+    /// A local day, such as `30 March`; with the year if it is far, and the whole time if it is near.
+    static func day(_ time: WallTime, now: WallTime) -> String {
+        let text = ClockZone.local.text(time)
+        let date = text.prefix(10).split(separator: "-").compactMap { Int($0) }
+        let distance = max(time - now, now - time)
+        guard distance > .seconds(2 * 86_400), date.count == 3, (1...12).contains(date[1]) else {
+            return text
+        }
+        return "\(date[2]) \(months[date[1] - 1])"
+            + (distance > .seconds(180 * 86_400) ? " \(date[0])" : "")
+    }
+
+    /// Until when a task is kept.
+    static func keptUntil(_ task: TaskView, now: WallTime) -> String? {
+        guard let time = WallTime(api: task.keptUntil) else { return nil }
+        let text = time > now ? day(time, now: now) : "any moment now"
+        return text + (task.schedule == nil ? "" : ", unless newer runs take its place")
+    }
+
+    /// The table of `client list --unfetched`.
+    static func table(_ tasks: [TaskView], hasShortIDs: Bool, now: WallTime) -> [String] {
+        var table = Table(header: [
+            "ID", "STATE", "UNFETCHED", "KEPT UNTIL", "NAME", "SUBMITTER", "COMMAND",
+        ])
+        table.rows += tasks.map { task in
+            let size = task.results.map {
+                $0.state == .removed ? "removed" : UsageText.bytes($0.unfetched.sizeBytes)
+            }
+            let until = WallTime(api: task.keptUntil).map {
+                hasShortIDs ? day($0, now: now) : ClockZone.local.text($0)
+            }
+            let command = task.command.joined(separator: " ").replacing("\n", with: " ")
+            return [
+                hasShortIDs ? CompactTaskTable.shortID(task.id) : task.id, task.state.name,
+                size ?? "-",
+                until ?? "-", task.name ?? "-", task.submitter ?? "-", String(command.prefix(48)),
+            ]
+        }
+        return table.lines
+    }
+}
+
+extension ResultsView {
+    /// Whether they were fetched, to follow their size.
+    var text: String {
+        switch state {
+        case .unfetched where unfetched.count == total.count: "not fetched"
+        case .unfetched where unfetched.count == unfetched.checkpoints:
+            unfetched.count == 1
+                ? "fetched, except for the last checkpoint"
+                : "fetched, except for \(unfetched.count) checkpoints"
+        case .unfetched: "\(UsageText.bytes(unfetched.sizeBytes)) not fetched"
+        case .removed: "not fetched"
+        case .outdated: "not fetched, and replaced by newer runs"
+        default: state.name
+        }
+    }
+}

@@ -1,0 +1,299 @@
+import APIClient
+import Console
+import ControlAPI
+import Foundation
+import Model
+import Submission
+import Workspace
+
+/// What `client status` prints about a task.
+struct StatusPage {
+    typealias Field = Fields.Field
+
+    let task: TaskView
+    let now: WallTime
+    /// The value of `--node`, which a suggested command must repeat.
+    var nodeOption: String?
+    /// Whether attempts are shown with all their times.
+    var isWide = false
+    /// What the task uses at this moment, if it runs.
+    var stats: StatsView?
+    /// What earlier attempts wrote outside the checkpoint.
+    var missingFiles: [StoppedAttempts.Finding] = []
+    /// The checkpoint that may have made the last attempt fail.
+    var suspect: SuspectCheckpoint?
+
+    /// The page for a terminal.
+    var lines: [String] {
+        let sections = [
+            Fields.lines(of: summary + times), Fields.lines(of: arrayFields + dependencyFields),
+            RankText.table(of: task), resources, Fields.lines(of: files),
+            Fields.lines(of: checkpointFields), attempts,
+            Fields.lines(of: [("Run again", runLine)]),
+        ]
+        return Array(sections.filter { !$0.isEmpty }.joined(separator: [""]))
+    }
+
+    /// The form that scripts read; only a task with files has lines about them.
+    var linesForPipe: [String] {
+        var lines = TaskTable.lines(of: [TaskTable.row(of: task, isWide: isWide)], isWide: isWide)
+        if let runLine { lines.append(runLine) }
+        if !task.reason.isEmpty { lines.append(task.reason) }
+        if let usage = task.usage { lines.append(UsageText.line(usage)) }
+        if let wait = task.waiting?.text ?? task.waitsFor { lines.append(wait) }
+        if let pause = task.pause { lines.append("paused \(pause.text)") }
+        lines += Fields.lines(
+            of: queueFields + arrayFields + dependencyFields + files + checkpointFields)
+        if !task.attempts.isEmpty { lines += [""] + TaskTable.lines(of: task.attempts) }
+        let ranks = RankText.table(of: task)
+        return ranks.isEmpty ? lines : lines + [""] + ranks
+    }
+
+    /// Tasks from before an upgrade, and their retries, have this policy unasked.
+    private var outageText: String? {
+        guard task.state == .running, task.spec?.onPartition == "rerun" else { return nil }
+        return "kill it (--on-partition rerun)"
+    }
+
+    private var runLine: String? { task.spec.map { RunLine($0, member: task.member).text } }
+
+    // MARK: State and times
+
+    private var summary: [Field] {
+        var state = ListCommand.shownState(of: task)
+        if let code = task.exitCode { state += ", exit code \(code)" }
+        if task.outOfMemory { state += ", out of memory" }
+        return [
+            ("Task", task.id), ("Name", task.name),
+            ("Labels", task.labels?.joined(separator: ", ")), ("State", state),
+            ("Reason", task.reason), ("Paused", task.pause?.text), ("Outages", outageText),
+        ] + waitFields + [
+            ("Command", Shell.line(task.command)),
+            ("Image", task.spec?.image), ("Node", task.ranks == nil ? task.node : nil),
+            ("Nodes", task.ranks.map { "\($0.count)" }), ("Submitter", task.submitter),
+            ("Head task", task.headTask),
+        ] + queueFields
+    }
+
+    /// `client why` adds each node's reason, and the task's place in the queue.
+    private var waitFields: [Field] {
+        guard let wait = task.shownWait else { return [] }
+        let hasDetails = ["turn", "no_room", "kept_room", "no_eligible_node", "ranks"].contains(
+            wait.kind)
+        return StatusPage.fields(of: wait)
+            + [("Details", hasDetails ? command("why", shortID) : nil)]
+    }
+
+    /// A wait as `status` and `why` show it.
+    static func fields(of wait: WaitView) -> [Field] {
+        [("Waiting", wait.reason), ("Time left", wait.timeLeft), ("Remedy", wait.remedy)]
+    }
+
+    /// A priority other than the default, and the schedule that the task is a run of.
+    private var queueFields: [Field] {
+        [
+            ("Priority", task.priority.flatMap { $0 == 0 ? nil : "\($0)" }),
+            ("Schedule", task.schedule),
+        ]
+    }
+
+    private var times: [Field] {
+        let submitted = WallTime(api: task.submitted)
+        let started = task.state == .queued ? nil : WallTime(api: task.started)
+        func text(_ time: WallTime, _ remark: String) -> String {
+            "\(ClockZone.local.text(time)) (\(remark))"
+        }
+        func age(_ time: WallTime) -> String { text(time, "\(DurationText.rough(now - time)) ago") }
+        return [
+            ("Submitted", submitted.map(age)),
+            (
+                "Not before",
+                WallTime(api: task.spec?.notBefore).map {
+                    text($0, DurationText.distance(to: $0, now: now))
+                }
+            ),
+            (
+                "Started",
+                started.map {
+                    text($0, "\(DurationText.precise($0 - (submitted ?? $0))) after submission")
+                }
+            ),
+            ("Ended", task.endTime.map(age)), ("Kept until", ResultText.keptUntil(task, now: now)),
+        ]
+    }
+
+    private var attempts: [String] {
+        guard !task.attempts.isEmpty else { return [] }
+        if isWide { return TaskTable.lines(of: task.attempts) }
+        var table = Table(header: ["ATTEMPT", "STATE", "EXIT", "NODE", "TOKEN", "TIME", "REASON"])
+        for attempt in task.attempts {
+            let end = attempt.state == .running ? now : WallTime(api: attempt.ended)
+            let time = WallTime(api: attempt.started).flatMap { start in end.map { $0 - start } }
+            table.rows.append([
+                "\(attempt.attempt)", attempt.shownState, attempt.exitCode.map { "\($0)" } ?? "-",
+                attempt.node, attempt.token, time.map(DurationText.precise) ?? "-",
+                attempt.reason.isEmpty ? "-" : attempt.reason,
+            ])
+        }
+        return table.lines
+    }
+
+    // MARK: Resources
+
+    private var resources: [String] {
+        let spec = task.spec
+        let usage = stats?.usage ?? task.usage
+        let runTime = task.runTime(at: now)
+        func asked(_ key: String, _ value: String?) -> String? {
+            guard let value, spec?.unnamedLimits?.contains(key) == true else { return value }
+            // Default CPU and memory are only reservations, which the task may exceed.
+            return key == "pids" ? "\(value) (default)" : "\(value) (or more)"
+        }
+        let rows: [(name: String, asked: String?, used: String?)] = [
+            (
+                "Time",
+                spec?.timeoutSeconds.map {
+                    DurationText.precise(.seconds($0))
+                        + (task.array == nil ? "" : " for each member")
+                },
+                runTime.map(DurationText.precise)
+            ),
+            (
+                "CPU", asked("cpus", spec?.cpus.map(StatusPage.cores)),
+                usage.map { StatusPage.cpu($0, over: runTime) }
+            ),
+            ("Memory", asked("memory", spec?.memory.map(UsageText.bytes)), memory(usage)),
+            (
+                "Processes", asked("pids", spec?.pids.map { "\($0)" }),
+                stats.map { "\($0.pids) now" }
+            ),
+            (
+                "Disk", spec?.container.disk.map(UsageText.bytes),
+                usage.map {
+                    "read \(UsageText.bytes($0.read)), wrote \(UsageText.bytes($0.written))"
+                }
+            ),
+        ]
+        let columns = task.ranks == nil ? ["ASKED", "USED"] : ["ASKED PER RANK", "USED BY RANK 0"]
+        var table = Table(header: ["RESOURCE"] + columns)
+        for row in rows where row.asked != nil || row.used != nil {
+            table.rows.append([row.name, row.asked ?? "-", row.used ?? "-"])
+        }
+        return table.rows.count > 1 ? table.lines : []
+    }
+
+    private static func cores(_ count: Double) -> String {
+        String(format: "%g", count) + (count == 1 ? " core" : " cores")
+    }
+
+    private static func cpu(_ usage: UsageView, over runTime: Duration?) -> String {
+        let total = "\(UsageText.seconds(usage.cpuSeconds)) of CPU time"
+        // Over a shorter time, the container's start would distort the average.
+        guard let runTime, runTime >= .seconds(1) else { return total }
+        let average = usage.cpuSeconds / (runTime / .seconds(1))
+        return String(format: "%.2f cores on average, ", average) + total
+    }
+
+    private func memory(_ usage: UsageView?) -> String? {
+        var parts: [String] = []
+        if let stats { parts.append("\(UsageText.bytes(stats.memory)) now") }
+        if let peak = usage?.memoryPeak, peak > 0 {
+            parts.append("\(UsageText.bytes(peak)) at peak")
+        }
+        return parts.isEmpty ? nil : parts.joined(separator: ", ")
+    }
+
+    // MARK: Files
+
+    private var files: [Field] {
+        let remarks: [Field] = task.remarks.map { ("Notice", $0.message) }
+        guard let files = task.spec?.files else { return remarks }
+        let outputs = task.outputs
+        let canCopy =
+            task.state == .running || task.array != nil && task.started != nil
+            || task.allOutputs.contains { $0.files != nil && $0.lost != true }
+        let texts = (outputs?.notices ?? []) + RankFiles(of: task).losses
+        let notices: [Field] = texts.map { ("Notice", $0) }
+        let fields: [Field] = [
+            ("Download", files.download?.map(Shell.quoted).joined(separator: " ")),
+            ("Outputs", outputsText), ("Removed", removalText),
+            ("Copy with", canCopy ? command("cp", "\(shortID):", "results/") : nil),
+        ]
+        let sent: [Field] = [("Files sent", files.inputs.map(UsageText.size))]
+        let variables = (task.spec?.localVariables ?? []).map(Shell.quoted)
+        return sent + softwareFields + [("Variables", variables.joined(separator: " "))] + fields
+            + notices + remarks
+            + missingFiles.flatMap(findingFields)
+    }
+
+    private func findingFields(_ finding: StoppedAttempts.Finding) -> [Field] {
+        let arguments = finding.attempt.map {
+            StoppedAttempts.copyArguments(ofAttempt: $0, of: shortID)
+        }
+        return [("Notice", finding.text), ("  Copy", arguments.map { command("cp", $0) })]
+    }
+
+    private var softwareFields: [Field] {
+        guard let software = task.spec?.software else { return [] }
+        let needs = [software.architecture].compactMap { $0 } + (software.systemFiles ?? [])
+        return software.folders.map {
+            ("Also sent", "\(Shell.quoted($0.path)), \(UsageText.size($0.tree))")
+        } + [("Node needs", needs.map(Shell.quoted).joined(separator: ", "))]
+    }
+
+    private var outputsText: String? {
+        let tree = task.ranks == nil ? task.outputs?.files : RankFiles(of: task).total
+        let results = task.results
+        var size = task.isTerminal ? tree.map(UsageText.size) : nil
+        if task.ranks == nil, let error = task.outputs?.error {
+            return "could not be stored: \(error)"
+        }
+        if task.ranks == nil, task.outputs?.lost == true, let size {
+            return "\(results?.absence == nil ? "lost" : "removed"): \(task.lossText) (\(size))"
+        }
+        // An array's outputs are those of its chunks.
+        if size == nil, let total = results?.total {
+            size = UsageText.size(bytes: total.sizeBytes, entries: total.entries)
+            if task.array == nil { size? += " (the last checkpoint)" }
+        }
+        guard let size else { return task.isTerminal && task.array == nil ? "none" : nil }
+        guard let results else { return size }
+        let until = results.isAwaited ? ResultText.keptUntil(task, now: now) : nil
+        return "\(size), \(results.text)" + (until.map { "; kept until \($0)" } ?? "")
+    }
+
+    /// What the line about outputs does not say: a checkpoint is gone, or the results of some chunks.
+    private var removalText: String? {
+        guard task.outputs?.lost != true, task.ranks == nil, let results = task.results,
+            let removal = results.removal, let cause = results.absence
+        else { return nil }
+        let subject =
+            task.array == nil
+            ? "the last checkpoint"
+            : "\(removal.count) of the chunks' \(results.total.count) results"
+        return "\(subject): \(cause)"
+    }
+
+    var shortID: String { CompactTaskTable.shortID(task.id) }
+
+    /// A command line for the same node.
+    func command(_ name: String, _ arguments: String...) -> String { command(name, arguments) }
+
+    func command(_ name: String, _ arguments: [String]) -> String {
+        (["client", name] + (nodeOption.map { ["--node", $0] } ?? []) + arguments)
+            .map(Shell.quoted).joined(separator: " ")
+    }
+}
+
+extension PauseView {
+    /// Since when the task is paused, and what ends that; in local time.
+    var text: String {
+        func local(_ time: String?) -> String? {
+            WallTime(api: time).map { ClockZone.local.text($0) }
+        }
+        let end = local(until).map {
+            "; \(startsOver ? "starts over elsewhere" : "is lost") at \($0)"
+        }
+        return "since \(local(since) ?? since)\(end ?? "")"
+    }
+}

@@ -1,0 +1,56 @@
+import APIClient
+import ControlAPI
+import Model
+import Workspace
+
+/// A checkpoint that may not load: the last attempt began with it, and failed without changing it.
+///
+/// Most such failures have another cause, so only the user decides to go back.
+struct SuspectCheckpoint {
+    /// The attempt that failed.
+    let attempt: Int
+    /// The name of the checkpoint before, and the task that keeps it: this one, or a retry's original.
+    var earlier: (name: String, task: String)?
+
+    /// Among how many of the submitter's newest tasks of the same name an original is looked for.
+    private static let searchedCountMax = 1_000
+    /// How many of those are looked at; tasks that were claimed together share a token.
+    private static let candidatesMax = 16
+
+    /// `nil` unless the task's newest checkpoint is suspect.
+    init?(of task: TaskView) {
+        guard task.state != .complete, let newest = task.checkpoint,
+            let last = task.attempts.last(where: { $0.started != nil && $0.ended != nil }),
+            last.state == .failed, let began = last.began, began.unchanged == true,
+            began.checkpoint == newest.time,
+            task.setAside?.contains(where: { $0.token == last.token }) == false
+        else { return nil }
+        attempt = last.attempt
+        earlier = task.previousCheckpoint?.name.map { ($0, task.id) }
+    }
+
+    /// The same; for a retry that has no checkpoint of its own, with the one before its original's.
+    static func find(in task: TaskView, _ connection: Connection) async -> SuspectCheckpoint? {
+        guard var suspect = SuspectCheckpoint(of: task) else { return nil }
+        guard suspect.earlier == nil, task.member == nil, let start = task.checkpoint,
+            !task.attempts.contains(where: { $0.token == start.token })
+        else { return suspect }
+        let found = try? await connection.tasks(
+            TaskFilter(names: task.name.map { [$0] } ?? []), submitter: task.submitter,
+            window: TaskWindow(limit: searchedCountMax)
+        ) { other in other.attempts.contains { $0.token == start.token } ? other.id : nil }
+        for id in (found?.items ?? []).compactMap({ $0 }).prefix(candidatesMax) {
+            guard let original = try? await connection.task(id),
+                original.keptCheckpoints.contains(where: { $0.name == start.name })
+            else { continue }
+            // Before a folder that was set aside comes the checkpoint that stood in its place.
+            let before = [original.checkpoint, original.previousCheckpoint].compactMap { $0 }.first
+            {
+                $0.name != start.name && $0.time <= start.time
+            }
+            suspect.earlier = before?.name.map { ($0, id) }
+            break
+        }
+        return suspect
+    }
+}

@@ -1,0 +1,82 @@
+import ArgumentParser
+import Console
+import ControlAPI
+import Model
+import Submission
+
+/// The flags of `client run` that make the task an array.
+struct ArrayArguments: ParsableArguments {
+    @Option(
+        help: ArgumentHelp(
+            "Run the command once for each index, such as 1-1000 or 0-90:10,95. Each member "
+                + "gets its index in MAGPIE_ARRAY_INDEX, and in place of each argument that is "
+                + "exactly {}.", valueName: "indices"))
+    var array: String?
+    @Option(
+        help: ArgumentHelp(
+            "Run the command once for each line of a file, or of standard input with '-'. The "
+                + "line is in MAGPIE_ENTRY, and replaces each argument that is exactly {}. Blank "
+                + "lines are skipped. With --array, only those entries run, counted from 1.",
+            valueName: "file"))
+    var eachLine: String?
+    @Flag(
+        name: [.customShort("0"), .long],
+        help: "Separate the entries of --each-line by NUL bytes, as 'find -print0' writes them.")
+    var null = false
+    @Option(
+        help: ArgumentHelp(
+            "Run this many members in turn in one container, which is faster for short commands "
+                + "(default: 1).", valueName: "count"))
+    var chunk: Int?
+    @Option(
+        help: ArgumentHelp(
+            "Run at most this many chunks at once (default: \(ArraySpec.defaults.parallelMax)).",
+            valueName: "count"))
+    var maxParallel: Int?
+    @Option(
+        help: ArgumentHelp(
+            "Start no more chunks once this many members have failed (default: "
+                + "\(ArraySpec.defaults.failuresMax)).", valueName: "count")) var maxFailures: Int?
+    @Flag(
+        help: "Prefix each line of output with the member's entry or index, or the rank, and a tab."
+    )
+    var tag = false
+    @Flag(help: "Print the members' output in order of index, not in the order in which they end.")
+    var keepOrder = false
+
+    /// Sets what is known before the entries are read.
+    func read(into request: inout RunRequest) throws {
+        let isDetached = request.isDetached
+        (request.isTagged, request.keepsOrder) = (tag, keepOrder)
+        request.entries = eachLine.map { ($0, null, array) }
+        func refuse(_ flags: KeyValuePairs<String, Bool>, _ cause: String) throws {
+            guard let (flag, _) = flags.first(where: \.value) else { return }
+            throw ClientFailure(run: "\(flag) \(cause)")
+        }
+        try refuse(["-0": null && eachLine == nil], "needs entries; add --each-line FILE")
+        guard array != nil || eachLine != nil else {
+            try refuse(
+                ["--tag": tag && request.spec.nodes == nil],
+                "needs an array; add --array INDICES or --each-line FILE, or --nodes COUNT for ranks"
+            )
+            try refuse(
+                ["--tag": tag && isDetached],
+                "cannot be combined with --detach; use 'client logs --tag ID'")
+            return try refuse(
+                [
+                    "--chunk": chunk != nil, "--max-parallel": maxParallel != nil,
+                    "--max-failures": maxFailures != nil, "--keep-order": keepOrder,
+                ], "needs an array; add --array INDICES or --each-line FILE")
+        }
+        try refuse(
+            ["--tag": tag && isDetached, "--keep-order": keepOrder && isDetached],
+            "cannot be combined with --detach; 'client logs --tag ID' prints the output in order")
+        request.spec.array = ArrayView(
+            indices: array ?? "1", chunk: chunk, maxParallel: maxParallel, maxFailures: maxFailures)
+    }
+}
+
+extension ArraySpec {
+    /// An array with the default limits.
+    static let defaults = ArraySpec(indices: MemberIndices(1...1))
+}

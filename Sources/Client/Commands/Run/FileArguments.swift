@@ -1,0 +1,60 @@
+import ArgumentParser
+import ControlAPI
+import Submission
+import Workspace
+
+/// The flags of `client run` that send files to the task and bring files back.
+struct FileArguments: ParsableArguments {
+    @Flag(
+        help: ArgumentHelp(
+            "Send the current folder to /work, except what Git ignores or .magpieignore excludes. "
+                + "New and changed files come back when the task ends."))
+    var here = false
+    @Option(
+        help: ArgumentHelp(
+            "Send a file or folder to /work, under its own path or as DEST. Repeatable.",
+            valueName: "src[:dest]"))
+    var upload: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Put the output files of another task or array in /work, or only PATH of them. "
+                + "Implies --after, unless --after-any or --after-failure names a parent with "
+                + "--checkpoint. Repeatable.", valueName: "task[:path]"))
+    var uploadFrom: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Keep only the files in /work that match this glob, and copy them to the current "
+                + "folder when the task ends. Quote the pattern. Repeatable.",
+            valueName: "pattern"))
+    var download: [String] = []
+    @Flag(for: \.delete) var delete: Bool
+    @Option(
+        help: ArgumentHelp(
+            "Send an installed folder, such as a tool or an environment. The task sees it "
+                + "read-only at the same path, with its bin first on PATH. Repeatable.",
+            valueName: "dir"))
+    var with: [String] = []
+    @Flag(
+        help: ArgumentHelp(
+            "Send the active virtual or conda environment, or else .venv, with its Python and its "
+                + "editable installs. With --here, the one that the command resolves into goes "
+                + "without this option."))
+    var withEnv = false
+    @Flag(help: "Do not send an environment automatically.")
+    var withoutEnv = false
+    @Option(for: \.checkpoint) var checkpoint: [String]
+    @Option(for: \.checkpointEverySeconds) var checkpointEvery: String?
+
+    func read(into request: inout RunRequest) throws {
+        (request.files.here, request.files.upload, request.files.download) = (
+            here, upload, download
+        )
+        (request.files.with, request.files.withEnv, request.files.withoutEnv) = (
+            with, withEnv, withoutEnv
+        )
+        try request.spec.set(\.delete, from: delete)
+        try request.spec.set(\.checkpoint, from: checkpoint.first)
+        try request.spec.set(\.moreCheckpoints, from: Array(checkpoint.dropFirst()))
+        try request.spec.set(\.checkpointEverySeconds, from: checkpointEvery)
+    }
+}

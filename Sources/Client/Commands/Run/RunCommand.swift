@@ -1,0 +1,112 @@
+import APIClient
+import ArgumentParser
+import Console
+import Submission
+
+/// `client run`: submits a task, and unless told otherwise stays with it to its end.
+struct RunCommand: SubmittingCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "run", abstract: "Run a command as a task on any node of the cluster.",
+        discussion: """
+            Submits the task, streams its output and exits with its exit code. Options must come \
+            before the command: 'run ls -l', 'run ls -- -l' and 'run -- ls -l' are the same task. \
+            The command runs without a shell.
+
+            With --here, --upload or --download the task starts in /work, which holds the files \
+            that were sent. A local program that is named by a relative path, such as ./job.sh, \
+            is sent along without any option. Files come back when the task ends, also if it \
+            failed; a local file that you changed meanwhile is kept. After --detach, get them \
+            with 'client cp'. With --here and --publish or --tty, files that are saved also come \
+            back while the task runs, and its next attempt starts with them.
+
+            With --here, the Python or R environment that the command resolves into goes along, \
+            and so do your locale and time zone. --with and --with-env send other installed \
+            folders. They are sent once, and nothing is installed on the nodes.
+
+            With --array or --each-line the command runs many times, as the members of one array. \
+            Each member's output is printed whole when its chunk has ended. The exit code is 1 if \
+            any member failed, and the first Ctrl-C cancels the array.
+
+            With --nodes the command runs on several nodes at once, as the ranks of one task. Their \
+            output comes in whole lines, and the exit code is that of the first rank that failed.
+
+            Ctrl-C sends SIGINT to the task, or cancels it if it has not started. A second Ctrl-C \
+            within one second cancels the task, and a third exits the client. \
+            SIGTERM and SIGHUP are forwarded too; they cancel a \
+            task that has not started yet or that --restart would run again. Losing the \
+            connection to the node never stops a task.
+
+            Examples:
+              client run echo hello
+              client run ./job.sh --fast
+              client run --here make test
+              client run --here --dry-run python train.py
+              client run -d --here --checkpoint ckpt python train.py
+              client run --upload data/ --download 'out/*.csv' ./train.py
+              client run -d --name build --here --cpus 2 --memory 1G make -j2
+              client run -d --at 22:00 ./backup.sh
+              client run -it --image alpine sh
+              client run --here -p 8888 jupyter lab
+              client run --nodes 4 --gpus 2 --here torchrun train.py
+              client run --nodes 3 --cpus 8 --launcher --here mpirun ./solver
+              client run --array 1-1000 ./sim.sh
+              find . -name '*.wav' | client run --here --each-line - ./encode {}
+              client run --upload-from "$id" --download report.pdf ./report.py
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @Flag(name: [.customShort("d"), .long], help: "Print the task ID and exit without waiting.")
+    var detach = false
+    @Option(
+        name: [.customShort("p"), .long],
+        help: ArgumentHelp(
+            "Forward a port on this machine's loopback address to the task, as 'client forward' "
+                + "does. Repeatable.", valueName: "[local:]port"))
+    var publish: [String] = []
+    @Option(
+        help: ArgumentHelp(
+            "Write the task ID to this file as soon as the task is accepted.", valueName: "file"))
+    var idFile: String?
+    @Flag(help: "Print what would be sent, its size and the variables, and submit nothing.")
+    var dryRun = false
+    @Option(help: .pull)
+    var pull: PullPolicy?
+    @Option(help: .ack)
+    var ack: String?
+    @OptionGroup(title: "File options") var files: FileArguments
+    @OptionGroup(title: "Array options") var array: ArrayArguments
+    @OptionGroup(title: "Dependency options") var dependencies: DependencyArguments
+    @OptionGroup(title: "Task options") var task: TaskArguments
+    @OptionGroup(title: "Resource and scheduling options") var placement: PlacementArguments
+    @OptionGroup(title: "Restart and timeout options") var lifetime: LifetimeArguments
+    @OptionGroup(title: "Container options") var container: ContainerArguments
+
+    @Argument(
+        parsing: .captureForPassthrough,
+        help: "Program and arguments. Optional if --image has a default command.")
+    var command: [String] = []
+
+    func run() async throws {
+        // What follows no known option counts as the command, a wish for help too.
+        if command.first == "-h" { throw CleanExit.message(ShortHelp.run) }
+        if command.first == "--help" { throw CleanExit.helpRequest(self) }
+        guard !dryRun else { return try await request().describe() }
+        try await request().run(on: common.connection)
+    }
+
+    func request() throws -> RunRequest {
+        // The parser takes what it does not know for the command.
+        if let first = command.first, first.hasPrefix("-"), first != "--" {
+            let option = UnknownOption(command, of: Self.self)
+            let usual =
+                "; see: client run --help; to run a program with that name, use: client run -- "
+                + Shell.quoted(first)
+            throw ClientFailure(run: "\(option.message)\(option.advice == nil ? usual : "")")
+        }
+        var request = try sharedRequest()
+        (request.isDetached, request.ports, request.idFile) = (detach, publish, idFile)
+        try array.read(into: &request)
+        request.parents = try dependencies.parents(uploads: files.uploadFrom)
+        return request
+    }
+}

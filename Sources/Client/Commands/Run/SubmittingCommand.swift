@@ -1,0 +1,38 @@
+import APIClient
+import ArgumentParser
+import ControlAPI
+import Slurm
+import Submission
+
+/// The options that `run` and `schedule add` share.
+protocol SubmittingCommand: AsyncParsableCommand {
+    var pull: PullPolicy? { get }
+    var ack: String? { get }
+    var files: FileArguments { get }
+    var task: TaskArguments { get }
+    var placement: PlacementArguments { get }
+    var lifetime: LifetimeArguments { get }
+    var container: ContainerArguments { get }
+    var command: [String] { get }
+}
+
+extension SubmittingCommand {
+    func sharedRequest() throws -> RunRequest {
+        var request = RunRequest(command: command.withoutSeparator)
+        (request.pull, request.ack) = (pull, ack)
+        request.advice = JobScript.hint(for: request.spec.command)
+        try task.read(into: &request.spec)
+        try placement.read(into: &request.spec)
+        try lifetime.read(into: &request.spec)
+        try container.read(into: &request.spec)
+        try files.read(into: &request)
+        return request
+    }
+}
+
+extension [String] {
+    /// A command without the `--` that only told where options end.
+    var withoutSeparator: [String] {
+        prefix(2).firstIndex(of: "--").map { Array(self[..<$0] + self[($0 + 1)...]) } ?? self
+    }
+}

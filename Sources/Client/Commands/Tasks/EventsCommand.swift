@@ -1,0 +1,186 @@
+import APIClient
+import ArgumentParser
+import Console
+import ControlAPI
+import Foundation
+import Model
+import Submission
+
+/// `client events`: what has happened to a task, or what happens in the cluster from now on.
+struct EventsCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "events", abstract: "Show a task's history, or stream cluster events.",
+        discussion: """
+            With an ID, shows the task's submission, each attempt with its node and fencing \
+            token, and its result. Timestamps come from each node's own clock.
+
+            Without an ID, streams changes to all tasks and nodes until interrupted. With \
+            --name, --label, --mine or --submitter, streams only changes to the selected tasks. \
+            After a broken connection it resumes, and reports on standard error if events are \
+            missing. It exits with 1 if the node shuts down, or stays away for a minute.
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @Option(
+        name: [.customShort("o"), .long],
+        help: ArgumentHelp("Output format; json prints one object per line.", valueName: "format"))
+    var output: EventFormat = .table
+    @Flag(
+        name: [.customShort("f"), .long], help: "Keep printing new events until the task finishes.")
+    var follow = false
+    @OptionGroup var selector: TaskSelector
+    @Argument(help: .taskIDOrName) var id: String?
+
+    func validate() throws {
+        if let id { try selector.check([id]) }
+    }
+
+    func run() async throws {
+        let connection = try common.connection
+        guard let id else { return try await followCluster(connection) }
+        let task = try await connection.findTask(id)
+        var shown: Set<TaskEvent> = []
+        try show(TaskEvent.history(of: task), except: &shown)
+        guard follow, !(task.isTerminal && !task.unconfirmed) else { return }
+        try await connection.watch(task.id) { try show(TaskEvent.history(of: $0), except: &shown) }
+    }
+
+    /// Shows those that were not shown yet; a late report may come between earlier ones.
+    private func show(_ events: [TaskEvent], except shown: inout Set<TaskEvent>) throws {
+        for event in events where shown.insert(event).inserted { try show(event) }
+    }
+
+    private func show(_ event: TaskEvent) throws {
+        switch output {
+        case .table: try Output.line(event.line, isFollowed: follow)
+        case .json: try Output.line(JSONText(of: event, isPretty: false), isFollowed: follow)
+        }
+    }
+
+    private func followCluster(_ connection: Connection) async throws {
+        let submitter = try await selector.owner.name(on: connection)
+        var repeats = RepeatFilter()
+        try await connection.followEvents { data in
+            let task = try? JSONDecoder().decode(TaskView.self, from: data)
+            if let task, repeats.isRepeat(task) { return }
+            if selector.isGiven {
+                guard let task, submitter == nil || task.submitter == submitter,
+                    selector.choice.contains(name: task.name, labels: task.labels ?? [])
+                else { return }
+            }
+            switch output {
+            case .json: try Output.line(JSONText(data), isFollowed: true)
+            case .table:
+                if let task {
+                    var event = TaskEvent.latest(of: task)
+                    event?.submitter = task.submitter
+                    try Output.line(
+                        "\(task.id)  \(event?.line ?? task.state.name)", isFollowed: true)
+                } else if let node = try? JSONDecoder().decode(NodeView.self, from: data) {
+                    try Output.line("node \(node.name) is \(node.state)", isFollowed: true)
+                }
+            }
+        }
+    }
+}
+
+/// Recognizes a task's event that shows nothing new, as when an array's end is announced twice.
+struct RepeatFilter {
+    /// How many tasks are remembered; repeats follow each other closely.
+    static let countMax = 4_096
+
+    private var latest: [String: Int] = [:]
+
+    /// Whether the task looks as it did in its previous event.
+    mutating func isRepeat(_ task: TaskView) -> Bool {
+        if latest.count == Self.countMax, latest[task.id] == nil { latest = [:] }
+        var task = task
+        // The stages of its ranks are no events of a task.
+        if task.ranks != nil { (task.ranks, task.waitsFor) = (nil, nil) }
+        let hash = task.hashValue
+        return latest.updateValue(hash, forKey: task.id) == hash
+    }
+}
+
+/// How events are shown.
+enum EventFormat: String, ExpressibleByArgument, CaseIterable {
+    case table
+    case json
+}
+
+/// Something that has happened to a task.
+struct TaskEvent: Codable, Hashable {
+    /// When, if that is known.
+    var time: String?
+    /// `submitted`, `claimed`, `started`, how the attempt ended, or `ended` for the task itself; an
+    /// array that starts no more chunks has `stopped`.
+    var event: String
+    var attempt: Int?
+    var node: String?
+    var token: String?
+    var exitCode: Int32?
+    var reason: String?
+    /// Who submitted the task; in its history, only on the event `submitted`.
+    var submitter: String?
+
+    enum CodingKeys: String, CodingKey {
+        case time, event, attempt, node, token, reason, submitter
+        case exitCode = "exit_code"
+    }
+
+    /// For people.
+    var line: String {
+        var words = [ClockZone.local.text(time ?? "-", showsMilliseconds: true), event]
+        if let attempt { words.append("attempt=\(attempt)") }
+        if let node { words.append("node=\(node)") }
+        if let token { words.append("token=\(token)") }
+        if let exitCode { words.append("exit=\(exitCode)") }
+        if let submitter { words.append("submitter=\(submitter)") }
+        if let reason, !reason.isEmpty { words.append("(\(reason))") }
+        return words.joined(separator: "  ")
+    }
+
+    /// The newest event; that of an array that has not ended is its progress at this moment.
+    static func latest(of task: TaskView) -> TaskEvent? {
+        guard let array = task.array, !task.isTerminal else { return history(of: task).last }
+        return TaskEvent(
+            time: Quantities.text(WallTime.now), event: task.state.name,
+            reason: ArrayText.counts(array))
+    }
+
+    /// All that is known to have happened, attempt by attempt.
+    static func history(of task: TaskView) -> [TaskEvent] {
+        var events = [
+            TaskEvent(time: task.submitted, event: "submitted", submitter: task.submitter)
+        ]
+        if task.array != nil, let started = task.started {
+            events.append(TaskEvent(time: started, event: "started"))
+        }
+        if let reason = task.array?.stopReason {
+            events.append(TaskEvent(event: "stopped", reason: reason))
+        }
+        for attempt in task.attempts {
+            func event(_ name: String, at time: String?) -> TaskEvent {
+                TaskEvent(
+                    time: time, event: name, attempt: attempt.attempt, node: attempt.node,
+                    token: attempt.token)
+            }
+            events.append(event("claimed", at: attempt.claimed))
+            if let started = attempt.started { events.append(event("started", at: started)) }
+            guard RunState.finished.contains(attempt.state) else { continue }
+            var end = event(attempt.shownState, at: attempt.ended)
+            end.exitCode = attempt.exitCode
+            end.reason = attempt.reason.isEmpty ? nil : attempt.reason
+            events.append(end)
+        }
+        if task.isTerminal {
+            var end = TaskEvent(time: task.ended, event: "ended")
+            end.reason = task.unconfirmed ? "\(task.state), unconfirmed" : task.state.name
+            if let array = task.array, !task.unconfirmed {
+                end.reason = "\(task.state): \(ArrayText.counts(array))"
+            }
+            events.append(end)
+        }
+        return events
+    }
+}

@@ -1,0 +1,78 @@
+import APIClient
+import ArgumentParser
+import Console
+import ControlAPI
+import Submission
+
+/// `client exec`: runs another program in a running task's container.
+struct ExecCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "exec", abstract: "Run a command in a running task's container.",
+        usage: "client exec [<options>] <id> <command> …",
+        discussion: """
+            The command runs as the task's user and shares the task's files, network and limits. \
+            The command and its child processes are stopped when this client exits, the task \
+            finishes, or the daemon on the task's node stops. Options must come before the task \
+            ID. A name that could mean several tasks is refused. In a task with --nodes, the \
+            command runs in rank 0 unless --rank names another.
+
+            Example:
+              client exec -it 3f9a sh
+            """)
+
+    @OptionGroup var common: CommonOptions
+    @Flag(name: [.customShort("i"), .long], help: "Attach standard input.")
+    var stdin = false
+    @Flag(
+        name: [.customShort("t"), .long],
+        help: "Allocate a terminal. Use with -i for an interactive session.")
+    var tty = false
+    @Option(
+        name: [.customShort("u"), .long],
+        help: ArgumentHelp(
+            "User and group, by name or ID, from the task's root file system (default: "
+                + "the task's user).", valueName: "user[:group]"))
+    var user: String?
+    @Option(
+        name: [.customShort("e"), .long],
+        help: ArgumentHelp(
+            "Set an environment variable. KEY alone copies its local value. Repeatable.",
+            valueName: "key[=value]"))
+    var env: [String] = []
+    @Option(
+        name: [.customShort("w"), .long],
+        help: ArgumentHelp("Working directory (default: the task's).", valueName: "path"))
+    var workdir: String?
+    @OptionGroup var rank: RankOption
+    @Argument(
+        parsing: .captureForPassthrough,
+        help: ArgumentHelp(
+            "Task ID or name, then the program and its arguments.", valueName: "id-and-command"))
+    var words: [String] = []
+
+    func run() async throws {
+        if let first = words.first, ["-h", "--help"].contains(first) {
+            throw CleanExit.helpRequest(self)
+        }
+        let node = try await common.connection.pinned()
+        let terminal = tty ? try Terminal(isRead: stdin, command: "exec") : nil
+        let (task, request) = try request()
+        try await node.exec(
+            request.completed(hasTerminal: tty), in: task, rank: rank.number, terminal)
+    }
+
+    private func request() throws -> (task: String, ExecRequest) {
+        if let first = words.first, first.hasPrefix("-"), first != "--" {
+            throw ClientFailure("exec: \(UnknownOption(words, of: Self.self).message)", code: 125)
+        }
+        let words = words.withoutSeparator
+        guard let task = words.first, words.count > 1 else {
+            throw ClientFailure(
+                "exec: specify a task and a command, such as: client exec ID ls -l", code: 125)
+        }
+        var request = ExecRequest(command: Array(words.dropFirst()))
+        (request.workdir, request.user, request.environment) = (workdir, user, env)
+        if stdin { request.stdin = true }
+        return (task, request)
+    }
+}

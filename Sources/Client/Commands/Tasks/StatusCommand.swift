@@ -1,0 +1,59 @@
+import APIClient
+import ArgumentParser
+import Console
+import ControlAPI
+import Submission
+import Workspace
+
+/// `client status`: one task.
+struct StatusCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "status", abstract: "Show the details of a task.",
+        discussion: """
+            Shows the task's state and times, the resources that it asked for and used, its \
+            files, its attempts, and a 'client run' command line that submits the same task. The \
+            values of environment variables are not shown. A pipe gets a shorter form that begins \
+            with the task's row of 'client list'.
+
+            For an array it shows the members by state, the failed indices and the limits. For a \
+            task with dependencies it shows which parents it waits for, and for one with --nodes \
+            its ranks. With --checkpoint it shows what is kept and what was set aside, the command \
+            that resumes from each, and what earlier attempts wrote outside the checkpoint.
+            """)
+
+    /// How long the page waits for a running task's usage; it is shown without it after that.
+    private static let statsWait: Duration = .seconds(3)
+    /// How long it compares the files of earlier attempts with the outputs.
+    private static let comparisonWait: Duration = .seconds(5)
+
+    @OptionGroup var common: CommonOptions
+    @OptionGroup var list: ListOptions
+    @Argument(help: .taskOrMember) var id: String
+
+    func run() async throws {
+        let connection = try common.connection
+        let task = try await connection.findTask(id, orScript: true)
+        switch list.output {
+        case .json: try Output.json(task)
+        case .name: Output.line(task.id)
+        case .table, .wide:
+            Output.lines(await lines(of: task, connection, isTerminal: Screen.columns != nil))
+            await NetworkHint.show(for: task, connection)
+        }
+    }
+
+    private func lines(
+        of task: TaskView, _ connection: Connection, isTerminal: Bool
+    ) async -> [String] {
+        var page = StatusPage(task: task, now: .now, nodeOption: common.node, isWide: list.isWide)
+        page.missingFiles = await StoppedAttempts(
+            api: BlobAPI(connection), task: task, waitMax: Self.comparisonWait
+        ).findings()
+        page.suspect = await SuspectCheckpoint.find(in: task, connection)
+        guard isTerminal else { return page.linesForPipe }
+        if task.state == .running, task.waitsFor == nil, task.array == nil {
+            page.stats = try? await connection.stats(of: task.id, timeout: Self.statsWait)
+        }
+        return page.lines
+    }
+}

@@ -1,0 +1,80 @@
+import APIClient
+import ArgumentParser
+import Console
+import ControlAPI
+import Model
+
+/// Options that select tasks by name, label or submitter.
+struct TaskSelector: ParsableArguments {
+    @Option(help: "Select tasks with this name. Repeat to match any of several names.") var name:
+        [String] = []
+    @Option(
+        name: [.customShort("l"), .long],
+        help: ArgumentHelp(
+            "Select tasks with this label. Repeat to require several labels.",
+            valueName: "key[=value]"))
+    var label: [String] = []
+    @OptionGroup var owner: SubmitterOptions
+
+    var choice: TaskFilter { TaskFilter(names: name, labels: label) }
+
+    var isGiven: Bool { !name.isEmpty || !label.isEmpty || owner.isGiven }
+
+    /// Tasks are named one way: what both together mean, everybody would guess otherwise.
+    func check(_ ids: [String]) throws {
+        guard isGiven != ids.isEmpty else { return }
+        throw ValidationError(
+            isGiven
+                ? "Specify either task IDs or --name, --label, --mine and --submitter, not both."
+                : "Specify the tasks by ID, --name, --label, --mine or --submitter.")
+    }
+
+    /// Hands over the selected tasks in some states, and returns how many `window` leaves out.
+    @discardableResult
+    func forEachTask(
+        in states: [RunState], window: TaskWindow = TaskWindow(), isUnfetched: Bool = false,
+        _ connection: Connection,
+        _ take: (TaskView) throws -> Void
+    ) async throws -> Int {
+        try await connection.forEachTask(
+            in: states, choice, submitter: try await owner.name(on: connection), window: window,
+            isUnfetched: isUnfetched, take)
+    }
+
+    /// The tasks with these IDs, or those in some states that are called so.
+    ///
+    /// - Throws: `ClientFailure` when nobody is called so: a mistyped name must not look like success.
+    func tasks(
+        or ids: [String], in states: [RunState], _ connection: Connection
+    ) async throws -> [String] {
+        guard isGiven else { return ids }
+        var found: [String] = []
+        _ = try await reporting {
+            try await forEachTask(in: states, connection) { found.append($0.id) }
+        }
+        guard found.isEmpty else { return found }
+        throw absence(in: states)
+    }
+
+    /// The error for a selection that matches no task in some states.
+    func absence(in states: [RunState]) -> ClientFailure {
+        let called = (name.map { "--name \($0)" } + label.map { "--label \($0)" } + owner.words)
+            .joined(separator: " ")
+        let states = states.isEmpty ? "" : " is \(states.map(\.name).joined(separator: " or "))"
+        return ClientFailure("no task with \(called)\(states.isEmpty ? " was found" : states)")
+    }
+}
+
+/// The tasks that a command acts on: IDs, or else a selection by name, label or submitter.
+struct TaskTargets: ParsableArguments {
+    @OptionGroup var selector: TaskSelector
+    @Argument(help: .tasks)
+    var ids: [String] = []
+
+    func validate() throws { try selector.check(ids) }
+
+    /// The IDs as given, or those of the selected tasks in some states.
+    func tasks(in states: [RunState], _ connection: Connection) async throws -> [String] {
+        try await selector.tasks(or: ids, in: states, connection)
+    }
+}

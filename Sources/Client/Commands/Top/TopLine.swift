@@ -1,0 +1,45 @@
+import Console
+import ControlAPI
+
+/// One line of `client top`, with one style.
+struct TopLine: Equatable {
+    /// The raw values are the terminal's SGR parameters.
+    enum Style: String {
+        case plain = "0"
+        case heading = "1"
+        case faint = "2"
+        case bad = "31"
+        case good = "32"
+        case warning = "33"
+        case alarm = "1;7;31"
+    }
+
+    /// Control characters are already escaped.
+    private(set) var text: String
+    var style: Style
+
+    init(_ text: String, _ style: Style = .plain) {
+        (self.text, self.style) = (TerminalText.escaped(text), style)
+    }
+
+    /// The line, shortened to a width.
+    func cut(to columns: Int) -> TopLine { TopLine(Screen.cut(text, to: columns), style) }
+
+    /// The line, broken at spaces; continuations are indented.
+    func wrapped(to columns: Int) -> [TopLine] {
+        var lines: [String] = []
+        for word in text.split(separator: " ", omittingEmptySubsequences: false) {
+            if let last = lines.last, Screen.width(of: "\(last) \(word)") <= columns {
+                lines[lines.count - 1] += " \(word)"
+            } else {
+                lines.append(lines.isEmpty ? String(word) : "     \(word)")
+            }
+        }
+        return lines.map { TopLine($0, style) }
+    }
+
+    /// What to write to a terminal.
+    func terminalText(usesColor: Bool) -> String {
+        usesColor && style != .plain ? "\u{1B}[\(style.rawValue)m\(text)\u{1B}[0m" : text
+    }
+}

@@ -1,0 +1,78 @@
+import CShims
+import Glibc
+package import OperatingSystem
+
+/// Descriptors whose failures end the client.
+extension Descriptor {
+    /// Takes over the result of a system call that was to do `action`; children do not inherit it.
+    package convenience init(_ number: Int32, to action: @autoclosure () -> String) throws {
+        guard number >= 0 else { throw ClientFailure(errno: errno, to: action()) }
+        _ = fcntl(number, F_SETFD, FD_CLOEXEC)
+        self.init(owning: number)
+    }
+
+    /// Opens a file for reading.
+    package convenience init(reading path: String) throws {
+        try self.init(Glibc.open(path, O_RDONLY), to: "read \(path)")
+    }
+
+    /// Keeps later files from getting the number of a closed standard stream.
+    package static func fillStandardStreams() {
+        for number: Int32 in 0...2 where fcntl(number, F_GETFD) < 0 {
+            _ = Glibc.open("/dev/null", O_RDWR)
+        }
+    }
+
+    /// A pipe; a failure is worded for the user.
+    package static func makePipe() throws -> (reader: Descriptor, writer: Descriptor) {
+        do { return try pipe() } catch { throw ClientFailure(errno: error.code, to: "make a pipe") }
+    }
+
+    /// Two connected stream sockets.
+    package static func socketPair() throws -> (Descriptor, Descriptor) {
+        var ends: [Int32] = [-1, -1]
+        socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &ends)
+        return try (
+            Descriptor(ends[0], to: "make a socket"), Descriptor(ends[1], to: "make a socket")
+        )
+    }
+
+    /// Gives one byte with the number of each of these signals that this process gets.
+    package static func catching(_ signals: [Int32]) throws -> Descriptor {
+        try Descriptor(magpie_catch_signals(signals, signals.count), to: "catch signals")
+    }
+
+    /// Its `S_IFMT` bits.
+    var type: mode_t? { rawStatus.map { $0.st_mode & S_IFMT } }
+    /// Whether it is no pipe, socket or terminal.
+    package var isRegularFile: Bool { rawStatus?.isFile == true }
+
+    /// Whether both lead to one file.
+    package func isSameFile(as other: Descriptor) -> Bool {
+        rawStatus?.isSameFile(as: other.rawStatus) == true
+    }
+
+    /// Waits for so many bytes, or for the end.
+    package func read(upTo count: Int) -> [UInt8] {
+        var bytes: [UInt8] = []
+        while bytes.count < count,
+            let part = read(atMost: min(count - bytes.count, Self.partSizeBytes))
+        {
+            bytes += part
+        }
+        return bytes
+    }
+
+    /// Passes everything on, and then the end if the other is a socket.
+    package func copy(to other: Descriptor) {
+        while let part = read(), other.write(part, waits: true) {}
+        shutdown(other.number, Int32(SHUT_WR))
+    }
+}
+
+extension ClientFailure {
+    /// A system call has failed.
+    package init(errno code: Int32, to action: String) {
+        self.init("cannot \(action): \(errorText(code))")
+    }
+}

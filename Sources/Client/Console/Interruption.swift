@@ -1,0 +1,35 @@
+import Dispatch
+import Glibc
+import Synchronization
+
+/// Catches SIGINT, SIGTERM and SIGHUP, so that a download can stop without leaving partial files.
+///
+/// A second signal ends the client at once.
+package final class Interruption: Sendable {
+    private let caught = Atomic<Int32>(0)
+    private let sources = Mutex<[any DispatchSourceSignal]>([])
+
+    /// Catches nothing before `begin`.
+    package init() {}
+
+    /// The first signal that came, if any.
+    package var signal: Int32? {
+        let number = caught.load(ordering: .relaxed)
+        return number == 0 ? nil : number
+    }
+
+    /// Acts as if a signal had come that somebody else has caught.
+    package func note(_ signal: Int32) { caught.store(signal, ordering: .relaxed) }
+
+    /// Catches the signals for the rest of the process's life.
+    package func begin() {
+        for number in [SIGINT] + SignalSources.ends {
+            sources.withLock {
+                $0.append(
+                    SignalSources.begin(number) { [self] in
+                        if caught.exchange(number, ordering: .relaxed) != 0 { exit(128 + number) }
+                    })
+            }
+        }
+    }
+}

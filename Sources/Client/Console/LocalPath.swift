@@ -1,0 +1,91 @@
+import ControlAPI
+import Foundation
+import Glibc
+import OperatingSystem
+
+/// A path on this machine, as the user wrote it.
+package struct LocalPath {
+    /// The path for messages.
+    package let text: String
+    /// The path for system calls.
+    package let path: String
+
+    /// Names a path that is absolute or relative to `folder`.
+    package init(_ text: String, in folder: String = ".") {
+        self.text = text
+        path = text.isAbsolutePath || text.isEmpty || folder == "." ? text : "\(folder)/\(text)"
+    }
+
+    /// The user's folder that an XDG variable names, or else its `usual` place in the home folder.
+    package static func base(_ name: String, or usual: String, _ variables: [String: String])
+        -> String?
+    {
+        [variables[name], variables["HOME"].map { "\($0)/\(usual)" }].compactMap { $0 }.first(
+            where: \.isAbsolutePath)
+    }
+
+    /// The `S_IFMT` bits of what the path leads to; `nil`, with `errno` set, if it leads nowhere.
+    package var type: mode_t? { Files.target(path).map { $0.st_mode & S_IFMT } }
+
+    /// The absolute path without links.
+    package var resolved: String? {
+        guard let resolved = realpath(path, nil) else { return nil }
+        defer { free(resolved) }
+        return String(cString: resolved)
+    }
+
+    /// Its names without `.` and `..`; `nil` if it is absolute or leaves its folder.
+    package var namesInsideFolder: [String]? {
+        guard !text.isAbsolutePath else { return nil }
+        var names: [String] = []
+        for name in self.names {
+            if name != ".." {
+                names.append(name)
+            } else if names.popLast() == nil {
+                return nil
+            }
+        }
+        return names
+    }
+
+    /// The name of the file or folder itself; `nil` for the root directory.
+    package var name: String? {
+        if let last = names.last, last != ".." { return last }
+        return resolved.flatMap { LocalPath($0).names.last }
+    }
+
+    /// The parts between its slashes, except empty ones and `.`.
+    package var names: [String] {
+        text.fields(separatedBy: "/").filter { !$0.isEmpty && $0 != "." }
+    }
+
+    /// An absolute path without `.` and extra slashes.
+    package var normalized: String { "/" + names.joined(separator: "/") }
+
+    /// An absolute path without its last name.
+    package var parent: LocalPath { LocalPath("/" + names.dropLast().joined(separator: "/")) }
+
+    /// The rest of a path that lies in `folder`.
+    package func below(_ folder: String) -> String {
+        names.dropFirst(LocalPath(folder).names.count).joined(separator: "/")
+    }
+
+    /// Where it points, if it is a link.
+    package var linkTarget: String? {
+        try? FileManager.default.destinationOfSymbolicLink(atPath: path)
+    }
+
+    /// The paths in a folder, in order; none if it cannot be read.
+    package var entries: [String] { Files.names(in: path).map { "\(path)/\($0)" } }
+
+    /// The lines of a small file; none if it cannot be read.
+    package var lines: [String] {
+        String(decoding: content() ?? [], as: UTF8.self).split(whereSeparator: \.isNewline)
+            .map(String.init)
+    }
+
+    /// The first bytes of a regular file.
+    package func content(sizeBytesMax: Int = 1 << 20) -> [UInt8]? {
+        type == S_IFREG ? Descriptor(path: path)?.read(upTo: sizeBytesMax).nonEmpty : nil
+    }
+}

@@ -1,0 +1,47 @@
+package import ControlAPI
+import Foundation
+
+/// Turns the frames of a task's log into what is printed: with times, tags and whole lines as needed.
+package struct LogLines {
+    /// Bytes for standard output or standard error.
+    package typealias Piece = (isError: Bool, bytes: [UInt8])
+
+    private var stamps: LineTimestamper?
+    private let isTagged: Bool
+    private let urgentRank: Int?
+    /// Standard output and standard error of the ranks.
+    private var merged = [RankLines(), RankLines()]
+
+    /// The output of `urgentRank` does not wait for the ends of its lines, as a prompt must not.
+    package init(hasTimes: Bool = false, isTagged: Bool = false, urgentRank: Int? = nil) {
+        stamps = hasTimes ? LineTimestamper() : nil
+        (self.isTagged, self.urgentRank) = (isTagged, urgentRank)
+    }
+
+    /// What can be printed after one more frame.
+    package mutating func take(_ frame: LogFrame) -> [Piece] {
+        guard let data = frame.data else {
+            return frame.isNewAttempt == true ? finishRanks(endsLine: true) : []
+        }
+        let isError = frame.stream == "stderr"
+        let time =
+            stamps == nil ? "" : ClockZone.local.text(frame.time ?? "", showsMilliseconds: true)
+        guard let rank = frame.rank else {
+            return [(isError, stamps?.take(data, isError: isError, time: time) ?? Array(data))]
+        }
+        let prefix = (isTagged ? "\(rank)\t" : "") + (stamps == nil ? "" : "\(time) ")
+        let bytes = merged[isError ? 1 : 0].take(
+            Array(data), of: rank, prefix: prefix, isUrgent: rank == urgentRank)
+        return [(isError, bytes)]
+    }
+
+    /// The lines that have no end, when nothing follows.
+    package mutating func finish() -> [Piece] {
+        (stamps?.finish() ?? []) + finishRanks(endsLine: false)
+    }
+
+    private mutating func finishRanks(endsLine: Bool) -> [Piece] {
+        merged.indices.map { ($0 == 1, merged[$0].finish(endsLine: endsLine)) }
+            .filter { !$0.1.isEmpty }
+    }
+}

@@ -1,0 +1,106 @@
+import ControlAPI
+package import Foundation
+import Glibc
+import OperatingSystem
+import Synchronization
+
+/// Writes to the standard streams without a buffer of our own.
+package enum Output {
+    private static let firstFailure = Mutex<WriteFailure?>(nil)
+
+    /// The first failure to write a result or a task's output; the client's own notices don't count.
+    package static var failure: WriteFailure? { firstFailure.withLock { $0 } }
+
+    /// Writes bytes as they are.
+    ///
+    /// - Returns: Why not all of them were written, if so.
+    @discardableResult package static func write(
+        _ bytes: some Collection<UInt8>, to descriptor: Int32
+    ) -> WriteFailure? {
+        // Another program that shares the stream, as the far end of an ssh does, may have set it not to block.
+        if Descriptor(borrowing: descriptor).write(bytes, waits: true) { return nil }
+        return WriteFailure(descriptor: descriptor, code: errno)
+    }
+
+    /// Writes a result or a task's output, and records a failure in `failure`.
+    package static func deliver(_ bytes: some Collection<UInt8>, to descriptor: Int32)
+        throws(WriteFailure)
+    {
+        guard let failure = write(bytes, to: descriptor) else { return }
+        firstFailure.withLock { $0 = $0 ?? failure }
+        throw failure
+    }
+
+    /// Whether a stream goes to a terminal that was closed.
+    ///
+    /// Writes to it fail from then on, for some time before the SIGHUP comes that tells of it.
+    package static func isHungUp(_ descriptor: Int32) -> Bool {
+        guard Descriptor(borrowing: descriptor).type == S_IFCHR else { return false }
+        var entry = pollfd(fd: descriptor, events: 0, revents: 0)
+        return poll(&entry, 1, 0) > 0 && entry.revents & Int16(POLLHUP) != 0
+    }
+
+    /// Writes one line with its control characters escaped; a failure is reported at the exit.
+    package static func line(_ text: String) { try? line(text, isFollowed: false) }
+
+    /// Writes several lines in that way.
+    package static func lines(_ texts: [String]) { texts.forEach(line) }
+
+    /// Writes JSON; a failure is reported at the exit.
+    package static func json(_ value: some Encodable) throws {
+        try line(JSONText(of: value), isFollowed: false)
+    }
+
+    /// Tells the user something on standard error, in the client's name; `nil` says nothing.
+    package static func notice(_ text: String?) { if let text { error("client: \(text)") } }
+
+    /// Writes a line of many, of which more come while somebody follows.
+    ///
+    /// - Throws: `ClientExit`, that of a program that SIGPIPE has ended, when what is followed can't be
+    ///   written any more.
+    package static func line(_ text: String, isFollowed: Bool) throws {
+        try line(escaped: TerminalText.escaped(text), isFollowed: isFollowed)
+    }
+
+    /// The same for JSON.
+    package static func line(_ json: JSONText, isFollowed: Bool) throws {
+        try line(escaped: json.text, isFollowed: isFollowed)
+    }
+
+    private static func line(escaped text: String, isFollowed: Bool) throws {
+        do {
+            try deliver((text + "\n").utf8, to: 1)
+        } catch {
+            if isFollowed { throw ClientExit(WriteFailure.closedPipeExitCode) }
+        }
+    }
+
+    /// Writes one line to standard error, with its control characters escaped.
+    package static func error(_ text: String) {
+        var settings = termios()
+        // A raw terminal does not return its cursor, which a program may have left anywhere.
+        let isRaw = tcgetattr(2, &settings) == 0 && settings.c_oflag & tcflag_t(OPOST) == 0
+        let line = TerminalText.escaped(text)
+        LiveLine.whileHidden { write((isRaw ? "\r\n\(line)\r\n" : line + "\n").utf8, to: 2) }
+    }
+}
+
+/// Encoded JSON that is safe to show in a terminal.
+package struct JSONText {
+    /// The JSON, with control characters escaped.
+    package let text: String
+
+    /// Takes JSON as a node sent it.
+    package init(_ encoded: Data) {
+        text = TerminalText.escapedJSON(String(decoding: encoded, as: UTF8.self))
+    }
+
+    /// Encodes a value for people and programs alike.
+    package init(of value: some Encodable, isPretty: Bool = true) throws {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [
+            isPretty ? .prettyPrinted : [], .sortedKeys, .withoutEscapingSlashes,
+        ]
+        self.init(try encoder.encode(value))
+    }
+}

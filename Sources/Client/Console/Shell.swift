@@ -1,0 +1,21 @@
+import ControlAPI
+
+/// Writes command lines that can be pasted.
+package enum Shell {
+    /// A word in quotes if a shell would read anything into it.
+    package static func quoted(_ word: String) -> String {
+        if let escaped = TerminalText.dollarQuoted(word) { return escaped }
+        let isPlain = word.utf8.allSatisfy { byte in
+            (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte)
+                || (UInt8(ascii: "a")...UInt8(ascii: "z")).contains(byte | 32)
+                || "-_./:=,+@%".utf8.contains(byte)
+        }
+        guard !isPlain || word.isEmpty else { return word }
+        return "'\(word.fields(separatedBy: "'").joined(separator: #"'\''"#))'"
+    }
+
+    /// The words as one line.
+    package static func line(_ words: [String]) -> String {
+        words.map(quoted).joined(separator: " ")
+    }
+}

@@ -1,0 +1,51 @@
+package import ControlAPI
+import Foundation
+
+/// What tasks use, in words for a person.
+package enum UsageText {
+    /// One line about a task that has ended.
+    package static func line(_ usage: UsageView) -> String {
+        let peak = usage.memoryPeak > 0 ? ", \(bytes(usage.memoryPeak)) of peak memory" : ""
+        return "used \(seconds(usage.cpuSeconds)) of CPU time\(peak), read "
+            + "\(bytes(usage.read)), wrote \(bytes(usage.written))"
+    }
+
+    /// CPU time, such as `1.25 s`.
+    package static func seconds(_ seconds: Double) -> String {
+        String(format: seconds < 10 ? "%.2f s" : "%.0f s", seconds)
+    }
+
+    /// Such as `1.2 GiB in 3 entries`.
+    package static func size(_ tree: TreeView) -> String {
+        size(bytes: tree.sizeBytes, entries: tree.entries)
+    }
+
+    /// Such as `1.2 GiB in 3 entries`.
+    package static func size(bytes: UInt64, entries: UInt64) -> String {
+        "\(Self.bytes(bytes)) in \(entries == 1 ? "1 entry" : "\(entries) entries")"
+    }
+
+    /// A size in the largest unit that leaves a whole number, or one decimal.
+    package static func short(_ bytes: UInt64) -> String {
+        for (unit, factor) in [("G", 1 << 30), ("M", 1 << 20), ("K", 1 << 10)] as [(String, UInt64)]
+        where bytes >= factor {
+            let (whole, rest) = bytes.quotientAndRemainder(dividingBy: factor)
+            let tenths = rest * 10 / factor
+            return tenths == 0 ? "\(whole)\(unit)" : "\(whole).\(tenths)\(unit)"
+        }
+        return "\(bytes)"
+    }
+
+    /// A size in the unit that suits it, powers of 1,024.
+    package static func bytes(_ bytes: UInt64) -> String {
+        let units = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"]
+        var number = Double(bytes)
+        var unit = 0
+        while number >= 1_000, unit < units.count - 1 {
+            number /= 1_024
+            unit += 1
+        }
+        return String(
+            format: unit == 0 || number >= 10 ? "%.0f %@" : "%.1f %@", number, units[unit])
+    }
+}

@@ -1,1 +1,0 @@
-../../Daemon/Forwarding/SpliceEnd.swift

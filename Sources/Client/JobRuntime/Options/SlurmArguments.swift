@@ -1,0 +1,168 @@
+import Console
+import ControlAPI
+
+/// An option of one of Slurm's commands, and what Magpie does about it.
+package struct SlurmOption: Sendable {
+    enum Value: Sendable { case none, required, optional }
+
+    /// What Magpie does about an option.
+    package enum Support: Equatable, Sendable {
+        case honoured
+        /// A step has what its job has, so there it is ignored with a warning.
+        case honouredForJobs
+        /// It does not change the result, so it is ignored with a warning.
+        case harmless
+        /// It would change the result; the text says why it cannot, or what to use.
+        case refused(String)
+    }
+
+    /// The long name, without dashes.
+    package let name: String
+    let letter: Character?
+    let value: Value
+    /// Whether it works, is ignored or is refused.
+    package let support: Support
+
+    /// How help shows it.
+    package var synopsis: String {
+        (letter.map { "-\($0), " } ?? "    ") + "--\(name)"
+            + (value == .required ? "=VALUE" : value == .optional ? "[=VALUE]" : "")
+    }
+
+    /// Reads words such as `time,t=`: a name, a letter if it has one, and `=` or `?` for its value.
+    package static func list(_ text: String, _ support: Support = .honoured) -> [SlurmOption] {
+        text.split(whereSeparator: \.isWhitespace).map { word in
+            let value: Value = word.last == "=" ? .required : word.last == "?" ? .optional : .none
+            let names = word.dropLast(value == .none ? 0 : 1).split(separator: ",")
+            return SlurmOption(
+                name: String(names[0]), letter: names.dropFirst().first?.first, value: value,
+                support: support)
+        }
+    }
+}
+
+/// A command line, read by the rules of `getopt_long`; of two settings the later one counts.
+package struct SlurmArguments: Sendable {
+    private var settings: [(option: SlurmOption, value: String)] = []
+    /// The words that are no options.
+    package private(set) var operands: [String] = []
+
+    /// Reads the words.
+    ///
+    /// - Throws: `ClientFailure` that names an option that is unknown, refused or incomplete.
+    package init(_ words: [String], _ options: [SlurmOption], endAtOperand: Bool = false) throws {
+        var rest = words[...]
+        while let word = rest.popFirst(), word != "--" {
+            if word.hasPrefix("--") {
+                try read(long: String(word.dropFirst(2)), options, &rest)
+            } else if word.hasPrefix("-"), word != "-" {
+                try read(letters: word.dropFirst(), options, &rest)
+            } else {
+                operands.append(word)
+                if endAtOperand { break }
+            }
+        }
+        operands += rest
+    }
+
+    /// The same, with `defaults` for what it does not set.
+    package func overriding(_ defaults: SlurmArguments) -> SlurmArguments {
+        var merged = self
+        merged.settings = defaults.settings + settings
+        return merged
+    }
+
+    /// An option's last value, which is empty for a switch.
+    package subscript(name: String) -> String? { last(of: name)?.value }
+
+    /// Whether an option is given.
+    package func has(_ name: String) -> Bool { self[name] != nil }
+
+    /// The last of some options that exclude each other.
+    package func last(of names: String...) -> (name: String, value: String)? {
+        settings.last { names.contains($0.option.name) }.map { ($0.option.name, $0.value) }
+    }
+
+    /// The items of all settings of options that take lists with commas.
+    package func list(_ names: String...) -> [String] {
+        settings.filter { names.contains($0.option.name) }
+            .flatMap { $0.value.fields(separatedBy: ",") }.filter { !$0.isEmpty }
+    }
+
+    /// Some of its options, as a command line.
+    package func words(where isChosen: (SlurmOption) -> Bool) -> [String] {
+        settings.filter { isChosen($0.option) }.map { option, value in
+            "--\(option.name)" + (option.value == .none ? "" : "=\(value)")
+        }
+    }
+
+    /// The given options that have this support, as in `--qos, --tmp`; `nil` if there are none.
+    package func names(with support: SlurmOption.Support) -> String? {
+        let names = Set(settings.filter { $0.option.support == support }.map(\.option.name))
+        return names.isEmpty ? nil : names.sorted().map { "--\($0)" }.joined(separator: ", ")
+    }
+
+    /// The one warning about all options that have no effect.
+    var warning: String? {
+        names(with: .harmless).map { "ignored, since Magpie has no such setting: \($0)" }
+    }
+
+    /// Writes that warning, if there is one.
+    package func warn(as tool: SlurmTool) {
+        if let warning { Output.error("\(tool.rawValue): warning: \(warning)") }
+    }
+
+    /// Refuses words that are no options.
+    package func expectNoOperands() throws {
+        guard let word = operands.first else { return }
+        throw ClientFailure(slurmUsage: "Unrecognized option: \(word)")
+    }
+
+    private mutating func read(
+        long word: String, _ options: [SlurmOption], _ rest: inout ArraySlice<String>
+    ) throws {
+        let name = word.keyAndValue?.key ?? word
+        let exact = options.filter { $0.name == name }
+        let matches = exact.isEmpty ? options.filter { $0.name.hasPrefix(name) } : exact
+        guard let option = matches.first else {
+            throw ClientFailure(
+                slurmUsage: "unrecognized option '--\(name)'; --help lists those that Magpie has")
+        }
+        guard matches.count == 1 else {
+            let names = matches.map { "--\($0.name)" }.joined(separator: ", ")
+            throw ClientFailure(slurmUsage: "option '--\(name)' is ambiguous: \(names)")
+        }
+        guard option.value != .none || word.keyAndValue == nil else {
+            throw ClientFailure(slurmUsage: "option '--\(option.name)' doesn't allow an argument")
+        }
+        try add(option, word.keyAndValue?.value, &rest)
+    }
+
+    private mutating func read(
+        letters: Substring, _ options: [SlurmOption], _ rest: inout ArraySlice<String>
+    ) throws {
+        var letters = letters
+        while let letter = letters.popFirst() {
+            guard let option = options.first(where: { $0.letter == letter }) else {
+                throw ClientFailure(
+                    slurmUsage: "invalid option -- '\(letter)'; --help lists those that Magpie has")
+            }
+            guard option.value == .none else {
+                return try add(option, letters.isEmpty ? nil : String(letters), &rest)
+            }
+            try add(option, nil, &rest)
+        }
+    }
+
+    private mutating func add(
+        _ option: SlurmOption, _ attached: String?, _ rest: inout ArraySlice<String>
+    ) throws {
+        if case .refused(let advice) = option.support {
+            throw ClientFailure("--\(option.name) is not supported: \(advice)")
+        }
+        guard let value = attached ?? (option.value == .required ? rest.popFirst() : "") else {
+            throw ClientFailure(slurmUsage: "option '--\(option.name)' requires an argument")
+        }
+        settings.append((option, value))
+    }
+}

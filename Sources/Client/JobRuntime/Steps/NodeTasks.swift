@@ -1,0 +1,81 @@
+import Model
+
+/// A step's tasks on one node.
+package struct NodeTasks: Equatable, Sendable {
+    /// Where their standard input comes from, unless each has a file.
+    enum Source: Int, Sendable {
+        case nothing
+        /// The only reader shares that of `srun`.
+        case inherited
+        /// The same, and its output too.
+        case terminal
+        /// Each gets all that `srun` sends.
+        case sent
+    }
+
+    /// The node's place among the step's.
+    var place = 0
+    var ranks: [Int] = []
+    /// The step's GPUs here; none if it has named none, and sees all.
+    var gpus: [Int] = []
+    /// For each of `ranks`, the GPUs that it sees; none if it sees what `srun` does.
+    var visibleGPUs: [[Int]] = []
+    var source = Source.nothing
+    /// The only task that has that source; `nil` for all.
+    var reader: Int?
+    /// The files that are opened on the node; all else passes through `srun`.
+    var output, error, input: OutputPattern?
+    /// The width of the rank before each line; 0 for none.
+    var labelWidth = 0
+    var isUnbuffered = false
+    var hasPMI = false
+    /// Whether errors go where the output does, and so can keep their order.
+    var mergesErrors = false
+
+    func source(of rank: Int) -> Source { rank == reader ?? rank ? source : .nothing }
+
+    /// The step's variables, with those of the task that has this place in `ranks`.
+    func variables(ofTask local: Int, from step: Variables) -> Variables {
+        var all = step
+        all.setSlurm("NODEID", to: place)
+        all.setSlurm("PROCID", to: ranks[local])
+        all.setSlurm("LOCALID", to: local)
+        all.setSlurm("GTIDS", to: Self.list(ranks))
+        if !gpus.isEmpty {
+            all.setSlurm("STEP_GPUS", to: Self.list(gpus))
+            all.setSlurm("GPUS_ON_NODE", to: gpus.count)
+        }
+        if !visibleGPUs[local].isEmpty {
+            all["CUDA_VISIBLE_DEVICES"] = Self.list(visibleGPUs[local])
+        }
+        all["PMI_FD"] = hasPMI ? "\(JobProcess.extraNumber)" : nil
+        all["PMI_RANK"] = hasPMI ? "\(ranks[local])" : nil
+        all["PMI_SIZE"] = hasPMI ? step["SLURM_STEP_NUM_TASKS"] : nil
+        return all
+    }
+
+    private static func list(_ numbers: [Int]) -> String {
+        numbers.map(String.init).joined(separator: ",")
+    }
+}
+
+extension NodeTasks {
+    init(_ reader: inout ByteReader) throws {
+        (place, labelWidth) = try (reader.number(), reader.number())
+        source = Source(rawValue: try reader.number()) ?? .nothing
+        (ranks, gpus) = try (reader.numbers(), reader.numbers())
+        visibleGPUs = try ranks.map { _ in try reader.numbers() }
+        let files = try (0..<3).map { _ in OutputPattern(try reader.sizedText()) }
+        (output, error, input) = (files[0], files[1], files[2])
+        (isUnbuffered, hasPMI, mergesErrors) = try (reader.bool(), reader.bool(), reader.bool())
+        self.reader = try reader.numbers().first
+    }
+
+    func write(to writer: inout ByteWriter) {
+        for number in [place, labelWidth, source.rawValue] { writer.number(number) }
+        for list in [ranks, gpus] + visibleGPUs { writer.numbers(list) }
+        for file in [output, error, input] { writer.string(file?.text ?? "") }
+        for flag in [isUnbuffered, hasPMI, mergesErrors] { writer.bool(flag) }
+        writer.numbers(reader.map { [$0] } ?? [])
+    }
+}

@@ -1,0 +1,31 @@
+import Console
+import Foundation
+import Glibc
+import Model
+
+/// The job's side of an `srun` that comes from a shell outside it.
+enum StepEntry {
+    /// Passes a signal on to the `srun` with a name.
+    static func signal(_ words: [String]) throws {
+        guard words.count == 2, let number = Int32(words[1]),
+            let id = pid_t(
+                try FileManager.default.destinationOfSymbolicLink(atPath: JobSite.entry(words[0])))
+        else { return }
+        kill(id, number)
+    }
+
+    /// The `srun` that an exec session becomes; it has the container's variables, and lacks the job's.
+    static func process(_ words: [String]) throws -> JobProcess {
+        // It fails for a repeated request, so that no step runs twice.
+        guard symlink("\(getpid())", JobSite.entry(words.first ?? "")) == 0 else {
+            throw ClientFailure(errno: errno, to: "register the step")
+        }
+        var process = JobProcess(["\(TaskClient.slurmCommands)/srun"] + words.dropFirst())
+        if let mask = Variables.own[.umask].flatMap({ mode_t($0, radix: 8) }) { umask(mask) }
+        process.limits = SoftLimits(Variables.own[.ulimits] ?? "")
+        process.variables = try JobSite.describingOwn().variables
+        process.variables["PATH"] =
+            "\(TaskClient.slurmCommands):\(TaskClient.commands):\(Variables.own["PATH"] ?? "/usr/bin:/bin")"
+        return process
+    }
+}

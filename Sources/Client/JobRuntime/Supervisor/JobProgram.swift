@@ -1,0 +1,106 @@
+import Console
+import Foundation
+import Glibc
+import Model
+import OperatingSystem
+
+/// The client as `slurmstepd` and `slurm-rsh`: the parts of a job that no user calls.
+package enum JobProgram {
+    /// Its first argument; stored specs and other nodes have these words.
+    package enum Role: String {
+        /// The container's main process.
+        case job
+        /// The parent of a step's tasks on the node of its `srun`, and on another one.
+        case step, remoteStep = "remote-step"
+        /// Joins a process on another node to the supervisor.
+        case relay
+        /// Signals what runs on another node outside the steps.
+        case signal
+        /// The other end of `slurm-rsh`.
+        case shell
+        /// `srun` for a shell outside the job.
+        case enter
+        /// Passes a signal on to such an `srun`.
+        case forward
+        /// Ends the job of `salloc`.
+        case release
+    }
+
+    /// What `mpirun` gets in place of ssh: it passes the script's variables and folder on.
+    static let shellName = "slurm-rsh"
+    /// The signals that a job's own processes pass on, and never die of.
+    static let passedSignals = [SIGHUP, SIGINT, SIGQUIT, SIGTERM] + taskSignals
+    /// Those of them that `srun` passes to its tasks alone, without their children.
+    package static let taskSignals = [SIGUSR1, SIGUSR2, SIGALRM]
+    /// The supervisor's exit codes for the ends of which the node knows nothing.
+    package static let (timeoutCode, canceledCode): (Int32, Int32) = (191, 192)
+    /// How long processes have between SIGTERM and SIGKILL.
+    static let killWait: Duration = .seconds(30)
+    /// How long a command from outside waits for a supervisor that has only just started.
+    private static let startWaitMax: Duration = .seconds(60)
+
+    /// Runs the part that a command line calls, and returns its exit code; `nil` if it calls none.
+    package static func run(_ line: [String]) -> Int32? {
+        // They signal every process that they see, which is right only in a container.
+        guard let name = line.first.flatMap({ LocalPath($0).names.last }), line.count > 1,
+            [TaskClient.supervisorName, shellName].contains(name),
+            access(TaskClient.folder, F_OK) == 0
+        else { return nil }
+        Descriptor.fillStandardStreams()
+        let words = Array(line.dropFirst(2))
+        do {
+            guard name != shellName else { return try runShell(words, on: line[1]) }
+            return try Role(rawValue: line[1]).map { try run($0, words) }
+        } catch {
+            Output.error("\(name): error: \(ClientFailure(error).message)")
+            return 1
+        }
+    }
+
+    /// The line with which Slurm says that it stops a job or a step.
+    static func cancelLine(of subject: String, on host: String, cause: String?) -> String {
+        "slurmstepd: error: *** \(subject) ON \(host) CANCELLED AT \(SlurmText.time(.now))"
+            + "\(cause.map { " DUE TO \($0)" } ?? "") ***"
+    }
+
+    private static func run(_ role: Role, _ words: [String]) throws -> Int32 {
+        if role == .enter || role == .release {
+            let deadline = ContinuousClock.now + startWaitMax
+            while access(JobSite.socket, F_OK) != 0, ContinuousClock.now < deadline {
+                usleep(10_000)
+            }
+        }
+        let (site, link) = (try JobSite.prepare(), JobLink(.input, .output))
+        switch role {
+        case .job: return try Supervisor(site, arguments: words).run()
+        case .step:
+            StepParent.serve(
+                JobLink(try Descriptor(JobProcess.extraNumber, to: "reach srun")), site)
+        case .remoteStep: StepParent.serve(link, site)
+        case .relay:
+            let supervisor = try site.connectToSupervisor().input
+            Thread.detachNewThread { Descriptor.input.copy(to: supervisor) }
+            supervisor.copy(to: .output)
+        case .signal:
+            while case .signal(let number, _) = link.receive() {
+                ProcessTree().signalOutsideSteps(number)
+            }
+        case .shell:
+            guard case .shell(let shell) = link.receive() else { return 1 }
+            try shell.enter(on: site).replaceOwn()
+        case .enter: try StepEntry.process(words).replaceOwn()
+        case .forward: try StepEntry.signal(words)
+        case .release: try site.ask(.release)
+        }
+        return 0
+    }
+
+    private static func runShell(_ words: [String], on host: String) throws -> Int32 {
+        let site = try JobSite.prepare()
+        let (link, process) = try site.start(.shell, on: host, answers: false)
+        let command = ["/bin/sh", "-c", words.joined(separator: " ")].map { Array($0.utf8) }
+        link.send(.shell(ShellState(command, .own, try SoftLimits(propagating: nil), on: site)))
+        Thread.detachNewThread { Descriptor.input.copy(to: link.input) }
+        return process.wait().code
+    }
+}

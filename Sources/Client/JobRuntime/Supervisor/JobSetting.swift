@@ -1,0 +1,57 @@
+/// The variables in which a job's spec describes it to its supervisor; command lines are public.
+package enum JobSetting: String, CaseIterable {
+    /// On each node.
+    case cpus, gpus
+    /// A `JobMode`.
+    case mode
+    /// As `JobScript.escaped` gives it.
+    case script
+    case output, error, input
+    /// The time limit in seconds.
+    case limit
+    /// `REQUEST@SECONDS`: a `JobSignal`, and when it is due.
+    case warning
+    /// How often the job may requeue itself. It then keeps its time limit itself.
+    case requeues
+    /// In octal.
+    case umask
+    /// `SoftLimits`.
+    case ulimits
+    /// The names of the variables that the submitter has chosen, with commas.
+    case exported
+    /// Set by the supervisor: when the last requeue was, in milliseconds since 1970.
+    case requeued
+    /// Set by `srun` for its tasks.
+    case step
+    /// Set by `salloc` for its shell: the job's number.
+    case allocation
+
+    /// Those that the job's own processes do not get.
+    static let forSupervisor: [JobSetting] = [
+        .mode, .script, .output, .error, .input, .limit, .warning, .umask, .ulimits,
+    ]
+
+    /// The variable's name.
+    package var name: String { "MAGPIE_SLURM_\(rawValue.uppercased())" }
+}
+
+/// What a job's supervisor runs.
+package enum JobMode: String {
+    case script
+    /// One `srun`.
+    case step
+    /// A command that gets the terminal.
+    case terminal
+    /// Nothing: the steps come from outside.
+    case allocation
+}
+
+extension Variables {
+    /// A variable's value as text.
+    package subscript(setting: JobSetting) -> String? {
+        get { self[setting.name] }
+        set { self[setting.name] = newValue }
+    }
+
+    func number(_ setting: JobSetting) -> Int? { number(setting.name) }
+}

@@ -1,0 +1,58 @@
+import Console
+import Model
+
+/// Signals for the processes of a job.
+///
+/// The API reaches only its `Supervisor`. Jobs of release 0.3.0 have the same numbers.
+package enum JobSignal {
+    /// Which of a job's processes get a signal.
+    package enum Audience: Int32 {
+        /// What `srun` has started.
+        case steps
+        /// The batch script's shell alone.
+        case script
+        case all
+    }
+
+    /// Ends the job as a cancel does.
+    package static let cancel: Int32 = 64
+
+    private static let names = "HUP INT QUIT USR1 USR2 ALRM TERM CONT STOP URG"
+    private static let firstRealTime: Int32 = 34
+    private static let numbers = names.split(separator: " ").compactMap { SignalName.number($0) }
+
+    /// All real-time signals that a job understands.
+    static var requests: [Int32] { Array(firstRealTime...cancel) }
+
+    /// What a real-time signal asks a job to pass on.
+    static func meaning(of request: Int32) -> (signal: Int32, audience: Audience)? {
+        let (row, position) = (request - firstRealTime).quotientAndRemainder(
+            dividingBy: Int32(numbers.count))
+        guard request >= firstRealTime, let audience = Audience(rawValue: row) else { return nil }
+        return (numbers[Int(position)], audience)
+    }
+
+    /// The real-time signal that asks a job to pass a signal on.
+    package static func request(_ signal: Int32, for audience: Audience) throws -> Int32 {
+        guard let position = numbers.firstIndex(of: signal) else {
+            throw ClientFailure("--signal: \(signal) is not supported; use one of \(names)")
+        }
+        return firstRealTime + audience.rawValue * Int32(numbers.count) + Int32(position)
+    }
+}
+
+/// A job's `SLURM_JOB_ID`.
+package enum JobNumber {
+    /// How many hexadecimal digits at the end of a task's ID are its number.
+    package static let digitCount = 7
+
+    /// The number of the task with this whole ID.
+    package static func of(_ task: String) -> Int { Int(task.suffix(digitCount), radix: 16) ?? 0 }
+
+    /// A member's own `SLURM_JOB_ID`, which is below 2³¹ and no task's number.
+    ///
+    /// As in Slurm, the last member has the array's.
+    package static func of(member index: UInt32, in array: Int, last: UInt32?) -> Int {
+        index == last ? array : (array * 100_003 + Int(index)) % 1_000_000_000 + 1_000_000_000
+    }
+}

@@ -1,0 +1,71 @@
+import Console
+import Foundation
+import Glibc
+import OperatingSystem
+
+/// The value of `--output`, `--error` or `--input`, such as `slurm-%j.out`.
+struct OutputPattern: Equatable, Sendable {
+    let text: String
+
+    init?(_ text: String?) {
+        guard let text, !text.isEmpty else { return nil }
+        self.text = text == "none" ? "/dev/null" : text
+    }
+
+    /// Whether it names another file for each task or node.
+    var isPerTask: Bool { uses(anyOf: "tnN") }
+
+    func uses(anyOf letters: String) -> Bool {
+        expanded { letters.contains($0) ? "" : nil } != expanded { _ in nil }
+    }
+
+    /// The file for the script or task that has these variables.
+    func path(for variables: Variables) -> String {
+        let (job, step) = (variables["SLURM_JOB_ID"] ?? "", variables[.step])
+        return expanded { letter in
+            switch letter {
+            case "A": variables["SLURM_ARRAY_JOB_ID"] ?? job
+            case "a": variables["SLURM_ARRAY_TASK_ID"] ?? "4294967294"
+            case "j": job
+            case "J": job + (step.map { ".\($0)" } ?? "")
+            case "N": variables["SLURMD_NODENAME"]
+            case "n": variables["SLURM_NODEID"]
+            case "s": step ?? "batch"
+            case "t": variables["SLURM_PROCID"]
+            case "u": variables["SLURM_JOB_USER"]
+            case "x": variables["SLURM_JOB_NAME"]
+            default: nil
+            }
+        }
+    }
+
+    /// Makes the file and its folder; all its writers append to it.
+    func create(for variables: Variables) throws -> Descriptor {
+        let path = path(for: variables)
+        if let slash = path.lastIndex(of: "/") {
+            try? FileManager.default.createDirectory(
+                atPath: String(path[...slash]), withIntermediateDirectories: true)
+        }
+        let flags =
+            O_WRONLY | O_CREAT | O_APPEND | (variables["SLURM_OPEN_MODE"] == "a" ? 0 : O_TRUNC)
+        return try Descriptor(open(path, flags, 0o666), to: "write the output file \(path)")
+    }
+
+    private func expanded(_ value: (Character) -> String?) -> String {
+        guard !text.contains("\\") else { return text.filter { $0 != "\\" } }
+        var (path, rest) = ("", text[...])
+        while let character = rest.popFirst() {
+            let digits = rest.prefix(while: \.isNumber)
+            guard character == "%", let letter = rest.dropFirst(digits.count).first,
+                let found = letter == "%" ? "%" : value(letter)
+            else {
+                path.append(character)
+                continue
+            }
+            let isPadded = "AajJnst".contains(letter) && UInt(found) != nil
+            path += SlurmText.padded(found, isPadded ? Int(UInt8(digits) ?? 0) : 0, "0")
+            rest = rest.dropFirst(digits.count + 1)
+        }
+        return path
+    }
+}

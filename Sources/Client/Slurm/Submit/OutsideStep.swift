@@ -1,0 +1,102 @@
+import APIClient
+import Console
+import ControlAPI
+import Foundation
+import Glibc
+import JobRuntime
+import Model
+import OperatingSystem
+import Submission
+
+/// Runs `srun` in a job for a shell outside it, as an exec session: after `salloc`, or with `--jobid`.
+enum OutsideStep {
+    private static let retryInterval: Duration = .seconds(1)
+
+    /// Runs the step with this shell's variables, and in a shared folder also with its directory.
+    static func run(_ arguments: SlurmArguments, inJob name: String) async throws {
+        let (connection, id) = (try Connection(nil), try JobID(name))
+        guard let task = try await id.task(connection), !task.isTerminal else {
+            throw ClientFailure(
+                "Unable to confirm allocation for job \(name): it is unknown or has ended")
+        }
+        guard task.command.first == TaskClient.supervisor else {
+            throw ClientFailure(
+                "job \(name) takes no steps from outside; use: client exec \(task.id) COMMAND")
+        }
+        let shared = try await connection.access().sharedDirs ?? []
+        let isShared = task.spec?.files == nil
+        let folder = try JobFolder(nil, shared: connection.isOnThisMachine ? shared : [])
+        let own = JobEnvironment(
+            export: nil, own: JobEnvironment.ofProcess(warningAs: .srun), isShared: isShared)
+        let settings: [JobSetting: String] = [
+            .exported: own.variables.keys.joined(separator: ","),
+            .umask: String(umask(0), radix: 8),
+            .ulimits: try SoftLimits(propagating: nil).description,
+        ]
+        let target = task.id + (id.members.map { "_\($0)" } ?? "")
+        let entry = "\(UInt64.random(in: 0 ... .max))"
+        try forwardSignals(to: entry, in: target, connection)
+        let command =
+            [TaskClient.supervisor, JobProgram.Role.enter.rawValue, entry]
+            + arguments.words { $0.name != "jobid" }
+        var request = ExecRequest(command: command + ["--"] + arguments.operands)
+        (request.stdin, request.workdir) = (true, place(of: folder, in: task))
+        request.environment =
+            own.variables.map { "\($0)=\($1)" } + settings.map { "\($0.name)=\($1)" }
+        let terminal = arguments.has("pty") ? try Terminal(isRead: true, command: "exec") : nil
+        request = try request.completed(hasTerminal: terminal != nil)
+        try await enter { try await connection.pinned().exec(request, in: target, terminal) }
+    }
+
+    /// The shell's folder as the job has it.
+    private static func place(of folder: JobFolder, in task: TaskView) -> String {
+        let isShared = task.spec?.files == nil
+        if isShared, folder.isShared { return folder.path }
+        if !isShared, let sent = task[.folder], folder.path.lies(in: sent) {
+            return "\(TaskFiles.directory)/\(LocalPath(folder.path).below(sent))"
+        }
+        // As in Slurm; a command such as `rm *` must not reach the job's folder.
+        Output.error("srun: warning: the job lacks \(folder.path), so the step begins in /tmp")
+        return "/tmp"
+    }
+
+    /// Runs the session once the node has room for it.
+    private static func enter(_ session: () async throws -> Void) async throws {
+        for count in 0... {
+            do {
+                return try await session()
+            } catch let error as ServerError where error.code == .overloaded {
+                if count == 0 {
+                    Output.error(
+                        "srun: step creation temporarily disabled, retrying (the node is busy)")
+                }
+                try await Task.sleep(for: retryInterval)
+            }
+        }
+    }
+
+    /// Passes on the signals for a step's tasks, to the `srun` that has this name.
+    private static func forwardSignals(to name: String, in task: String, _ connection: Connection)
+        throws
+    {
+        let signals = try Descriptor.catching(JobProgram.taskSignals)
+        Thread.detachNewThread {
+            while let number = signals.read(atMost: 1)?.first {
+                Task {
+                    do {
+                        try await connection.run(.forward, [name, "\(number)"], inJob: task)
+                    } catch {
+                        Output.error("srun: error: the step did not get signal \(number)")
+                    }
+                }
+            }
+        }
+    }
+}
+
+extension Connection {
+    /// Runs a `JobProgram` in a job, up to its end.
+    func run(_ role: JobProgram.Role, _ words: [String] = [], inJob task: String) async throws {
+        try await exec(quietly: [TaskClient.supervisor, role.rawValue] + words, in: task)
+    }
+}

@@ -1,0 +1,174 @@
+import APIClient
+import Console
+import ControlAPI
+import Synchronization
+import Workspace
+
+/// Stays with an array that was just submitted: its progress, output, files and exit code.
+final class AttachedArray {
+    private let connection: Connection
+    private let array: TaskView
+    private let submission: FileSubmission
+    private let interrupts: SignalForwarder
+    private let files: FileReturn
+    private let download: ArrayDownload?
+    private let bar = ArrayProgressBar()
+    private var feed: ChunkFeed
+    /// The size of the files that stay on the nodes.
+    private var keptSizeBytes: UInt64 = 0
+    /// How many chunks could not store files that were to stay on the nodes.
+    private var unstoredCount = 0
+    private var failureCount = 0
+    private var notices = FileNotices()
+    private var resumed: ResumedMembers
+
+    /// How many failed members get a message of their own.
+    private static let failuresShownMax = 10
+
+    init(
+        _ array: TaskView, _ submission: FileSubmission, _ interrupts: SignalForwarder,
+        _ connection: Connection
+    ) {
+        let connection = connection.following([array])
+        (self.array, self.submission) = (array, submission)
+        (self.interrupts, self.connection) = (interrupts, connection)
+        feed = ChunkFeed(of: array.id, connection)
+        let files = submission.fileReturn
+        self.files = files
+        resumed = ResumedMembers(of: array, files.api)
+        download =
+            files.isWanted
+            ? ArrayDownload(
+                .all(patterns: files.patterns), of: array.id, into: files.folder, files.api,
+                cache: files.cache) : nil
+        download?.comparison = files.comparison
+        download?.isAttached = true
+    }
+
+    /// Follows the array to its end.
+    ///
+    /// - Throws: `ClientExit` with the array's code, or `ClientFailure`.
+    func run(isTagged: Bool, keepsOrder: Bool) async throws {
+        interrupts.beforeExit { [bar, download] in
+            bar.finish()
+            download?.halt()
+        }
+        var printer = MemberPrinter()
+        if isTagged { printer.tag = { [self] in try entry(of: $0) ?? "\($0)" } }
+        printer.memberFailed = { [self] in try report($0, $1) }
+        var output = ArrayOutput(of: array.id, connection, keepsOrder: keepsOrder, printer: printer)
+        let hint = QueueHint.begin(for: array, submission.hasParents, connection, .init())
+        defer { hint.cancel() }
+        let ended: TaskView
+        do {
+            defer { bar.finish() }
+            bar.start()
+            ended = try await feed.follow(progress: bar.update) { chunks in
+                try await output.take(chunks)
+                try await takeFiles(of: chunks)
+            }
+            try await output.finish()
+        } catch {
+            throw await failure(after: error)
+        }
+        interrupts.stop()
+        try await reporting(code: 125) { try await reportFiles(of: ended) }
+        let code = TaskEnd.code(of: ended, lacksOutput: output.printer.hasGap)
+        await submission.leftBehind?.show(for: ended, connection)
+        await NetworkHint.show(for: ended, connection)
+        if code == 0, LiveLine.isAvailable, let progress = ended.array {
+            let time = ended.runTime(at: .now).map { " in \(DurationText.precise($0))" } ?? ""
+            Output.notice("\(ArrayText.counts(progress))\(time)")
+        }
+        throw ClientExit(code == 0 && download?.failureCount ?? unstoredCount > 0 ? 125 : code)
+    }
+
+    /// A member's entry as one line of safe text.
+    private func entry(of index: UInt32) throws -> String? {
+        try submission.entries?.entry(index).map {
+            TerminalText.escaped(String(decoding: $0, as: UTF8.self))
+        }
+    }
+
+    private func report(_ index: UInt32, _ end: MemberEndView) throws {
+        guard [.failed, .lost].contains(end.state) else { return }
+        failureCount += 1
+        guard failureCount <= Self.failuresShownMax else { return }
+        var member = array
+        (member.state, member.exitCode, member.reason) = (end.state, end.exitCode, end.reason)
+        member.causes = end.causes
+        let words =
+            TaskEnd.words(on: member)
+            ?? "failed\(end.exitCode.map { " with exit code \($0)" } ?? "")"
+        let entry = try entry(of: index).map { " (\(Screen.cut($0, to: 100)))" } ?? ""
+        Output.notice("member \(index)\(entry) \(words)")
+        guard failureCount == 1 else { return }
+        Output.notice(submission.explanation(for: member))
+        guard member.has(.programMissing) else { return }
+        Output.notice(ShellHint.text(for: array.command, invocation: "client run ..."))
+    }
+
+    private func takeFiles(of chunks: [ChunkView]) async throws {
+        notices.show(chunks)
+        await resumed.note(chunks)
+        if let download { return try await download.merge(chunks) }
+        for chunk in chunks {
+            guard let error = chunk.outputs?.error else { continue }
+            unstoredCount += 1
+            guard unstoredCount <= Self.failuresShownMax else { continue }
+            Output.notice("the files of \(chunk.members) were not stored: \(error)")
+        }
+        for files in chunks.compactMap(\.outputs?.files) { keptSizeBytes += files.sizeBytes }
+    }
+
+    private func reportFiles(of ended: TaskView) async throws {
+        resumed.report()
+        await notices.showRemarks(of: array.id, connection, hasFiles: download?.chunkCount != 0)
+        let command = FileReturn.command(for: array.id)
+        guard let download else {
+            guard keptSizeBytes > 0 else { return }
+            return Output.notice(
+                "the members wrote files (\(UsageText.bytes(keptSizeBytes))); to get them, "
+                    + "run: \(command)")
+        }
+        await download.finish()
+        if download.failureCount > 0 {
+            Output.notice("some files did not come back; to try again, run: \(command)")
+        } else if ended.started != nil {
+            files.report(unmatched: download.unmatched)
+            try files.comparison?.finish()
+        }
+    }
+
+    /// Cancels the array if its output cannot be written, and still fetches its files.
+    private func failure(after error: any Error) async -> any Error {
+        let isHungUp = interrupts.heedTerminal()
+        await interrupts.settle()
+        if let download {
+            var isWhole = isHungUp || Output.failure != nil
+            if isWhole { isWhole = (try? await feed.follow(handle: download.merge)) != nil }
+            await download.finish()
+            if !isWhole {
+                Output.notice("to get the array's files, run: \(FileReturn.command(for: array.id))")
+            }
+        }
+        let cause = (error as? WriteFailure).map { Attachment.failure(of: $0, task: array.id) }
+        return isHungUp ? AttachedRun.hangUp(of: array.id) : cause ?? error
+    }
+}
+
+/// Shows an array's progress on a terminal.
+private final class ArrayProgressBar: Sendable {
+    private let progress = Mutex(ArrayProgress())
+    private let live = LiveLine()
+
+    func start() {
+        live.start { [weak self] columns in
+            self?.progress.withLock { $0.text(columns: columns, at: .now) } ?? ""
+        }
+    }
+
+    func update(_ view: ArrayProgressView) { progress.withLock { $0.update(view, at: .now) } }
+
+    func finish() { live.finish() }
+}

@@ -1,0 +1,110 @@
+import APIClient
+import Console
+import ControlAPI
+import Glibc
+import Workspace
+
+/// Stays with a task that was just submitted: its input, its output, its files and its exit code.
+struct AttachedRun {
+    let connection: Connection
+    let task: TaskView
+    let submission: FileSubmission
+    let interrupts: SignalForwarder
+    let terminal: Terminal?
+    let typing: InputForwarder?
+    /// Whether each line begins with its rank.
+    var isTagged = false
+
+    /// Logs up to this size are on other nodes by the time that the task ends.
+    private static let copiedLogSizeBytes: UInt64 = 32 << 10
+
+    /// Follows the task to its end.
+    ///
+    /// - Throws: `ClientExit` with the task's code, or `ClientFailure`.
+    func run() async throws {
+        defer { terminal?.restore() }
+        let checkpoints = CheckpointNotices(for: submission.request.spec)
+        let isUrgent = typing != nil || task.ranks?.count == 1
+        let lines = LogLines(isTagged: isTagged, urgentRank: isUrgent ? 0 : nil)
+        let desk = submission.desk(of: task)
+        let following = Task { [task] in await desk?.follow(task.id) }
+        var attachment = Attachment(to: task.id, .init(), lines, connection.following([task]))
+        attachment.isInteractive = true
+        let ending: LogFeed.Ending
+        do {
+            let hint = QueueHint.begin(for: task, submission.hasParents, connection, checkpoints)
+            defer { hint.cancel() }
+            ending = try await attachment.print(follows: true)
+        } catch {
+            await Self.end(following)
+            throw await failure(after: error, desk)
+        }
+        await Self.end(following)
+        terminal?.restore()
+        interrupts.stop()
+        typing?.end(of: ending.task)
+        var fileCode: Int32?
+        if let ended = ending.task {
+            FileNotices.show(ended, isAttached: true)
+            checkpoints.show(of: ended)
+            fileCode = await returnFiles(of: ended, desk)
+        }
+        if let loss = typing?.loss { throw ClientFailure(loss, code: 125) }
+        Output.notice(ending.gap)
+        guard let ended = ending.task else { return }
+        let code = TaskEnd.code(of: ended, lacksOutput: ending.lacksOutput)
+        Output.notice(submission.explanation(for: ended))
+        await submission.leftBehind?.show(for: ended, connection)
+        await NetworkHint.show(for: ended, connection)
+        await waitForSecondCopy(of: ended)
+        throw ClientExit(code == 0 ? fileCode ?? 0 : code)
+    }
+
+    private static func end(_ following: Task<Void?, Never>) async {
+        following.cancel()
+        _ = await following.value
+    }
+
+    /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
+    private func returnFiles(of ended: TaskView, _ desk: Desk?) async -> Int32? {
+        let code = await desk?.finish(ended)
+        var files = submission.fileReturn
+        files.desk = desk?.files
+        return await files.run(for: ended) ?? code
+    }
+
+    /// Waits up to two seconds for the copy of the outputs, since a script may switch the node off next.
+    private func waitForSecondCopy(of ended: TaskView) async {
+        guard ended.unconfirmed,
+            ended.allOutputs.contains(where: {
+                $0.files != nil || $0.log?.sizeBytes ?? 0 > Self.copiedLogSizeBytes
+            })
+        else { return }
+        _ = try? await connection.task(ended.id, waiting: 2, timeout: .seconds(5))
+    }
+
+    /// Stops the task if its output cannot be written, and still fetches its files.
+    private func failure(after error: any Error, _ desk: Desk?) async -> any Error {
+        // Who reads the output may have been ended by the same signal.
+        let isHungUp = interrupts.heedTerminal()
+        await interrupts.settle()
+        if submission.fileReturn.isWanted {
+            terminal?.restore()
+            var waiter = TaskWaiter(of: [task], connection)
+            if isHungUp || Output.failure != nil, let ended = try? await waiter.end(of: task.id) {
+                interrupts.stop()
+                _ = await returnFiles(of: ended, desk)
+            } else {
+                Output.notice("to get the task's files, run: \(FileReturn.command(for: task.id))")
+            }
+        }
+        return isHungUp ? Self.hangUp(of: task.id) : error
+    }
+
+    /// How the client ends when its terminal was closed.
+    static func hangUp(of task: String) -> ClientFailure {
+        ClientFailure(
+            "the terminal was closed, so the task is being stopped; see: client status \(task)",
+            code: 128 + SIGHUP)
+    }
+}

@@ -1,0 +1,62 @@
+package import APIClient
+package import Console
+import ControlAPI
+
+/// Stays with a task to its end, and passes on its output.
+package struct Attachment {
+    private let connection: Connection
+    private let task: String
+    private let selection: LogSelection
+    private let lines: LogLines
+    /// Whether a person waits here for a task that was just submitted.
+    var isInteractive = false
+
+    /// Prepares to show some output of the task with this whole ID.
+    package init(to task: String, _ selection: LogSelection, _ lines: LogLines, _ node: Connection)
+    {
+        (self.task, self.selection, self.lines, connection) = (task, selection, lines, node)
+    }
+
+    /// Prints the output that there is, or with `follows` all of it, up to the task's end.
+    package func print(follows: Bool) async throws -> LogFeed.Ending {
+        var (feed, lines) = (LogFeed(of: task, selection, connection), lines)
+        defer { try? deliver(lines.finish()) }
+        return try await feed.read(follows: follows) { try show($0, &lines) }
+    }
+
+    private func show(_ frame: LogFrame, _ lines: inout LogLines) throws {
+        Output.notice(frame.notice)
+        try deliver(lines.take(frame))
+        if frame.end != nil { try deliver(lines.finish()) }
+        if frame.isNewAttempt == true, isInteractive {
+            Output.notice(
+                "the task runs again, and the output of its new attempt follows; to learn "
+                    + "why, run: client status \(task)")
+        }
+    }
+
+    private func deliver(_ pieces: [LogLines.Piece]) throws {
+        do {
+            for (isError, bytes) in pieces where selection.isError ?? isError == isError {
+                try Output.deliver(bytes, to: isError ? 2 : 1)
+            }
+        } catch {
+            throw isInteractive
+                ? Attachment.failure(of: error, task: task) : error.ending(errorCode: 1)
+        }
+    }
+
+    /// How an attached run ends when the task's output cannot be written.
+    static func failure(of write: WriteFailure, task: String) -> ClientFailure {
+        guard !Output.isHungUp(write.descriptor) else {
+            return ClientFailure(
+                "the terminal was closed; the task continues; see: client logs \(task)",
+                code: WriteFailure.closedPipeExitCode)
+        }
+        // `SignalForwarder.heedTerminal` ends the task before this is shown.
+        return write.ending(
+            errorCode: 125,
+            advice: "stopping the task if it is still running; see its output with: client "
+                + "logs \(task)")
+    }
+}

@@ -1,0 +1,46 @@
+import Console
+import ControlAPI
+import Synchronization
+import Workspace
+
+/// Tells the user of an attached run what goes wrong with checkpoints, and where later attempts begin.
+final class CheckpointNotices: Sendable {
+    private let told = Mutex<Set<String>>([])
+    /// What was submitted, which decides the words; a task comes without it from some routes.
+    private let spec: SpecView?
+
+    init(for spec: SpecView? = nil) { self.spec = spec }
+
+    /// Prints what is new about the task; each cause is told once for each attempt.
+    func show(of task: TaskView) {
+        for line in lines(about: task) { Output.notice(line) }
+    }
+
+    func lines(about task: TaskView) -> [String] {
+        var task = task
+        task.spec = task.spec ?? spec
+        var news: [(key: String, line: String)] = task.attempts.compactMap { attempt in
+            guard let began = attempt.began,
+                attempt.attempt > 1 || began.checkpoint != nil || began.caveat != nil
+            else { return nil }
+            return (attempt.token, "attempt \(attempt.attempt) began \(task.startText(began))")
+        }
+        if let warning = task.checkpointWarning, let line = task.warningText {
+            news.append(("\(task.attempt) \(warning.cause)", line))
+        }
+        if let remark = task.checkpointRemark { news.append((remark.cause, remark.message)) }
+        for folder in (task.setAside ?? []).reversed() {
+            guard let name = folder.name, let cause = folder.message else { continue }
+            let line =
+                "set the checkpoint of \(ClockZone.local.text(folder.time)) aside as \(name): "
+                + "\(cause); to resume from it or copy it, see: client status \(task.id)"
+            news.append(("aside \(name)", line))
+        }
+        return told.withLock { told in
+            let lines = news.filter { !told.contains($0.key) }.map(\.line)
+            // Only what the task still has is kept, and the causes of its present attempt.
+            told = Set(news.map(\.key) + told.filter { $0.hasPrefix("\(task.attempt) ") })
+            return lines
+        }
+    }
+}

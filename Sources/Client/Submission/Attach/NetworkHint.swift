@@ -1,0 +1,43 @@
+package import APIClient
+import Console
+package import ControlAPI
+import Foundation
+
+/// Names `--network outbound` when a task without a network seems to have failed for lack of one.
+package enum NetworkHint {
+    static let text =
+        "the task had no network, and its output shows a failed name lookup or connection; to give "
+        + "it one, add --network outbound"
+
+    /// What C libraries, curl, Python, Node.js, Java, Go, Rust and apt print, in lower case.
+    private static let signs = [
+        "failure in name resolution", "name or service not known", "could not resolve host",
+        "could not resolve proxy", "unable to resolve host", "failure resolving", "bad address '",
+        "failed to resolve '", "failed to lookup address", "dial tcp: lookup", "eai_again",
+        "getaddrinfo enotfound", "unknownhostexception", "socket.gaierror",
+        "urlopen error [errno -",
+        "network is unreachable", "network unreachable", "enetunreach", "couldn't connect to",
+        "could not connect to server",
+    ]
+    /// A line with one of these is about a server in the task itself.
+    private static let localNames = ["localhost", "//127.0.0.1", "to 127.0.0.1", "at \"127.0.0.1"]
+
+    /// Whether output shows a failed name lookup, or a failed connection to another machine.
+    static func isSuggested(by output: String) -> Bool {
+        output.lowercased().split(whereSeparator: \.isNewline).contains { line in
+            signs.contains { line.contains($0) } && !localNames.contains { line.contains($0) }
+        }
+    }
+
+    /// Prints the hint if it applies to a task that has ended, or to an array's first failed member.
+    package static func show(for task: TaskView, _ connection: Connection) async {
+        guard task.state == .failed, [nil, "none"].contains(task.spec?.container.network) else {
+            return
+        }
+        guard let output = await OutputTail.of(task, connection), isSuggested(by: output),
+            // The view at the end of a log has no spec.
+            let whole = try? await connection.task(task.id), whole.spec?.container.network == "none"
+        else { return }
+        Output.notice(text)
+    }
+}

@@ -1,0 +1,50 @@
+import APIClient
+import Console
+import ControlAPI
+
+/// The ports of `client run -p`, which are forwarded while the client stays with the task.
+struct PublishedPorts {
+    private let forwarder: PortForwarder
+    private let mappings: [PortMapping]
+
+    /// Opens the local ports, before anything is uploaded or submitted; `nil` without any.
+    init?(_ texts: [String], isDetached: Bool, isArray: Bool, _ node: Connection) async throws {
+        guard let first = texts.first else { return nil }
+        guard !isDetached, !isArray else {
+            throw ClientFailure(
+                run: "--publish cannot be combined with \(isArray ? "an array" : "--detach"); "
+                    + "submit without it, then use: client forward "
+                    + "\(isArray ? "ID_INDEX" : "ID") \(Shell.quoted(first))")
+        }
+        forwarder = PortForwarder(through: node)
+        // Slurm's -p names a partition.
+        if let word = texts.first(where: { $0.first?.isLetter == true && !$0.contains(":") }) {
+            throw ClientFailure(
+                run: "--publish: \(word) is not a port; for a partition, use --constraint KEY=VALUE"
+            )
+        }
+        do {
+            mappings = try await forwarder.listen(on: try PortMapping.list(texts))
+        } catch let error as InvalidInput {
+            throw ClientFailure(run: "--publish: \(error.cause)")
+        }
+        try await node.checkForwarding()
+    }
+
+    /// Prints the URLs, and forwards to a task that was just submitted while `body` follows it.
+    func forward(to task: TaskView, during body: () async throws -> Void) async throws {
+        for mapping in mappings {
+            Output.notice("forwarding \(mapping.url) to port \(mapping.remote) of the task")
+        }
+        // `body` reports what has become of the task, or of the node.
+        let watch = Task { [forwarder] in try await forwarder.follow(task, isNew: true) }
+        defer { watch.cancel() }
+        do {
+            try await body()
+        } catch let end as ClientExit {
+            watch.cancel()
+            await forwarder.finish()
+            throw end
+        }
+    }
+}

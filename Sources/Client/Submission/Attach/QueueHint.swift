@@ -1,0 +1,70 @@
+import APIClient
+import Console
+package import ControlAPI
+
+/// Tells the user of an attached run why nothing happens, whenever the task's node gives a new reason.
+struct QueueHint {
+    /// The pause between two looks at the task; shorter waits are not worth a word.
+    private static let interval: Duration = .seconds(5)
+    /// Waits that every task passes through, and that are told only if two looks in a row find them.
+    private static let passingKinds = ["turn", "fetch"]
+    /// Waits that are normal for the other members of an array that runs.
+    private static let busyKinds = [
+        "turn", "fetch", "no_room", "kept_room", "array_limit", "user_limit",
+    ]
+
+    /// What the user was told last.
+    private var told: WaitView?
+    private var lastKind: String? = "turn"
+    /// The task's attempt at the last look.
+    private var attempt = 0
+
+    /// Starts with the wait that the answer to the submission has announced, if any.
+    init(told: WaitView?) { self.told = told }
+
+    /// Watches a task that was just submitted, until the returned task is canceled.
+    static func begin(
+        for task: TaskView, _ hasParents: Bool, _ node: Connection, _ checkpoints: CheckpointNotices
+    )
+        -> Task<Void, Never>
+    {
+        Task {
+            var hint = QueueHint(told: task.waiting)
+            if !hasParents { try? await Task.sleep(for: interval) }
+            while !Task.isCancelled {
+                if let view = try? await node.task(task.id) {
+                    checkpoints.show(of: view)
+                    Output.notice(hint.line(for: view))
+                }
+                try? await Task.sleep(for: interval)
+            }
+        }
+    }
+
+    /// What to say after another look at the task; `nil` if there is no news.
+    mutating func line(for task: TaskView) -> String? {
+        let wait = task.shownWait
+        defer { (lastKind, attempt) = (wait?.kind, task.attempt) }
+        guard let wait, !task.isTerminal else {
+            defer { told = nil }
+            let goesOn = told?.kind == "paused" && task.state == .running && task.attempt == attempt
+            return goesOn ? "the task goes on" : nil
+        }
+        if task.state == .running, Self.busyKinds.contains(wait.kind) { return nil }
+        if Self.passingKinds.contains(wait.kind), lastKind != wait.kind { return nil }
+        guard wait.reason != told?.reason else { return nil }
+        told = wait
+        let hasDetails = ["turn", "no_room", "kept_room", "ranks"].contains(wait.kind)
+        return wait.text + (hasDetails ? "; see: client why \(task.id)" : "")
+    }
+}
+
+extension TaskView {
+    /// Why the task waits; a node of an earlier version says less.
+    package var shownWait: WaitView? {
+        if let waiting { return waiting }
+        if let waitsFor { return WaitView(kind: "", reason: waitsFor) }
+        guard state == .queued, !cancelRequested else { return nil }
+        return WaitView(kind: "turn", reason: "no node has claimed the task yet")
+    }
+}

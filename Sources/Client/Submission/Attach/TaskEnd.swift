@@ -1,0 +1,75 @@
+import Console
+package import ControlAPI
+import Workspace
+
+/// Tells the user how a task has ended, and finds the exit code for that.
+package enum TaskEnd {
+    /// The exit code of a task whose time was up, as `timeout` of coreutils has it.
+    private static let timeoutCode: Int32 = 124
+
+    /// What has become of a task that is not complete; `nil` when that needs no words.
+    static func words(on task: TaskView) -> String? {
+        if task.outOfMemory {
+            // The node gives details when it was the shared memory that ran out.
+            if task.has(.nodeOutOfMemory) { return "ran \(task.reason)" }
+            return "ran out of memory; request more with --memory"
+        }
+        let isPassive = [.canceled, .lost].contains(task.state)
+        let end = isPassive ? "was \(task.state)" : task.state.name
+        guard !task.reason.isEmpty, task.state != .complete else { return isPassive ? end : nil }
+        return "\(end): \(task.reason)"
+    }
+
+    /// The exit code that stands for a task's end; what can't be seen from it is said, with the
+    /// task's name when there are several.
+    static func code(of task: TaskView, name: String? = nil) -> Int32 {
+        let subject = name.map { "task \($0)" } ?? "the task"
+        if let array = task.array, task.state != .complete {
+            let subject = name.map { "array \($0)" } ?? "the array"
+            for line in ArrayText.summary(of: task, array, subject: subject) { Output.notice(line) }
+        } else if let words = words(on: task) {
+            Output.notice("\(subject) \(words)")
+        }
+        if task.has(.programMissing) {
+            Output.notice(ShellHint.text(for: task.command, invocation: "client run"))
+        }
+        switch task.state {
+        case .complete: return 0
+        case .failed:
+            // A program may end well when it is asked to because its time is up.
+            if let code = task.exitCode, code != 0 { return code }
+            return task.has(.timedOut) ? timeoutCode : 1
+        case .canceled: return task.exitCode.map { $0 == 0 ? 143 : $0 } ?? 143
+        // A program that ended well when its node stopped it has not done its work.
+        default: return task.exitCode.map { $0 == 0 ? 125 : $0 } ?? 125
+        }
+    }
+
+    /// The same for somebody who counts on all of the output.
+    static func code(of task: TaskView, lacksOutput: Bool) -> Int32 {
+        let code = code(of: task)
+        guard lacksOutput else { return code }
+        Output.notice(
+            "output may be missing; write important output to a file, and get it with: client run "
+                + "--download FILE")
+        return code == 0 ? 125 : code
+    }
+
+    /// The exit code that `client run` would have for a task's end; says what can't be seen from it.
+    ///
+    /// `name` is the task's ID, if there are several.
+    package static func code(ofAwaited task: TaskView, name: String?) -> Int32 {
+        FileNotices.show(task, of: name)
+        let code = code(of: task, name: name)
+        if task.ranks != nil, task.spec?.files != nil {
+            return RankFiles(of: task).reportLosses(name: name) && code == 0 ? 125 : code
+        }
+        guard let error = task.outputs?.error else { return code }
+        let subject = name.map { "task \($0)" } ?? (task.array == nil ? "the task" : "the array")
+        let source = task.array == nil ? task.id : "\(task.id)_INDEX"
+        Output.notice(
+            "files of \(subject) were not stored: \(error); the node keeps them for a "
+                + "while; to rescue some, run: client cp \(source):PATH .")
+        return code == 0 ? 125 : code
+    }
+}

@@ -1,0 +1,104 @@
+import Console
+package import ControlAPI
+import Glibc
+import Secrets
+
+/// Reads environment variables from `--env` and `--env-file`.
+package enum EnvironmentVariables {
+    /// `KEY=VALUE` as it is, `KEY` with the value that it has here, if it has one.
+    ///
+    /// `own` looks for values here.
+    ///
+    /// - Throws: `InvalidInput` when a value from here can't be passed on.
+    package static func taken(
+        from words: [String], own: (String) -> [UInt8]? = EnvironmentVariables.own
+    ) throws(InvalidInput) -> [String] {
+        var settings: [String] = []
+        for word in words {
+            if word.keyAndValue != nil {
+                settings.append(word)
+            } else if let value = own(word) {
+                guard let text = String(validating: value, as: UTF8.self) else {
+                    throw InvalidInput(
+                        field: "environment",
+                        "the local value of \(word) \(UTF8Input.refusal)")
+                }
+                settings.append("\(word)=\(text)")
+            }
+        }
+        return settings
+    }
+
+    /// The settings in a file, read as docker does it.
+    ///
+    /// - Throws: `InvalidInput` that names the file, and the line that is wrong.
+    package static func file(_ path: String) throws(InvalidInput) -> [String] {
+        let file: TextFile
+        do {
+            file = try TextFile(path: path)
+        } catch {
+            throw InvalidInput("the file \(path) \(error)")
+        }
+        return try lines(file, of: path)
+    }
+
+    /// The settings in a file: one on a line, which may have blanks before it.
+    ///
+    /// Empty lines and those that begin with `#` say nothing. `own` looks for values here.
+    static func lines(
+        _ file: TextFile, of path: String, own: (String) -> [UInt8]? = EnvironmentVariables.own
+    ) throws(InvalidInput) -> [String] {
+        var settings: [String] = []
+        for line in file.lines where !line.isBlankOrComment {
+            do {
+                settings += try setting(line, own)
+            } catch {
+                throw InvalidInput("\(path):\(line.number): \(error.cause)")
+            }
+        }
+        return settings
+    }
+
+    /// What a line of a file sets, if anything; a value keeps its quotes and blanks, as with docker.
+    private static func setting(
+        _ line: TextFile.Line, _ own: (String) -> [UInt8]?
+    ) throws(InvalidInput) -> [String] {
+        guard line.isUTF8 else {
+            throw InvalidInput("the line is not UTF-8; save the file as UTF-8")
+        }
+        let text = String(
+            String.UnicodeScalarView(
+                line.text.unicodeScalars.drop(while: \.properties.isWhitespace)))
+        let key = text.keyAndValue?.key
+        let name = key ?? TextFile.trimmed(text)
+        guard !name.isEmpty, !name.unicodeScalars.contains(where: \.properties.isWhitespace) else {
+            throw InvalidInput("'\(name)' is not a valid variable name; use KEY=VALUE or KEY")
+        }
+        return try taken(from: [key == nil ? name : text], own: own)
+    }
+
+    /// The value of a variable of this process, as it is.
+    package static func own(_ name: String) -> [UInt8]? {
+        getenv(name).map { UTF8Input.bytes(of: $0) }
+    }
+}
+
+extension ExecRequest {
+    /// The request, checked, with this terminal's size and the local values of the variables that it names.
+    package func completed(hasTerminal: Bool) throws -> ExecRequest {
+        var request = self
+        if hasTerminal {
+            request.terminal = Terminal.sizeHere ?? TerminalView(rows: 24, columns: 80)
+        }
+        do {
+            // Of several settings of a name, the last one counts.
+            let words = (hasTerminal ? ["TERM"] : []) + (environment ?? [])
+            request.environment = try EnvironmentVariables.taken(from: words).nonEmpty
+            _ = try request.program()
+        } catch {
+            let subject = error.field.map(RunRequest.option) ?? "the command"
+            throw ClientFailure("exec: \(subject): \(error.cause)", code: 125)
+        }
+        return request
+    }
+}

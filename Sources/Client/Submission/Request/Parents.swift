@@ -1,0 +1,76 @@
+import APIClient
+import Console
+import ControlAPI
+import Model
+
+/// Finds the tasks that a new one waits for.
+enum Parents {
+    /// The same dependencies with whole IDs, each once.
+    static func resolve(_ named: [DependencyView], isJob: Bool, _ connection: Connection)
+        async throws
+        -> [DependencyView]
+    {
+        var ids: [String: String] = [:]
+        var seen: Set<DependencyView> = []
+        var resolved: [DependencyView] = []
+        for var dependency in named {
+            let name = dependency.task
+            if ids[name] == nil { ids[name] = try await id(of: name, connection) }
+            dependency.task = ids[name] ?? name
+            if seen.insert(dependency).inserted { resolved.append(dependency) }
+        }
+        resolved = try await takingCheckpoints(resolved, isJob: isJob, connection)
+        let failing = Set(resolved.filter { $0.condition == "failure" }.map(\.task))
+        if let both = resolved.first(where: { $0.condition == nil && failing.contains($0.task) }) {
+            throw InvalidInput(
+                "run: task \(both.task) cannot both complete and fail; to start after either, use "
+                    + "--after-any")
+        }
+        return resolved
+    }
+
+    /// Gives an upload the condition that another flag sets for its parent, if that has checkpoints.
+    ///
+    /// A Slurm job needs none: it expects whatever a failed parent has left.
+    private static func takingCheckpoints(
+        _ dependencies: [DependencyView], isJob: Bool, _ connection: Connection
+    )
+        async throws -> [DependencyView]
+    {
+        var merged = dependencies
+        for wait in dependencies where wait.condition != nil {
+            let uploads = merged.indices.filter {
+                merged[$0].task == wait.task && merged[$0].upload != nil
+                    && merged[$0].condition == nil
+            }
+            guard !uploads.isEmpty else { continue }
+            let parent = try await connection.findTask(wait.task)
+            guard isJob || parent.spec?.checkpoint != nil, parent.array == nil,
+                wait.condition != "start"
+            else {
+                guard wait.condition != "failure" else { continue }
+                Output.notice(
+                    "task \(wait.task) must still complete, since --upload-from takes files "
+                        + "from a failed parent only if that is a single task with --checkpoint")
+                continue
+            }
+            for index in uploads { merged[index].condition = wait.condition }
+            merged.removeAll { $0 == wait }
+        }
+        return merged
+    }
+
+    private static func id(of name: String, _ connection: Connection) async throws -> String {
+        // The node checks whole IDs when the task is submitted.
+        if let id = TaskID(name) { return id.description }
+        let parent: TaskView
+        do {
+            parent = try await connection.findTask(name)
+        } catch let error as ServerError where !error.isAway {
+            throw InvalidInput("run: cannot wait for \(name): \(error.message)")
+        }
+        guard let member = parent.member else { return parent.id }
+        throw InvalidInput(
+            "run: cannot wait for \(name), which is one member; name its array: \(member.array)")
+    }
+}

@@ -1,0 +1,81 @@
+package import APIClient
+import Console
+import ControlAPI
+import Glibc
+import OperatingSystem
+import Workspace
+
+extension RunRequest {
+    /// Submits the task, and unless it is detached stays with it to its end.
+    ///
+    /// - Throws: `ClientExit` with the task's code, or the cause of a failure.
+    package func run(on connection: Connection) async throws {
+        _ = try checkedSpec()
+        guard !(hasInput && isDetached) else {
+            throw ClientFailure(run: "--stdin cannot be combined with --detach; omit one of them")
+        }
+        let terminal =
+            spec.terminal == nil || isDetached
+            ? nil : try Terminal(isRead: hasInput, command: "run")
+        let idFile = try idFile.map(IDFile.init)
+        let ports = try await PublishedPorts(
+            ports, isDetached: isDetached, isArray: isArray, connection)
+        var request = self
+        if ports != nil, JupyterServer.needsFlag(spec) {
+            request.spec.command.append(JupyterServer.flag)
+            Output.notice(
+                "adding \(JupyterServer.flag), since the task runs as its container's root")
+        }
+        // Before signals are caught: Ctrl-C ends the client, and with it the pull or the upload.
+        var (id, submission) = try await request.prepare(on: connection, linksFolder: true)
+        Output.notice(unreadInputNotice)
+        let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
+        let interrupts =
+            isDetached
+            ? nil
+            : SignalForwarder(task: id, runsAgain: runsAgain, isArray: isArray, terminal: terminal)
+        let reply = try await isDesk ? submission.submitDesk() : submission.submit()
+        idFile?.write(reply.task.id)
+        Output.notice(reply.notice)
+        Output.notice(StartTime.notice(for: spec, now: .now))
+        guard let interrupts else { return Output.line(reply.task.id) }
+        interrupts.attach(to: connection)
+        guard !isArray else {
+            return try await AttachedArray(reply.task, submission, interrupts, connection)
+                .run(isTagged: isTagged, keepsOrder: keepsOrder)
+        }
+        var typing: InputForwarder?
+        if hasInput || terminal != nil {
+            typing = InputForwarder(
+                connection: connection, sendsInput: hasInput, terminal: terminal)
+            terminal?.makeRaw(keepsInterrupt: true)
+            typing?.begin(.task(id))
+        }
+        let run = AttachedRun(
+            connection: connection, task: reply.task, submission: submission,
+            interrupts: interrupts, terminal: terminal, typing: typing, isTagged: isTagged)
+        guard let ports else { return try await run.run() }
+        try await ports.forward(to: reply.task, during: run.run)
+    }
+
+    /// Whether files come back while the task runs.
+    var isDesk: Bool {
+        files.here && !isDetached && !isArray && spec.nodes == nil
+            && (spec.terminal != nil || !ports.isEmpty)
+    }
+
+    private var isArray: Bool { spec.array != nil }
+    private var hasInput: Bool { spec.stdin == true }
+
+    /// Says that a file on standard input does not reach the task; a loop that reads it is past its start.
+    private var unreadInputNotice: String? {
+        guard !hasInput, let input = Descriptor.input.rawStatus, input.isFile, input.st_size > 0,
+            lseek(STDIN_FILENO, 0, SEEK_CUR) == 0,
+            !input.isSameFile(as: entries.flatMap { Files.target($0.path) })
+        else { return nil }
+        return "the file on standard input does not reach the task; "
+            + (isDetached || isArray
+                ? "-i is only for one attached task, so send it with --upload"
+                : "to send it, add -i")
+    }
+}

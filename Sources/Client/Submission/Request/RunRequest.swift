@@ -1,0 +1,142 @@
+package import APIClient
+import Console
+package import ControlAPI
+import Foundation
+import Model
+package import Workspace
+
+/// A task as a user asks for it, by `run`, `schedule add`, `sbatch`, `srun` or `salloc`.
+///
+/// Every submission passes through `checkedSpec` and `prepare`.
+package struct RunRequest {
+    /// The command and the task's own options, without files and parents.
+    package var spec: SpecView
+    /// What goes along from this machine, and what comes back.
+    package var files = FileOptions()
+    /// The tasks that it waits for, as the user named them.
+    package var parents: [DependencyView] = []
+    /// The file with an array's entries, and the indices of those that run if not all do.
+    package var entries: (path: String, isNulSeparated: Bool, picked: String?)?
+    /// When the image is pulled.
+    package var pull: PullPolicy?
+    /// How many nodes must store the task.
+    package var ack: String?
+    /// The ID that Slurm's commands have drawn; a job has its own rules for variables and `{}`.
+    package var jobID: String?
+    /// What the user is told once the request has proved valid.
+    package var advice: String?
+    /// Whether `run` returns at once; or else whether it tags lines, and keeps the members' order.
+    package var (isDetached, isTagged, keepsOrder) = (false, false, false)
+    /// The values of `--publish`.
+    package var ports: [String] = []
+    /// Where `run` writes the task's ID.
+    package var idFile: String?
+
+    /// Asks for a command with all defaults.
+    package init(command: [String]) { spec = SpecView(command: command) }
+
+    /// The spec before any file is read; checked as the node will, but sooner and without a network.
+    package func checkedSpec() throws -> SpecView {
+        guard !spec.command.isEmpty || spec.image != nil else {
+            throw ClientFailure(run: "specify a command, such as: client run ls -l")
+        }
+        guard pull == nil || spec.image != nil else {
+            throw ClientFailure(run: "--pull needs an image; add --image NAME")
+        }
+        var spec = spec
+        spec.files = try files.view(for: spec, importsFiles: parents.contains { $0.upload != nil })
+        let use = PlaceholderUse(command: spec.command)
+        if !isJob, spec.array != nil, entries == nil, use.isArgument, !use.isOwn, !use.readsIndex {
+            spec.indexArgument = true
+        }
+        _ = try Self.reading("--ack", ack, Quantities.ack)
+        try Self.check(spec)
+        spec.dependencies = parents.nonEmpty
+        return spec
+    }
+
+    /// Finds the parents, reads the entries, pulls the image and uploads the files.
+    package func prepare(on connection: Connection, linksFolder: Bool = false) async throws -> (
+        id: String, submission: FileSubmission
+    ) {
+        var spec = try checkedSpec()
+        spec.dependencies = try await Parents.resolve(parents, isJob: isJob, connection).nonEmpty
+        // First: the program that writes the entries may also write the files.
+        let list = try readEntries(into: &spec)
+        try Self.check(spec)
+        let use = PlaceholderUse(command: spec.command)
+        Output.notice(use.hint(for: spec, hasEntries: list != nil, isJob: isJob))
+        Output.notice(advice)
+        try await connection.open()
+        let api = BlobAPI(connection)
+        let plan = try await RunPlan(
+            spec, files, choosesVariables: !isJob, refusal: api.softwareRefusal)
+        plan.notices.forEach(Output.notice)
+        if let image = spec.image { try await connection.prepare(image: image, pull ?? .missing) }
+        // Before any file is read: files that change after the ID's time are not overwritten.
+        let id = jobID ?? TaskID.new()
+        let request = SubmitRequest(id: id, spec: plan.spec, ack: ack)
+        var submission = FileSubmission(request, plan.uploads, files, entries: list, to: api)
+        submission.leftBehind = plan.leftBehind
+        if linksFolder {
+            submission.linkFolder(logicalPath: ProcessInfo.processInfo.environment["PWD"])
+        }
+        try await submission.upload(caches: UploadCacheFolder())
+        return (id, submission)
+    }
+
+    /// Prints what the run would take from this machine; asks no node.
+    package func describe() async throws {
+        let plan = try await RunPlan(checkedSpec(), files)
+        plan.notices.forEach(Output.notice)
+        Output.lines(try plan.lines(own: spec.environment ?? []))
+    }
+
+    /// Reads the entries, if there are any, and makes them the members.
+    func readEntries(into spec: inout SpecView) throws -> EntryList? {
+        guard let entries else { return nil }
+        let list = try EntryList(path: entries.path, isNulSeparated: entries.isNulSeparated)
+        let picked = try entries.picked.map { try IndexRanges($0).indices }
+        for case let end? in [picked?.first, picked?.last] where end < 1 || end > list.count {
+            throw InvalidInput(
+                "run: --array: there is no entry \(end); --each-line gave entries 1 to \(list.count)"
+            )
+        }
+        spec.array?.indices = entries.picked ?? "1-\(list.count)"
+        return list
+    }
+
+    private var isJob: Bool { jobID != nil }
+
+    private static func check(_ spec: SpecView) throws {
+        do {
+            _ = try spec.spec()
+        } catch {
+            let subject = error.field.map(RunRequest.option) ?? "the task"
+            throw ClientFailure(run: "\(subject): \(error.cause)")
+        }
+    }
+
+    /// Reads an option's value, when there is one; an error names the option.
+    package static func reading<Given, Value>(
+        _ option: String, _ given: Given?, _ read: (Given) throws(InvalidInput) -> Value
+    ) throws -> Value? {
+        guard let given else { return nil }
+        do {
+            return try read(given)
+        } catch {
+            throw ClientFailure(run: "\(option): \(error.cause)")
+        }
+    }
+
+    /// The option with which people set a field of a submission.
+    package static func option(of field: String) -> String {
+        let flags = [
+            "array": "--array", "array.chunk": "--chunk", "array.max_parallel": "--max-parallel",
+            "array.max_failures": "--max-failures", "more_checkpoints": "--checkpoint",
+        ]
+        return flags[field]
+            ?? TaskOption.all.first { $0.key == field }?.flag.map { "--\($0.name)" }
+            ?? "the \(field)"
+    }
+}

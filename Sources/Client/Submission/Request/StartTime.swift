@@ -1,0 +1,28 @@
+import Console
+import ControlAPI
+import Model
+
+/// The value of `--at`, as the user writes it and as the client confirms it.
+package enum StartTime {
+    /// A time that passed more recently is not worth a warning.
+    private static let pastMin: Duration = .seconds(60)
+
+    /// Converts what the user wrote to the form that the API takes.
+    package static func resolve(_ text: String?) throws -> String? {
+        try RunRequest.reading("--at", text) { (text) throws(InvalidInput) in
+            Quantities.text(try Quantities.startTime(text, now: .now, zone: .local))
+        }
+    }
+
+    /// Says how the time was understood, so that a wrong day or year is noticed.
+    static func notice(for spec: SpecView, now: WallTime) -> String? {
+        guard let time = WallTime(api: spec.notBefore) else { return nil }
+        let text = ClockZone.local.text(time)
+        if time > now {
+            return "the task waits until \(text) (\(DurationText.distance(to: time, now: now)))"
+        }
+        guard now - time >= pastMin else { return nil }
+        return
+            "the start time \(text) was \(DurationText.distance(to: time, now: now)), so the task does not wait"
+    }
+}

@@ -1,0 +1,274 @@
+package import APIClient
+import Console
+package import ControlAPI
+package import FileTrees
+import Glibc
+import Model
+import OperatingSystem
+import Synchronization
+
+/// Merges the files of an array's chunks, or of a task's ranks, into one local folder.
+///
+/// The first chunk to bring a path gets it. Other versions are saved beside it under their
+/// member's index, and reported. Its calls must not overlap, except for `halt`.
+package final class ArrayDownload: @unchecked Sendable {
+    let interruption = Interruption()
+    /// How many chunks had selected files.
+    package private(set) var chunkCount = 0
+    /// How many chunks' files are missing.
+    package private(set) var failureCount = 0
+    /// The `--download` patterns that have matched nothing so far.
+    package private(set) var unmatched: [String] = []
+    /// The `RetryChunks.replacements` of a retry.
+    var replacements: [BlobDigest: [BlobDigest]] = [:]
+    /// Whether each chunk stands for a rank.
+    var isOfRanks = false
+    /// What is left out of some chunks, by their numbers.
+    var omissions: [Int: PathOmission] = [:]
+    /// Whether the files are final, and no snapshots.
+    var hasEnded = true
+    /// Whether the user watches the run, so that what a local run would not share counts as fetched.
+    package var isAttached = false
+    /// The patterns by which the nodes have chosen the files, if `request` lacks them.
+    var patterns: [String]?
+    /// Compares the destination with the task's folder, if that was sent.
+    package var comparison: LocalComparison?
+
+    private var api: BlobAPI
+    private let request: FileSelection.Request
+    private let destination: String
+    /// Whether the destination is the copy's name, and not a folder to put it in.
+    private let isRenaming: Bool
+    private let cache: UploadCache?
+    private let local: LocalMerge
+    private let unchangedSince: Int64?
+    private var retried = PathTally()
+    private var fetched: FetchedResults
+    private var hasLeftOut = false
+    /// The chunks of an array mostly have the same ones.
+    private var latestMarks: (tree: TreeView?, marks: OutputMarks) = (nil, OutputMarks())
+    /// Held while files are written.
+    private let writing = Mutex(())
+
+    /// How many chunks are fetched ahead of the unpacker.
+    private static let batchCount = 6
+    private static let messagesMax = 20
+    /// How long a chunk's files are asked for once others have not come.
+    private static let laterAbsenceMax: Duration = .seconds(2)
+
+    /// Prepares a download.
+    ///
+    /// - Parameters:
+    ///   - request: Which files of each chunk to take.
+    ///   - array: The array's whole ID: local files that changed after its time are kept.
+    ///   - destination: The local folder, or the name of the copy.
+    ///   - api: The node.
+    ///   - force: Whether to replace every file that this download has not written.
+    ///   - cache: The upload cache of the destination.
+    package init(
+        _ request: FileSelection.Request, of array: String, into destination: String,
+        _ api: BlobAPI,
+        force: Bool = false, cache: UploadCache? = nil
+    ) {
+        (self.api, self.request, self.destination, self.cache) = (api, request, destination, cache)
+        local = LocalMerge(of: array, records: UploadCacheFolder())
+        fetched = FetchedResults(of: array, api.connection)
+        isRenaming =
+            LocalPath(destination).type != S_IFDIR && destination.utf8.last != UInt8(ascii: "/")
+        if case .all(let patterns) = request { (unmatched, self.patterns) = (patterns, patterns) }
+        // The ID's time may be ahead of this clock, and no chunk may replace another's file.
+        let start = Self.nextFileTime()
+        unchangedSince =
+            force ? start : TreeDownload.nanoseconds(of: array).map { min($0, start) }
+    }
+
+    /// Whether the comparison has learned of deleted files.
+    var hasDeletions: Bool { comparison?.comparison.hasDeletions == true }
+
+    /// Writes the files of some chunks; one whose files cannot be had is reported and skipped.
+    ///
+    /// - Throws: `Unreachable`, or `ClientFailure` after an interruption.
+    package func merge(_ chunks: [ChunkView]) async throws {
+        let stored = chunks.filter { chunk in
+            if let error = chunk.outputs?.error { fail(chunk, "they were not stored: \(error)") }
+            guard chunk.outputs?.lost == true else {
+                return chunk.outputs?.files != nil
+                    || chunk.outputs?.marks != nil && comparison != nil
+            }
+            fail(chunk, "no reachable node has them")
+            return false
+        }
+        for start in stride(from: 0, to: stored.count, by: Self.batchCount) {
+            let batch = Array(stored[start...].prefix(Self.batchCount))
+            let fetches = batch.map(\.outputs?.files).map { files in
+                Task { [api] () -> [BlobDigest: [UInt8]] in
+                    guard let files else { return [:] }
+                    return try await BlobDownloader.preload(files.tree(), api)
+                }
+            }
+            for (chunk, fetch) in zip(batch, fetches) { try await merge(chunk, fetch.result) }
+        }
+    }
+
+    /// Reports what had no message of its own, and tells the cluster what has arrived.
+    package func finish() async {
+        await fetched.report()
+        writing.withLock { _ in local.report() }
+        if hasLeftOut, hasEnded { Output.error(LocalMerge.leftOutMessage(for: fetched.task)) }
+        if let files = retried.text {
+            Output.notice("took the retry's version, and not its failed chunk's, of \(files)")
+        }
+        if failureCount > Self.messagesMax {
+            Output.notice(
+                "the files of \(failureCount - Self.messagesMax) more "
+                    + "\(isOfRanks ? "ranks" : "chunks") are missing")
+        }
+    }
+
+    /// Runs the merges of a whole download, and finishes it however they end.
+    func finishing(_ merges: () async throws -> Void) async throws {
+        do {
+            try await merges()
+        } catch {
+            await finish()
+            throw error
+        }
+        await finish()
+    }
+
+    /// Stops the download, and blocks until no partial file is left.
+    package func halt() {
+        interruption.note(SIGINT)
+        writing.withLock { _ in local.report() }
+    }
+
+    private func merge(_ chunk: ChunkView, _ fetched: Result<[BlobDigest: [UInt8]], any Error>)
+        async throws
+    {
+        do {
+            let blobs = try fetched.get()
+            let whole = try await onThread { [self] () -> BlobDigest? in
+                if latestMarks.tree != chunk.outputs?.marks {
+                    let marks = try LocalComparison.marks(of: chunk.outputs, api)
+                    latestMarks = (chunk.outputs?.marks, marks)
+                    comparison?.comparison.add(marks)
+                }
+                guard let tree = try chunk.outputs?.files?.tree().digest else { return nil }
+                let source = BlobDownloader(api, tree: tree, preloaded: blobs) {
+                    self.interruption.signal != nil
+                }
+                return try writing.withLock { _ in try write(chunk, tree, from: source) }
+                    ? tree : nil
+            }
+            if let whole, hasEnded { await self.fetched.add(whole, chunk: chunk.number) }
+        } catch let error as Unreachable {
+            throw error
+        } catch {
+            if let signal = interruption.signal {
+                throw ClientFailure("the download was interrupted", code: 128 + signal)
+            }
+            if error is ServerError { api.absenceMax = Self.laterAbsenceMax }
+            let cause = (error as? ServerError)?.code == .notFound ? chunk.results?.absence : nil
+            fail(chunk, cause ?? ClientFailure(error).message)
+        }
+    }
+
+    /// Returns whether all of the tree is on this machine.
+    private func write(_ chunk: ChunkView, _ tree: BlobDigest, from source: BlobDownloader) throws
+        -> Bool
+    {
+        guard interruption.signal == nil else { throw CancellationError() }
+        let manifest = try TreeManifest(root: tree, from: source)
+        if !unmatched.isEmpty {
+            unmatched = try DownloadGlobs(unmatched).unmatched(in: manifest, from: source)
+        }
+        let selection = try FileSelection(
+            request, in: manifest, from: source, omitting: omissions[chunk.number] ?? .init())
+        if selection.omitsGit { local.noteOmittedGit() }
+        let untouchedCount = local.untouchedCount
+        var isAtHome: Bool {
+            let isCopied = !selection.omitsGit && local.untouchedCount == untouchedCount
+            if selection.isWhole, !isCopied, !isAttached { hasLeftOut = true }
+            return selection.isWhole && (isCopied || isAttached)
+        }
+        guard selection.entryCount > 0 else { return isAtHome }
+        var options = local.options(for: selection, into: destination, hasEnded: hasEnded)
+        options.group = options.author
+        options.author += " \(chunk.indices)"
+        options.heed(latestMarks.marks, patterns: patterns, comparison)
+        options.isExcluded = try excluding(retriedFilesOf: manifest, and: options.isExcluded)
+        // The first chunk creates the copy, which later ones must not take for a folder to copy into.
+        if isRenaming, chunkCount > 0 { options.takesContent = true }
+        options.unchangedSinceNanoseconds = unchangedSince
+        options.conflictSuffix += "-\(chunk.indices.prefix(while: \.isNumber))"
+        options.cache = try cache(for: manifest, source)
+        options.isCanceled = { self.interruption.signal != nil }
+        options.conflict = { self.report($0, chunk) }
+        chunkCount += 1
+        try TreeUnpacker.merge(tree, from: source, into: destination, options: options)
+        return isAtHome
+    }
+
+    /// The cache, if the chunk may replace a local file: each use reads and writes all of it.
+    private func cache(for manifest: TreeManifest, _ source: BlobDownloader) throws -> UploadCache?
+    {
+        guard let cache else { return nil }
+        var meetsLocalFile = false
+        try manifest.forEachEntry(from: source) { entry in
+            guard !meetsLocalFile, entry.kind != .folder else { return }
+            let path = FileName(Array("\(destination)/".utf8) + entry.path.bytes)
+            meetsLocalFile = Descriptor.workingDirectory.rawStatus(of: path) != nil
+        }
+        return meetsLocalFile ? cache : nil
+    }
+
+    /// Also leaves out the files of a failed chunk that a retry of its members wrote again.
+    private func excluding(
+        retriedFilesOf manifest: TreeManifest, and isExcluded: @escaping (TreePath) -> Bool
+    ) throws -> (TreePath) -> Bool {
+        let later = replacements[manifest.tree.digest] ?? []
+        let replaced = try manifest.files(replacedBy: later) { BlobDownloader(api, tree: $0) }
+        return { path in
+            if isExcluded(path) { return true }
+            if replaced.contains(path) { self.retried.add(path) }
+            return replaced.contains(path)
+        }
+    }
+
+    private var noun: String { isOfRanks ? "rank" : "member" }
+
+    private func name(of chunk: ChunkView) -> String {
+        isOfRanks ? "rank \(chunk.number)" : chunk.members
+    }
+
+    private func report(_ conflict: MergeConflict, _ chunk: ChunkView) {
+        local.conflicts.add(
+            conflict, change: "another \(noun) wrote too, or which has changed here",
+            version: "the version of \(name(of: chunk))")
+    }
+
+    private func fail(_ chunk: ChunkView, _ cause: String) {
+        failureCount += 1
+        guard failureCount <= Self.messagesMax else { return }
+        Output.notice("the files of \(name(of: chunk)) are missing: \(cause)")
+    }
+
+    /// Waits for the next tick of the clock that stamps files, and returns it in Unix nanoseconds.
+    private static func nextFileTime() -> Int64 {
+        func now() -> Int64 {
+            var time = timespec()
+            clock_gettime(CLOCK_REALTIME_COARSE, &time)
+            return Int64(time.tv_sec) * 1_000_000_000 + Int64(time.tv_nsec)
+        }
+        let first = now()
+        while now() == first { usleep(500) }
+        return now()
+    }
+}
+
+extension ChunkView {
+    /// Its members in words, such as `member 7` or `members 1-100`.
+    package var members: String {
+        (indices.allSatisfy(\.isNumber) ? "member " : "members ") + indices
+    }
+}

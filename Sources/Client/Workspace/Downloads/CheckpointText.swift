@@ -1,0 +1,25 @@
+import Console
+package import ControlAPI
+package import Model
+
+/// The words in which the client tells of checkpoints.
+package enum CheckpointText {
+    /// Such as `2027-01-31 22:00:00 (3m ago)`; the node's measure of the age outranks this clock.
+    package static func time(of checkpoint: CheckpointView, now: WallTime) -> String {
+        let time = WallTime(api: checkpoint.time) ?? now
+        let age = checkpoint.ageSeconds.map { .seconds(min(max($0, 0), 1e9)) } ?? (now - time)
+        return "\(ClockZone.local.text(time)) (\(DurationText.rough(age)) ago)"
+    }
+
+    /// Where an attempt began.
+    static func start(_ began: AttemptStartView) -> String {
+        let place =
+            began.checkpoint.map { "from the checkpoint of \(ClockZone.local.text($0))" }
+            ?? "without a checkpoint"
+        return place + (began.message.map { "; \($0)" } ?? "")
+    }
+
+    static func warning(_ warning: CheckpointWarningView) -> String {
+        "the checkpoint was not stored: \(warning.message)"
+    }
+}

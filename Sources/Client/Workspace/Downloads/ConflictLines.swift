@@ -1,0 +1,51 @@
+import ControlAPI
+import FileTrees
+
+/// Tells which local files were kept, and where the other versions are, in one line for each reason.
+struct ConflictLines {
+    private struct Line {
+        let reason: MergeConflict.Reason
+        let first: String
+        var others: [String] = []
+        var moreCount = 0
+    }
+
+    /// How many further versions a line names.
+    private static let namedMax = 9
+
+    private var lines: [Line] = []
+
+    mutating func add(
+        _ conflict: MergeConflict, change: String = "has changed since the task was submitted",
+        version: String = "the task's version"
+    ) {
+        let (path, other) = (LocalMerge.shown(conflict.path), LocalMerge.shown(conflict.savedAs))
+        if let index = lines.firstIndex(where: { $0.reason == conflict.reason }) {
+            guard lines[index].others.count < Self.namedMax else {
+                return lines[index].moreCount += 1
+            }
+            return lines[index].others.append(other)
+        }
+        let cause =
+            switch conflict.reason {
+            case .changedLocally: change
+            case .differentKind: "is a different kind of file"
+            case .setInUse:
+                "goes with a journal or an index, and one of them is locked or has changed"
+            case .unsentJournal: "was not sent, so the task read its database without it"
+            }
+        lines.append(
+            Line(
+                reason: conflict.reason,
+                first: "kept \(path), which \(cause); \(version) is \(other)"))
+    }
+
+    /// The lines about what was added since the last call.
+    mutating func take() -> [String] {
+        defer { lines = [] }
+        return lines.map {
+            "client: \($0.first)" + ($0.others.isEmpty ? "" : "; likewise ")
+                + $0.others.listed(of: $0.others.count + $0.moreCount)
+        }
+    }
+}

@@ -1,0 +1,78 @@
+package import APIClient
+import Console
+package import ControlAPI
+import Model
+
+/// Prints what nodes say about the results of a task or of an array's chunks, each sentence once.
+package struct FileNotices {
+    private var shown: Set<String> = []
+    private var hasRemarks = false
+
+    /// How many are printed; the chunks of an array tend to say the same.
+    private static let shownMax = 5
+
+    /// Begins with none shown.
+    package init() {}
+
+    /// Prints the notices and remarks of one task.
+    package static func show(_ view: TaskView, of task: String? = nil, isAttached: Bool = false) {
+        var shown: Set<String> = []
+        let hasFiles = view.allOutputs.contains { $0.files != nil }
+        let remarks = view.remarks.filter { !isAttached || $0.isNews(hasFiles: hasFiles) }
+        for notice in view.allOutputs.flatMap({ $0.notices ?? [] }) + remarks.map(\.message)
+        where shown.insert(notice).inserted {
+            Output.notice("\(task.map { "task \($0): " } ?? "")\(notice)")
+        }
+    }
+
+    /// Prints the notices of some chunks that are new.
+    package mutating func show(_ chunks: [ChunkView]) {
+        hasRemarks = hasRemarks || chunks.contains { $0.outputs?.remarks != nil }
+        for notice in chunks.flatMap({ $0.outputs?.notices ?? [] })
+        where shown.count < Self.shownMax && shown.insert(notice).inserted { Output.notice(notice) }
+    }
+
+    /// Prints the remarks of those chunks, one of each cause, once an attached array has ended.
+    package func showRemarks(of array: String, _ connection: Connection, hasFiles: Bool) async {
+        guard hasRemarks else { return }
+        let view = try? await connection.task(array)
+        for remark in view?.remarks ?? [] where remark.isNews(hasFiles: hasFiles) {
+            Output.notice(remark.message)
+        }
+    }
+}
+
+extension TaskView {
+    /// One remark of each cause; that some ranks have no results is ordinary.
+    package var remarks: [RemarkView] {
+        guard let ranks else { return outputs?.remarks ?? [] }
+        let isEmpty = { (remark: RemarkView) in remark.cause == OutputRemark.Cause.noResult.rawValue
+        }
+        let hasResults = ranks.contains { $0.outputs?.remarks?.contains(where: isEmpty) != true }
+        let all = ranks.flatMap { rank in
+            (rank.outputs?.remarks ?? []).map { (rank: rank.rank, remark: $0) }
+        }
+        var causes: Set<String> = []
+        return all.map(\.remark).filter { causes.insert($0.cause).inserted }.compactMap { first in
+            guard !isEmpty(first) else { return hasResults ? nil : first }
+            let same = all.filter { $0.remark.cause == first.cause }.map { "\($0.rank)" }
+            let others = same.prefix(Self.namedRanksMax).dropFirst().listed(of: same.count - 1)
+            let more = same.count > 1 ? "; likewise rank\(same.count > 2 ? "s" : "") \(others)" : ""
+            return RemarkView(
+                cause: first.cause, message: "rank \(same[0]): \(first.message)\(more)")
+        }
+    }
+
+    private static let namedRanksMax = 5
+}
+
+extension RemarkView {
+    /// Whether an attached run prints it; its download has lines of its own for the others.
+    fileprivate func isNews(hasFiles: Bool) -> Bool {
+        switch OutputRemark.Cause(rawValue: cause) {
+        case .deletedInputs: false
+        case .noResult: hasFiles
+        case .memoryKill, .killedWriter, .strayFiles, .missingLocale, nil: true
+        }
+    }
+}

@@ -1,0 +1,169 @@
+import ControlAPI
+import FileTrees
+
+/// The entries of a tree that are downloaded, found by reading its manifest.
+package struct FileSelection {
+    /// What the user asked for.
+    package enum Request: Sendable {
+        /// Everything; the top-level `.git` only if a pattern names it, and bytecode only with patterns.
+        case all(patterns: [String])
+        /// A file, a folder or a glob, as `client cp` takes it.
+        case path(String)
+
+        /// An empty path means everything.
+        init(_ path: String) { self = path.isEmpty ? .all(patterns: []) : .path(path) }
+    }
+
+    /// The file or folder that is copied.
+    private(set) var subpath = TreePath.root
+    /// The name of the link that leads to it, if the user named that.
+    private var name: [UInt8]?
+    /// The paths that the user spelled out.
+    private var namedPaths: [TreePath] = []
+    /// Whether a folder's content is copied instead of the folder.
+    private var takesContent = false
+    /// How many entries are selected, and the size of the files among them.
+    private(set) var entryCount = 0
+    private(set) var sizeBytes: UInt64 = 0
+    /// How many of them are not folders, and the last of those.
+    private(set) var fileCount = 0
+    private(set) var lastFile: TreeEntry?
+    /// The journals of the selected files, which come along, and whether any has data.
+    private var journals: Set<TreePath> = []
+    private(set) var hasRowsInJournal = false
+    /// Whether entries were left out because they are in the top-level `.git`.
+    private(set) var omitsGit = false
+
+    /// Whether no file is left out that a download of all outputs would bring.
+    private(set) var isWhole = true
+
+    /// Whether the tree is a checkpoint with marks, which are no files of the task.
+    private var hasMarks = false
+    /// Bytecode holds the task's paths, so tracebacks at home would show no source.
+    private var omitsBytecode = false
+    private var globs: DownloadGlobs?
+    /// The folders that match a glob or lead to a match.
+    private var folders: Set<TreePath> = []
+    private let includesGit: Bool
+    private let omission: PathOmission
+
+    /// A task must not change the user's repository, whose hooks and settings run programs.
+    private static let git = Array(".git".utf8)
+
+    init(
+        _ request: Request, in manifest: TreeManifest, from source: some BlobSource,
+        omitting omission: PathOmission = PathOmission()
+    ) throws {
+        self.omission = omission
+        switch request {
+        case .all(let patterns):
+            includesGit = patterns.contains(where: FileSelection.namesGit)
+            omitsBytecode = patterns.isEmpty
+            namedPaths = try DownloadGlobs(patterns).literalPaths
+            try collect(manifest, source)
+        case .path(let text):
+            includesGit = FileSelection.namesGit(text)
+            subpath = try TreePath(text)
+            takesContent = text.fields(separatedBy: "/").last == "."
+            let pattern = subpath
+            try follow(manifest, source)
+            // A name that contains `*`, `?` or `[` means itself if it exists.
+            let start = DownloadGlobs.literalStart(of: pattern)
+            guard entryCount == 0, start != pattern else { return }
+            (subpath, takesContent) = (start, true)
+            try follow(
+                manifest, source,
+                rest: String(decoding: pattern.bytes.dropFirst(start.bytes.count), as: UTF8.self))
+        }
+    }
+
+    /// Options with which the unpacker writes the selected entries.
+    var mergeOptions: MergeOptions {
+        var options = MergeOptions()
+        options.subpath = subpath
+        options.name = name
+        options.journals = journals
+        options.namedPaths = namedPaths
+        options.takesContent = takesContent
+        options.isExcluded = excludes
+        return options
+    }
+
+    /// Whether an entry at or below `subpath` is left out, with all that is below it.
+    private func excludes(_ path: TreePath) -> Bool {
+        if isHidden(path) || omission.contains(path) { return true }
+        guard let globs, !path.contains(subpath), !journals.contains(path) else { return false }
+        return !folders.contains(path) && !globs.matches(path, isFolder: false)
+    }
+
+    private static func namesGit(_ pattern: String) -> Bool {
+        (try? TreePath(pattern)).map(isInGit) ?? false
+    }
+
+    private static func isInGit(_ path: TreePath) -> Bool {
+        path.bytes.prefix { $0 != UInt8(ascii: "/") }.elementsEqual(git)
+    }
+
+    private func isHidden(_ path: TreePath) -> Bool {
+        isNoResult(path) || !includesGit && FileSelection.isInGit(path)
+    }
+
+    private func isNoResult(_ path: TreePath) -> Bool {
+        hasMarks && CheckpointMarks.folder.contains(path) || omitsBytecode && path.isBytecode
+    }
+
+    /// Selects what `subpath` leads to, or the matches of a glob that goes on from there.
+    ///
+    /// A link whose target the tree lacks is selected itself.
+    private mutating func follow(
+        _ manifest: TreeManifest, _ source: some BlobSource, rest: String? = nil
+    ) throws {
+        let named = subpath
+        let end = try LinkResolver(manifest, from: source).resolve(named)?.end ?? named
+        for path in end == named ? [named] : [end, named] where entryCount == 0 {
+            (subpath, name) = (path, path == named || path.isRoot ? nil : named.name)
+            globs = try rest.map { try DownloadGlobs(["./\(path)/\($0)"]) }
+            try collect(manifest, source)
+        }
+    }
+
+    private mutating func leaveOut(_ entry: TreeEntry) {
+        if CheckpointMarks.begin(at: entry) { hasMarks = true }
+        let path = entry.path
+        if entry.kind != .folder, !journals.contains(path), !isHidden(path), !path.isBytecode {
+            isWhole = false
+        }
+    }
+
+    private mutating func collect(_ manifest: TreeManifest, _ source: some BlobSource) throws {
+        isWhole = true
+        var parents: [TreePath] = []
+        // The selected files whose paths begin the current one, as that of its database would.
+        var files: [TreePath] = []
+        try manifest.forEachEntry(from: source) { entry in
+            files.removeAll { !entry.path.bytes.starts(with: $0.bytes) }
+            if !files.isEmpty, entry.kind == .file, entry.path.database.map(files.contains) == true
+            {
+                journals.insert(entry.path)
+                if entry.path.holdsRows(sizeBytes: entry.sizeBytes) { hasRowsInJournal = true }
+            }
+            guard !omission.contains(entry.path) else { return }
+            guard subpath.contains(entry.path) else { return leaveOut(entry) }
+            while parents.last?.contains(entry.path) == false { parents.removeLast() }
+            if entry.kind == .folder { parents.append(entry.path) }
+            if CheckpointMarks.begin(at: entry) { hasMarks = true }
+            guard !isNoResult(entry.path) else { return }
+            guard globs?.matches(entry.path, isFolder: entry.kind == .folder) != false else {
+                return leaveOut(entry)
+            }
+            guard !isHidden(entry.path) else { return omitsGit = true }
+            if globs != nil { folders.formUnion(parents) }
+            entryCount += 1
+            if entry.kind == .file {
+                sizeBytes += entry.sizeBytes
+                files.append(entry.path)
+            }
+            if entry.kind != .folder { (fileCount, lastFile) = (fileCount + 1, entry) }
+        }
+    }
+}

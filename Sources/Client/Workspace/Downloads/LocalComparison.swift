@@ -1,0 +1,89 @@
+import APIClient
+import Console
+import ControlAPI
+import FileTrees
+import Model
+
+/// Tells how the folder that a task was sent differs from what a local run would have left, and
+/// applies `--delete`.
+///
+/// The merges of one download feed it in turn.
+package final class LocalComparison: @unchecked Sendable {
+    let comparison: FolderComparison
+    private let deletes: Bool
+    private let knowsUpload: Bool
+
+    /// How many paths a line names.
+    private static let shownMax = 10
+
+    /// Compares the folder with the results of a task or an array.
+    init(
+        of task: String, in folder: String = ".", patterns: [String], isWhole: Bool, deletes: Bool,
+        records: UploadCacheFolder?
+    ) {
+        let origins = records?.origins(for: task) ?? FileOrigins()
+        (self.deletes, knowsUpload) = (deletes, origins.knowsUpload)
+        comparison = FolderComparison(
+            of: folder, origins, downloads: patterns.isEmpty ? nil : try? DownloadGlobs(patterns),
+            isWhole: isWhole, deletes: deletes, since: TreeDownload.nanoseconds(of: task) ?? .min)
+    }
+
+    /// For `client cp` of all outputs; `nil` unless the task has ended, and was sent that folder.
+    convenience init?(copying task: TaskView, to folder: String) {
+        guard task.isTerminal, task.member == nil, let spec = task.spec,
+            let real = LocalPath(folder).resolved, spec.localPaths?.contains(real) == true
+        else { return nil }
+        self.init(
+            of: task.id, in: folder, patterns: spec.files?.download ?? [], isWhole: true,
+            deletes: spec.delete == true, records: UploadCacheFolder())
+    }
+
+    /// Reads what an attempt's marks say, which is nothing if it has none; blocks.
+    static func marks(of outputs: OutputsView?, _ api: BlobAPI) throws -> OutputMarks {
+        guard let tree = try outputs?.marks?.tree().digest else { return OutputMarks() }
+        return try OutputMarks(tree, from: BlobDownloader(api, tree: tree))
+    }
+
+    /// Notes what a task has deleted that has left no files to merge.
+    func add(marksOf outputs: OutputsView?, _ api: BlobAPI) async throws {
+        guard outputs?.marks != nil else { return }
+        comparison.add(try await onThread { try Self.marks(of: outputs, api) })
+    }
+
+    /// Deletes and reports, once all files have come back.
+    package func finish() throws {
+        let findings = try comparison.finish()
+        for line in lines(about: findings) { Output.notice(line) }
+    }
+
+    private func lines(about findings: FolderComparison.Findings) -> [String] {
+        let obstacle =
+            knowsUpload
+            ? "it or its journal has changed here, is in use, has content that was not sent, "
+                + "or lies behind a link"
+            : "this machine does not remember what was sent"
+        return [
+            Self.names(findings.moved).map {
+                "moved \($0), which the task deleted, to \(LocalMerge.shown(findings.place))"
+            },
+            Self.names(findings.staying).map {
+                deletes
+                    ? "kept \($0), which the task deleted, since \(obstacle)"
+                    : "kept \($0), which the task deleted; to delete such files here too, run "
+                        + "it with --delete"
+            },
+            Self.names(findings.unsent).map {
+                "the task began without \($0), which you did not send, and has replaced what was "
+                    + "there; to send such files, add --upload PATH"
+            },
+            Self.names(findings.leftovers).map {
+                "\($0) came from an earlier run, and not from this one, which was not sent that "
+                    + "folder; remove what is out of date"
+            },
+        ].compactMap { $0 }
+    }
+
+    private static func names(_ paths: [TreePath]) -> String? {
+        paths.prefix(shownMax).map(\.description).nonEmpty?.listed(of: paths.count)
+    }
+}

@@ -1,0 +1,185 @@
+import ControlAPI
+import Console
+import FileTrees
+
+/// What the merges of one download share: what is known of the local files, and what to tell the user.
+final class LocalMerge {
+    /// The first few of many things that get one line together.
+    private struct Examples {
+        private(set) var first: [String] = []
+        private(set) var count = 0
+
+        static let countMax = 3
+
+        mutating func add(_ text: String) {
+            if first.count < Self.countMax { first.append(text) }
+            count += 1
+        }
+
+        var text: String { first.listed(of: count) }
+    }
+
+    var conflicts = ConflictLines()
+    /// How often a local folder has stayed as it was, so that the task's files in it were not copied.
+    private(set) var untouchedCount = 0
+
+    private let task: String
+    private let author: String
+    private let origins: FileOrigins
+    private let replacedFiles = ReplacedFiles()
+    private var edit: FileOrigins.Edit?
+    private var nextEditSearch = ContinuousClock.now
+
+    private var replaced = Examples()
+    private var replacedFolder = ""
+    private var withdrawn = Examples()
+    private var companions = Examples()
+    private var dangling = Examples()
+    private var untouched: [TreePath: String] = [:]
+    private var isBackdated = false
+    private var omitsGit = false
+
+    /// How many untouched folders get a line; one more says that there are others.
+    private static let untouchedCountMax = 10
+
+    /// The files of an `author`, by default the task, take the place of its own earlier ones.
+    init(of task: String, records: UploadCacheFolder?, author: String? = nil) {
+        (self.task, self.author) = (task, author ?? task)
+        origins = records?.origins(for: task) ?? FileOrigins()
+    }
+
+    /// The options for one merge.
+    ///
+    /// The files of a task that has not ended keep their times: they are no finished build, and a
+    /// program that watches them must see them change.
+    func options(for selection: FileSelection, into destination: String, hasEnded: Bool = true)
+        -> MergeOptions
+    {
+        var options = selection.mergeOptions
+        options.origins = origins
+        options.replaced = replacedFiles
+        options.author = author
+        options.note = { [self] in add($0) }
+        if hasEnded {
+            searchEdit(in: selection.subpath.isRoot ? destination : ".")
+            options.editNanoseconds = edit?.nanoseconds
+        }
+        return options
+    }
+
+    /// The task's `.git` is not copied.
+    func noteOmittedGit() { omitsGit = true }
+
+    /// Prints what has happened since the last report.
+    func report() {
+        for line in takeReport() { Output.error(line) }
+    }
+
+    /// The lines of `report`.
+    func takeReport() -> [String] {
+        var lines = untouched.sorted { $0.key < $1.key }.map(\.value)
+        if lines.count > Self.untouchedCountMax {
+            lines[Self.untouchedCountMax] = "client: left more such folders as they are"
+        }
+        if omitsGit { lines.append(Self.gitMessage(for: task)) }
+        if replaced.count > 0 {
+            let versions = replaced.count == 1 ? "version is" : "versions are"
+            lines.append(
+                "client: replaced \(replaced.text); the old \(versions) in \(replacedFolder)")
+        }
+        if companions.count > 0 {
+            lines.append(
+                "client: moved \(companions.text) to \(replacedFolder), since they do not fit the "
+                    + "task's version")
+        }
+        if withdrawn.count > 0 {
+            lines.append(
+                "client: moved \(withdrawn.text), which the task has removed, to \(replacedFolder)")
+        }
+        if dangling.count > 0 {
+            let links = dangling.count == 1 ? "a link came" : "links came"
+            lines.append(
+                "client: \(links) back without a target on this machine: \(dangling.text); to get "
+                    + "a target that is in /work, copy it too, or name it in --download")
+        }
+        if isBackdated, let edit {
+            lines.append(
+                "client: \(edit.path) is newer than the task's copy, so the files that came back "
+                    + "are dated before it, and make will rebuild what depends on it")
+        }
+        (replaced, dangling, untouched) = (Examples(), Examples(), [:])
+        (withdrawn, companions, isBackdated, omitsGit) = (Examples(), Examples(), false, false)
+        return conflicts.take() + lines
+    }
+
+    /// Says that the task's `.git` was not copied.
+    static func gitMessage(for task: String) -> String {
+        "client: skipped the task's .git; to copy it, run: client cp \(task):.git FOLDER"
+    }
+
+    /// Says that a copy of everything has left some files in the cluster.
+    static func leftOutMessage(for task: String) -> String {
+        "client: skipped a build folder, an environment or .git, so the results still count as "
+            + "unfetched; name it in 'client cp' to get it; when you have what you need, run: "
+            + "client discard \(task)"
+    }
+
+    /// A local path without a leading `./`.
+    static func shown(_ path: String) -> String {
+        path.utf8.starts(with: "./".utf8) ? String(path.unicodeScalars.dropFirst(2)) : path
+    }
+
+    /// Looks at every sent file; for the many chunks of an array, in a twentieth of the time at most.
+    private func searchEdit(in folder: String) {
+        let start = ContinuousClock.now
+        guard edit == nil, start >= nextEditSearch else { return }
+        edit = origins.firstEdit(in: folder)
+        nextEditSearch = start + (ContinuousClock.now - start) * 20
+    }
+
+    private func add(_ note: MergeNote) {
+        switch note {
+        case .replaced(let path, let folder):
+            replaced.add(Self.shown(path))
+            replacedFolder = Self.shown(folder)
+        case .companions(let others, let path, let folder):
+            let names = others.map(Self.shown).joined(separator: " and ")
+            companions.add("\(names) with the old \(Self.shown(path))")
+            replacedFolder = Self.shown(folder)
+        case .withdrawn(let path, let folder):
+            withdrawn.add(Self.shown(path))
+            replacedFolder = Self.shown(folder)
+        case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
+        case .backdated: isBackdated = true
+        case .untouched(let local, let kind, let path):
+            untouchedCount += 1
+            guard untouched.count <= Self.untouchedCountMax, let kind = Self.words(for: kind)
+            else { return }
+            untouched[path] =
+                "client: left \(Self.shown(local)) as it is, since \(kind) only works where it was "
+                + "made; to send it, add --upload \(Shell.quoted(path.description)); to get the "
+                + "task's, run: client cp \(Shell.quoted("\(task):\(path)")) FOLDER"
+        }
+    }
+
+    /// What to call a folder; `nil` for one that is not worth a line.
+    private static func words(for kind: LocalOnlyFolder) -> String? {
+        switch kind {
+        case .virtualEnvironment: "a virtual environment"
+        case .condaEnvironment: "a conda environment"
+        case .build: "a build folder"
+        case .repository: "a Git repository"
+        case .cache: nil
+        }
+    }
+}
+
+extension MergeOptions {
+    /// Has the merge know what the task did to its inputs, and tell the comparison.
+    mutating func heed(_ marks: OutputMarks, patterns: [String]?, _ local: LocalComparison?) {
+        self.marks = marks
+        downloads = patterns.flatMap { $0.isEmpty ? nil : try? DownloadGlobs($0) }
+        guard let local else { return }
+        (comparison, replaced) = (local.comparison, local.comparison.replaced)
+    }
+}

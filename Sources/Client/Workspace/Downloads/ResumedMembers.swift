@@ -1,0 +1,41 @@
+package import APIClient
+import Console
+package import ControlAPI
+
+/// Finds the members of an array whose outputs lack what their stopped attempts wrote.
+package struct ResumedMembers {
+    private let array: TaskView
+    private let api: BlobAPI
+    private var lines: [String] = []
+    private var count = 0
+    private var mayHaveCheckpoints = true
+
+    /// How many members are named; the others are counted.
+    private static let shownMax = 3
+
+    /// Begins with no findings.
+    package init(of array: TaskView, _ api: BlobAPI) {
+        (self.array, self.api) = (array, api)
+    }
+
+    /// Looks at members that have just ended, while their earlier attempts are still kept.
+    package mutating func note(_ chunks: [ChunkView]) async {
+        for chunk in chunks where chunk.attempt != nil && mayHaveCheckpoints {
+            let id = "\(array.id)_\(chunk.indices)"
+            guard let member = try? await api.connection.task(id) else { continue }
+            mayHaveCheckpoints = member.spec?.checkpoint != nil
+            let notices = await StoppedAttempts(api: api, task: member).notices(on: chunk.members)
+            if !notices.isEmpty { count += 1 }
+            if count <= Self.shownMax { lines += notices }
+        }
+    }
+
+    /// Prints what was found.
+    package func report() {
+        for line in lines { Output.error(line) }
+        guard count > Self.shownMax else { return }
+        Output.notice(
+            "the same holds for \(count - Self.shownMax) more of the members; to keep such "
+                + "files, add a --checkpoint for their folder")
+    }
+}

@@ -1,0 +1,57 @@
+import APIClient
+import Console
+import ControlAPI
+import Model
+
+/// The chunks whose files are the outputs of a retry: its own, after those of the arrays before it.
+struct RetryChunks: Sendable {
+    /// The chunks that have files or have lost them, in the order in which they are merged.
+    private(set) var chunks: [ChunkView] = []
+    /// Whether an earlier array is no longer kept.
+    private(set) var isIncomplete = false
+
+    /// Reads the chunks with a complete member of the earlier arrays, and reports those that are gone.
+    init(before retry: TaskView, _ connection: Connection) async throws {
+        for array in retry.array?.retryOf ?? [] {
+            var feed = ChunkFeed(of: array, connection)
+            var found: [ChunkView] = []
+            do {
+                _ = try await feed.follow(handle: { found += $0.filter(\.hasCompleteMember) })
+            } catch let error as ServerError where error.code == .notFound {
+                isIncomplete = true
+                Output.notice(
+                    "the files of the members that were complete in array \(array) are "
+                        + "missing: the node no longer has that array")
+            }
+            add(found.sorted { $0.number < $1.number })
+        }
+        guard let count = retry.array?.omittedMembers else { return }
+        Output.notice(
+            "the array is a retry that left out \(count) of the members, so it lacks their "
+                + "files")
+    }
+
+    /// Adds chunks of the retry itself.
+    mutating func add(_ more: [ChunkView]) {
+        chunks += more.filter { $0.outputs?.files != nil || $0.outputs?.error != nil }
+    }
+
+    /// For the tree of each chunk whose failed members ran again, the trees of those runs.
+    func replacements() throws -> [BlobDigest: [BlobDigest]] {
+        let files = try chunks.compactMap { chunk -> ChunkFiles? in
+            guard let tree = try chunk.outputs?.files?.tree().digest else { return nil }
+            return ChunkFiles(
+                tree: tree, indices: try IndexRanges(chunk.indices).indices,
+                failed: try chunk.failedIndices.map { try IndexRanges($0).indices }
+                    ?? MemberIndices())
+        }
+        let replaced = ChunkFiles.parts(of: files).filter { !$0.replacedBy.isEmpty }
+        return Dictionary(replaced.map { ($0.tree, $0.replacedBy) }, uniquingKeysWith: +)
+    }
+}
+
+extension ChunkView {
+    fileprivate var hasCompleteMember: Bool {
+        state == .complete || state == .failed && failedIndices != indices
+    }
+}

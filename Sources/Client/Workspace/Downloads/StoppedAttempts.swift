@@ -1,0 +1,165 @@
+package import APIClient
+import Console
+package import ControlAPI
+package import FileTrees
+import Model
+
+/// Finds what a task's outputs lack because an earlier attempt wrote it outside the checkpoint.
+///
+/// An attempt that resumes has only the checkpoint, and does not do that work again.
+package struct StoppedAttempts: Sendable {
+    /// What is missing of one attempt.
+    package struct Finding: Equatable, Sendable {
+        /// A whole clause.
+        package var text: String
+        /// The attempt from which `cp` gets it; `nil` if it is gone.
+        package var attempt: Int?
+
+        /// The finding as a line for standard error.
+        func line(of task: String, on member: String? = nil) -> String {
+            let command = attempt.map {
+                StoppedAttempts.copyArguments(ofAttempt: $0, of: task).joined(separator: " ")
+            }
+            return "client: \(member.map { "\($0): " } ?? "")\(text)"
+                + (command.map { "; run: client cp \($0)" } ?? "")
+        }
+    }
+
+    let api: BlobAPI
+    let task: TaskView
+    /// Only files at or below this path count.
+    let path: TreePath
+    /// How long the trees are read; an attempt that is not compared by then is named as a whole.
+    let waitMax: Duration
+
+    /// Takes a task with the outputs of all its attempts.
+    package init(
+        api: BlobAPI, task: TaskView, path: TreePath = .root, waitMax: Duration = .seconds(20)
+    ) { (self.api, self.task, self.path, self.waitMax) = (api, task, path, waitMax) }
+
+    /// What `cp --attempt` leaves out: a stale checkpoint folder, unless the path lies in it.
+    static func omission(for path: String, of task: TaskView) throws -> PathOmission {
+        let path = try TreePath(path)
+        return PathOmission(folders: task.checkpointFolders.filter { !$0.contains(path) })
+    }
+
+    /// The arguments with which `client cp` gets an attempt's files, apart from the newer ones.
+    package static func copyArguments(ofAttempt attempt: Int, of task: String) -> [String] {
+        ["--attempt", "\(attempt)", "\(task):", "attempt-\(attempt)/"]
+    }
+
+    /// The findings as lines for standard error.
+    func notices(on member: String? = nil) async -> [String] {
+        await findings().map { $0.line(of: task.id, on: member) }
+    }
+
+    /// Oldest first; empty if nothing is missing.
+    package func findings() async -> [Finding] {
+        guard let checkpoint = task.checkpoint else { return [] }
+        let deadline = ContinuousClock.now + waitMax
+        let current = task.allOutputs.compactMap(\.files)
+        var findings = checkpoint.coversWork ? [] : losses
+        findings += await unfinished()
+        for attempt in task.attempts {
+            let trees = (attempt.outputs ?? []).compactMap(\.files).filter { !current.contains($0) }
+            guard !trees.isEmpty else { continue }
+            let subject = "what attempt \(attempt.attempt) wrote outside the checkpoint"
+            do {
+                let names = try await onThread {
+                    try missingFiles(of: trees, in: current, checkpoint, until: deadline)
+                }
+                guard !names.isEmpty else { continue }
+                let verb = task.isTerminal ? "lack" : "will lack"
+                findings.append(
+                    Finding(
+                        text: "the outputs \(verb) \(subject): \(names)", attempt: attempt.attempt))
+            } catch {
+                let cause =
+                    error is CancellationError ? "that took too long" : ClientFailure(error).message
+                findings.append(
+                    Finding(
+                        text: "the outputs may lack \(subject), which was not compared: \(cause)",
+                        attempt: attempt.attempt))
+            }
+        }
+        return findings
+    }
+
+    /// The files of a desk whose last changes the checkpoints that are still kept have left out.
+    func unfinished() async -> [Finding] {
+        guard task.spec?.desk == true, path.isRoot else { return [] }
+        var findings: [Finding] = []
+        for case let checkpoint? in [task.previousCheckpoint, task.checkpoint] {
+            // The outputs have the files of the last attempt as it left them.
+            guard
+                let attempt = task.attempts.dropLast().last(where: { $0.token == checkpoint.token }
+                ),
+                let tree = try? checkpoint.files.tree().digest,
+                let names = try? await onThread({
+                    let source = BlobDownloader(api, tree: tree)
+                    let manifest = try TreeManifest(root: tree, from: source)
+                    return try CheckpointMarks.unfinished(in: manifest, from: source).text
+                })
+            else { continue }
+            let text = DeskText.unfinished(names, attempt: attempt.attempt)
+            findings.append(Finding(text: text, attempt: attempt.attempt))
+        }
+        return findings
+    }
+
+    /// The attempts whose progress was kept, and whose files were not.
+    private var losses: [Finding] {
+        guard path.isRoot else { return [] }
+        var findings: [Finding] = []
+        // An older node collects a member's row soon, and its result has only the last attempt.
+        if let first = task.attempts.first, first.attempt > 1, first.outputs != nil,
+            first.began.map({ $0.checkpoint != nil }) ?? (task.member != nil)
+        {
+            let text = "what the attempts before \(first.attempt) wrote outside the checkpoint"
+            findings.append(Finding(text: "\(text) is no longer kept"))
+        }
+        for (index, attempt) in task.attempts.enumerated() {
+            guard let cause = attempt.outputs?.compactMap(\.attemptLoss).first,
+                let started = WallTime(api: attempt.started),
+                let resumed = task.attempts[(index + 1)...].compactMap(\.began).first,
+                let saved = WallTime(api: resumed.checkpoint), saved >= started
+            else { continue }
+            let text = "anything that attempt \(attempt.attempt) wrote outside the checkpoint"
+            findings.append(Finding(text: "\(text) is missing: \(cause)"))
+        }
+        return findings
+    }
+
+    /// Names the files of some trees that neither the outputs nor the checkpoint stand for; blocks.
+    private func missingFiles(
+        of trees: [TreeView], in outputs: [TreeView], _ checkpoint: CheckpointView,
+        until deadline: ContinuousClock.Instant
+    ) throws -> String {
+        func source(of tree: BlobDigest) -> any BlobSource {
+            BlobDownloader(api, tree: tree) { ContinuousClock.now > deadline }
+        }
+        let later = try outputs.map { try $0.tree().digest }
+        let coverage = try CheckpointCoverage(of: checkpoint, outputs: later, sourceOf: source)
+        var (absent, different): (Set<TreePath>, Set<TreePath>) = ([], [])
+        for tree in try trees.map({ try $0.tree().digest }) {
+            let found = try TreeManifest(root: tree, from: source(of: tree)).files(
+                missingFrom: later, where: { path.contains($0) && !coverage.contains($0) },
+                sourceOf: source)
+            absent.formUnion(found.absent)
+            different.formUnion(found.different)
+        }
+        func text(_ paths: Set<TreePath>) -> String? {
+            paths.sorted().reduce(into: PathTally()) { $0.add($1) }.text
+        }
+        return [text(absent), text(different).map { "its version of \($0)" }].compactMap { $0 }
+            .joined(separator: ", and ")
+    }
+}
+
+extension OutputsView {
+    /// Why an attempt has no stored files, if it may have written some.
+    var attemptLoss: String? {
+        error.map { "they were not stored: \($0)" }
+            ?? (lost == true ? "it was lost before it could store them" : nil)
+    }
+}

@@ -1,0 +1,90 @@
+package import APIClient
+package import Console
+package import ControlAPI
+import FileTrees
+
+extension CheckpointView {
+    /// The checkpoint folders; the root stands for the changes in all of `/work`.
+    var paths: [TreePath] { (folders ?? [folder]).compactMap { try? TreePath($0) } }
+
+    /// Whether it was taken with `--checkpoint .`.
+    var coversWork: Bool { paths.contains(.root) }
+
+    /// What its tree has besides the user's files: the marks of deleted inputs.
+    var marks: PathOmission {
+        PathOmission(folders: coversWork ? [try? TreePath(".magpie")].compactMap { $0 } : [])
+    }
+}
+
+extension TaskView {
+    /// The checkpoints and set-aside folders that `--from` can name.
+    package var keptCheckpoints: [CheckpointView] {
+        [checkpoint, previousCheckpoint].compactMap { $0 } + (setAside ?? [])
+    }
+
+    /// The folders that its checkpoints hold whole; none with `--checkpoint .`.
+    var checkpointFolders: [TreePath] {
+        guard let paths = keptCheckpoints.first?.paths else { return [] }
+        return paths.contains(.root) ? [] : paths
+    }
+
+    /// Whether the task completed, but its last checkpoint is behind its outputs.
+    var lacksFinalCheckpoint: Bool { state == .complete && checkpointWarning != nil }
+
+    /// The newest checkpoint, if a path lies in one of its folders and the outputs are no better.
+    func checkpoint(holding path: String) throws -> CheckpointView? {
+        let path = try TreePath(path)
+        if lacksFinalCheckpoint, spec?.files?.download == nil, let outputs,
+            outputs.files != nil, outputs.lost != true
+        {
+            return nil
+        }
+        return checkpointFolders.contains { $0.contains(path) } ? checkpoint : nil
+    }
+
+    /// The checkpoint or set-aside folder that `--from` names.
+    package func checkpoint(named name: String, _ connection: Connection) throws(ClientFailure)
+        -> CheckpointView
+    {
+        if let found = keptCheckpoints.first(where: { $0.name == name }) { return found }
+        guard spec?.checkpoint != nil || setAside != nil else {
+            throw ClientFailure("--from needs a task with --checkpoint, and \(id) is not one")
+        }
+        guard array == nil else {
+            throw ClientFailure(
+                "--from: each member of an array has its own checkpoints; name one, as in "
+                    + "\(id)_INDEX")
+        }
+        guard setAside != nil else {
+            throw ClientFailure(connection.upgradeAdvice(for: "choose a checkpoint"))
+        }
+        let names = keptCheckpoints.compactMap(\.name).joined(separator: ", ")
+        throw ClientFailure(
+            "--from: task \(id) keeps no checkpoint \(Shell.quoted(name)); it has "
+                + "\(names.isEmpty ? "none" : names); see: client status \(id)")
+    }
+
+    /// What the attempt that `--attempt` names has left, with an entry for each rank.
+    func outputs(ofAttempt number: Int, _ connection: Connection) throws(ClientFailure)
+        -> [OutputsView]
+    {
+        guard array == nil else {
+            throw ClientFailure("--attempt needs one member of the array, as in \(id)_INDEX")
+        }
+        if spec?.files == nil, let problem = TaskTree.problem(of: self) {
+            throw ClientFailure("task \(id) \(problem)")
+        }
+        guard let found = attempts.last(where: { $0.attempt == number && $0.started != nil }) else {
+            throw ClientFailure(
+                "--attempt: task \(id) keeps no attempt \(number) that has run; see: client "
+                    + "status \(id)")
+        }
+        if let outputs = found.outputs, !outputs.isEmpty { return outputs }
+        guard RunState.finished.contains(found.state) else {
+            throw ClientFailure(
+                "attempt \(number) of task \(id) has not ended; for its current files, omit --attempt"
+            )
+        }
+        throw ClientFailure(connection.upgradeAdvice(for: "copy the files of one attempt"))
+    }
+}

@@ -1,0 +1,19 @@
+import Console
+import Foundation
+
+/// Reads the JSON files that conda leaves in an environment; a damaged one says nothing.
+enum InstallRecords {
+    /// The variables of a conda environment's packages, and of `conda env config vars`.
+    static func variables(of prefix: String) -> [String: String] {
+        let tables =
+            LocalPath("\(prefix)/etc/conda/env_vars.d").entries.map(object(in:))
+            + [object(in: "\(prefix)/conda-meta/state")["env_vars"] as? [String: Any] ?? [:]]
+        return tables.reduce(into: [:]) { $0.merge($1.compactMapValues { $0 as? String }) { $1 } }
+            .filter { $0.value != "***unset***" }
+    }
+
+    private static func object(in path: String) -> [String: Any] {
+        guard let content = LocalPath(path).content() else { return [:] }
+        return (try? JSONSerialization.jsonObject(with: Data(content))) as? [String: Any] ?? [:]
+    }
+}

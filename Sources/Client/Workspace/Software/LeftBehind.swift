@@ -1,0 +1,172 @@
+package import APIClient
+import Console
+package import ControlAPI
+import FileTrees
+import Glibc
+import Model
+import OperatingSystem
+
+/// Names what a failed task has missed, and the option that sends it.
+///
+/// It goes by evidence: the task's last lines say that something was not found, and this machine had it.
+package struct LeftBehind: Sendable {
+    let plan: UploadPlan
+    /// The absolute path of the folder that the task was submitted from.
+    let folder: String
+    let variables: [String: String]
+    /// Whether the user has chosen files for the task; otherwise only an environment is named.
+    let hasFiles: Bool
+
+    /// A shell's exit code for an unknown command.
+    private static let notFoundCode: Int32 = 127
+    /// What programs print about something that is not there, in lower case.
+    private static let signs = [
+        "no such file", "not found", "not exist", "cannot open", "can't open", "could not open",
+        "unable to open", "cannot find", "no rule to make target", "no module named",
+    ]
+
+    /// Prints the hint if it applies to a task that has ended, or to an array's first failed member.
+    package func show(for task: TaskView, _ connection: Connection) async {
+        guard task.state == .failed, !task.outOfMemory,
+            hasFiles || plan.omittedEnvironment != nil || task.exitCode == Self.notFoundCode
+        else { return }
+        let output = "\(await OutputTail.of(task, connection) ?? "")\n\(task.reason)"
+        let start = TreeDownload.nanoseconds(of: task.id) ?? .max
+        Output.notice(hint(for: output, since: start))
+    }
+
+    /// One line for the output of a task that was submitted at this time, since 1970.
+    func hint(for output: String, since nanoseconds: Int64) -> String? {
+        for line in output.split(whereSeparator: \.isNewline).reversed().map(String.init) {
+            if [" client: not found", " client: command not found"].contains(where: line.hasSuffix)
+            {
+                return "the task has no client; to let it use the cluster, add: --with-client"
+            }
+            guard
+                let (thing, option) = variable(in: line, of: output)
+                    ?? find(in: line, since: nanoseconds)
+            else { continue }
+            let manner = option.hasPrefix("--with ") ? " read-only" : ""
+            return "\(thing) was not sent; to send it\(manner), add: \(option)"
+        }
+        return nil
+    }
+
+    /// A variable of the shell that Python's `os.environ` or a shell's `set -u` has missed.
+    private func variable(in line: String, of output: String) -> (thing: String, option: String)? {
+        let isOfPython = ["<frozen os>", "/os.py"].contains(where: output.contains)
+        let name = variables.keys.sorted().first {
+            isOfPython && line == "KeyError: '\($0)'" || line.hasSuffix(": \($0): unbound variable")
+                || line.hasSuffix(": \($0): parameter not set")
+        }
+        return name.map { ("the variable \($0)", "--env \(Shell.quoted($0))") }
+    }
+
+    private func find(in line: String, since start: Int64) -> (thing: String, option: String)? {
+        let lower = line.lowercased()
+        if lower.contains("huggingface"), lower.contains("cache") { return modelCache }
+        guard Self.signs.contains(where: lower.contains) else { return nil }
+        for name in Self.names(in: line) where !ProjectRunner.tools.contains(name) {
+            let isProgram = ["not found", "command not found"].contains {
+                line.contains("\(name): \($0)")
+            }
+            if let path = plan.omittedEnvironment,
+                isProgram
+                    ? LocalPath("\(path)/bin/\(name)").type != nil : has(path, name, in: lower)
+            {
+                return ("the environment \(Shell.quoted(path))", "--with-env")
+            }
+            let searched = isProgram ? "PATH" : name.contains(".so") ? "LD_LIBRARY_PATH" : ""
+            let folders = name.contains("/") ? [] : variables[searched]?.fields(separatedBy: ":")
+            let paths =
+                lower.contains("no module named")
+                ? modulePaths(of: name)
+                : (folders ?? []).map { "\($0)/\(name)" } + localPaths(of: name)
+            guard hasFiles,
+                let path = paths.first(where: { Self.existed($0, at: start, in: folder) }),
+                let found = option(for: LocalPath(path, in: folder).path)
+            else { continue }
+            return found
+        }
+        return nil
+    }
+
+    /// What a line has in quotes, and its words that look like paths or stand before a colon.
+    private static func names(in line: String) -> [String] {
+        let quoted = line.split(omittingEmptySubsequences: false, whereSeparator: "'\"‘’`".contains)
+            .enumerated().filter { !$0.offset.isMultiple(of: 2) }.map(\.element)
+        let words = line.split(whereSeparator: { $0.isWhitespace || "'\"‘’`()[],".contains($0) })
+            .filter { $0.hasSuffix(":") || $0.dropLast().contains(where: "./".contains) }
+            .map { $0.last == ":" || $0.last == "." ? $0.dropLast() : $0 }
+        return (quoted + words.reversed()).filter { !$0.isEmpty }.map(String.init).distinct
+    }
+
+    /// The paths on this machine that a path of the container may stand for.
+    private func localPaths(of name: String) -> [String] {
+        let (path, names) = (LocalPath(name), LocalPath(name).names)
+        guard name.isAbsolutePath else { return path.namesInsideFolder == nil ? [] : [name] }
+        let homeCount = ["root": 1, "home": 2][names.first ?? ""]
+        let inHome = homeCount.flatMap { count in
+            variables["HOME"].map { ([$0] + names.dropFirst(count)).joined(separator: "/") }
+        }
+        return (name.lies(in: TaskFiles.directory) ? [path.below(TaskFiles.directory)] : [])
+            + [name] + [inHome].compactMap { $0 }
+    }
+
+    /// The paths on this machine from which Python may import a module.
+    private func modulePaths(of name: String) -> [String] {
+        let tops = plan.sources.first?.moduleFolders ?? []
+        return (tops + [folder]).map { "\($0)/\(name.replacing(".", with: "/"))" }
+            .flatMap { ["\($0).py", $0] }
+    }
+
+    /// What the task has made is newer.
+    private static func existed(_ path: String, at nanoseconds: Int64, in folder: String) -> Bool {
+        var status = stat()
+        return stat(LocalPath(path, in: folder).path, &status) == 0
+            && Int64(status.st_ctim.tv_sec) * 1_000_000_000 + Int64(status.st_ctim.tv_nsec)
+                < nanoseconds
+    }
+
+    /// How to send an absolute path; `nil` if the task has it.
+    private func option(for path: String) -> (thing: String, option: String)? {
+        guard let real = LocalPath(path).resolved, plan.software?.sends(real) != true
+        else { return nil }
+        if path.lies(in: folder) {
+            let names = LocalPath(LocalPath(path).below(folder)).namesInsideFolder ?? []
+            let tops = names.indices.map { names[...$0].joined(separator: "/") }
+            guard let top = tops.first(where: plan.lacks) else { return nil }
+            let word = Shell.quoted(top.hasPrefix("-") ? "./\(top)" : top)
+            let isEnvironment = PythonEnvironment(at: "\(folder)/\(top)") != nil
+            return (word, "\(isEnvironment ? "--with" : "--upload") \(word)")
+        }
+        let wanted = LocalPath(real).type == S_IFDIR ? path : LocalPath(path).parent.path
+        guard !SoftwareLayout(project: nil).isSystem(real), SoftwareView.isFree(wanted),
+            !folder.lies(in: wanted), variables["HOME"]?.lies(in: wanted) != true
+        else { return nil }
+        return (Shell.quoted(path), "--with \(Shell.quoted(wanted))")
+    }
+
+    /// Whether a line is about a module, and an environment has that.
+    private func has(_ environment: String, _ module: String, in line: String) -> Bool {
+        guard line.contains("no module named"),
+            let python = PythonEnvironment(at: environment)?.interpreter
+        else { return false }
+        let script = "import importlib.util as u, sys; sys.exit(not u.find_spec(sys.argv[1]))"
+        let top = String(module.prefix { $0 != "." })
+        let run = try? ProgramResult(
+            running: [python, "-IBc", script, top], environment: variables)
+        return run?.code == 0
+    }
+
+    /// Hugging Face's libraries do not say where they have looked.
+    private var modelCache: (thing: String, option: String)? {
+        let caches = variables["XDG_CACHE_HOME"] ?? "\(variables["HOME"] ?? "")/.cache"
+        let top = variables["HF_HOME"] ?? "\(caches)/huggingface"
+        let hub = variables["HF_HUB_CACHE"] ?? "\(top)/hub"
+        guard hasFiles, LocalPath(hub).entries.contains(where: { $0.contains("--") }),
+            option(for: hub) != nil
+        else { return nil }
+        return option(for: hub.lies(in: top) ? top : hub)
+    }
+}

@@ -1,0 +1,65 @@
+import Console
+import ControlAPI
+import OperatingSystem
+
+/// A command such as `poetry run python train.py`, whose first words only activate an environment.
+///
+/// The tool would not find that environment on a node, so it activates it here.
+struct ProjectRunner {
+    /// The command without those words.
+    let command: [String]
+    /// The shell's variables as that command would have them.
+    let variables: [String: String]
+    /// The settings that the tool has added, apart from those that activation gives.
+    let settings: [String]
+    /// The line for the user.
+    let notice: String
+
+    /// The programs that have such a command.
+    static let tools: Set = ["poetry", "pixi", "conda", "mamba", "micromamba"]
+    private static let optionsWithValue: Set = [
+        "-n", "--name", "-p", "--prefix", "-r", "--root-prefix", "-e", "--environment", "-m",
+        "--manifest-path",
+    ]
+    private static let ownNames: Set = [
+        "PATH", "PWD", "OLDPWD", "SHLVL", "_", "PS1", "VIRTUAL_ENV", "CONDA_PREFIX",
+    ]
+
+    /// Runs the tool; `nil` for any other command, and if the tool is not installed here.
+    ///
+    /// - Throws: `ClientFailure` if the tool fails, or the rest of the command is no program.
+    init?(_ words: [String], in folder: String, variables shell: [String: String]) throws {
+        func find(_ word: String, _ variables: [String: String]) -> String? {
+            LocalCommand.find(
+                word, in: folder, searchPath: variables["PATH"]?.fields(separatedBy: ":") ?? [])
+        }
+        guard words.count > 2, Self.tools.contains(LocalPath(words[0]).name ?? ""),
+            words[1] == "run", let tool = find(words[0], shell)
+        else { return nil }
+        var start = 2
+        while start < words.count, words[start].hasPrefix("-") {
+            start += Self.optionsWithValue.contains(words[start]) ? 2 : 1
+        }
+        guard start < words.count else { return nil }
+        let prefix = words[..<start].map(Shell.quoted).joined(separator: " ")
+        let run = try? ProgramResult(
+            running: [tool] + words[1..<start] + ["/usr/bin/env", "-0"], environment: shell)
+        guard let run, run.code == 0 else {
+            throw ClientFailure(
+                run: "\(prefix) fails on this machine: \(run?.errors.last ?? "no message"); to "
+                    + "leave it to the node, add --without-env")
+        }
+        let pairs = run.output.split(separator: 0)
+            .compactMap { String(validating: $0, as: UTF8.self)?.keyAndValue }
+        variables = Dictionary(pairs.map { ($0.key, $0.value) }) { $1 }
+        command = Array(words[start...])
+        guard find(command[0], variables) != nil else {
+            throw ClientFailure(
+                run: "\(Shell.quoted(command[0])) is no program in the environment of "
+                    + "\(prefix); if it is one of the project's tasks, give that task's command")
+        }
+        settings = variables.filter { shell[$0.key] != $0.value && !Self.ownNames.contains($0.key) }
+            .map { "\($0.key)=\($0.value)" }.sorted()
+        notice = "the task gets the environment of \(prefix), and runs the command without it"
+    }
+}

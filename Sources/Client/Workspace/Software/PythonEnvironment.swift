@@ -1,0 +1,59 @@
+import Console
+import ControlAPI
+import Glibc
+
+/// A virtual environment or a conda environment on this machine.
+struct PythonEnvironment: Sendable {
+    enum Kind { case virtual, conda }
+
+    /// Its absolute path as it was found, which may lead through links.
+    let path: String
+    /// Its absolute path without links.
+    let realPath: String
+    let kind: Kind
+
+    /// The variables that name an active environment.
+    private static let activeVariables = ["VIRTUAL_ENV", "CONDA_PREFIX"]
+
+    /// The environment at an absolute path; `nil` if there is none.
+    init?(at path: String) {
+        if LocalPath("\(path)/pyvenv.cfg").type == S_IFREG {
+            kind = .virtual
+        } else if LocalPath("\(path)/conda-meta").type == S_IFDIR {
+            kind = .conda
+        } else {
+            return nil
+        }
+        guard path.isAbsolutePath, let real = LocalPath(path).resolved else { return nil }
+        (self.path, realPath) = (path, real)
+    }
+
+    /// The environment whose `bin` has a program, or the target of the link with that name.
+    init?(holding program: String) {
+        let folders = [program, LocalPath(program).resolved].compactMap { path in
+            path.map { LocalPath($0).parent }.flatMap { $0.name == "bin" ? $0.parent.path : nil }
+        }
+        guard let found = folders.lazy.compactMap(Self.init(at:)).first else { return nil }
+        self = found
+    }
+
+    /// The active environment; of two, the one that was activated last.
+    init?(activeIn variables: [String: String]) {
+        let searchPath = variables["PATH"]?.fields(separatedBy: ":") ?? []
+        func rank(_ environment: Self) -> Int {
+            searchPath.firstIndex(of: "\(environment.path)/bin") ?? .max
+        }
+        let active = Self.activeVariables.compactMap { variables[$0].flatMap(Self.init(at:)) }
+        guard let found = active.min(by: { rank($0) < rank($1) }) else { return nil }
+        self = found
+    }
+
+    /// Whether it is a whole conda installation, which many shells activate unasked.
+    var isCondaRoot: Bool { kind == .conda && LocalPath("\(realPath)/condabin").type == S_IFDIR }
+
+    /// Its Python; `nil` if it has none that works.
+    var interpreter: String? {
+        ["python3", "python"].lazy.map { "\(realPath)/bin/\($0)" }
+            .first { LocalPath($0).type == S_IFREG }
+    }
+}

@@ -1,0 +1,83 @@
+import Console
+import ControlAPI
+import Glibc
+
+/// The variables of the user's shell that decide results, or find what is sent.
+///
+/// The tables list exact names, so that no secret can match.
+struct ShellVariables: Sendable {
+    /// The `KEY=VALUE` settings, in order.
+    private(set) var settings: [String] = []
+
+    /// Lists of folders, separated by colons.
+    static let searchPaths: Set = [
+        "PYTHONPATH", "R_LIBS", "R_LIBS_USER", "R_LIBS_SITE", "LD_LIBRARY_PATH",
+    ]
+    private static let locales: Set = [
+        "LANG", "LC_ALL", "LC_ADDRESS", "LC_COLLATE", "LC_CTYPE", "LC_IDENTIFICATION",
+        "LC_MEASUREMENT", "LC_MESSAGES", "LC_MONETARY", "LC_NAME", "LC_NUMERIC", "LC_PAPER",
+        "LC_TELEPHONE", "LC_TIME",
+    ]
+    private static let plain: Set = [
+        "LANGUAGE", "PYTHONDEVMODE", "PYTHONDONTWRITEBYTECODE", "PYTHONHASHSEED",
+        "PYTHONINTMAXSTRDIGITS", "PYTHONIOENCODING", "PYTHONNOUSERSITE", "PYTHONOPTIMIZE",
+        "PYTHONSAFEPATH", "PYTHONUTF8", "PYTHONWARNINGS", "HF_HUB_OFFLINE",
+    ]
+    /// Folders that go along only if they lead to something that is sent: the task could not make them.
+    private static let caches: Set = [
+        "XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "HF_DATASETS_CACHE", "HUGGINGFACE_HUB_CACHE",
+        "TRANSFORMERS_CACHE", "SENTENCE_TRANSFORMERS_HOME", "TORCH_HOME", "KERAS_HOME", "NLTK_DATA",
+        "TIKTOKEN_CACHE_DIR", "SCIKIT_LEARN_DATA",
+    ]
+
+    /// Chooses among the variables of a shell in the absolute `folder`; others' `names` outrank them.
+    init(
+        of shell: [String: String], in folder: String, for spec: SpecView, project: String?,
+        software: SoftwarePlan?, except names: Set<String>
+    ) {
+        let layout = software?.layout ?? SoftwareLayout(project: project)
+        func place(_ path: String) -> String {
+            guard !path.isEmpty, let real = LocalPath(path, in: folder).resolved else {
+                return path
+            }
+            let staysValid = !path.isAbsolutePath && project == folder && real.lies(in: folder)
+            return staysValid ? path : layout.place(of: real)
+        }
+        func isSent(_ cache: String) -> Bool {
+            let path = LocalPath(cache, in: folder)
+            let real = path.resolved ?? LocalPath(path.path).normalized
+            // The task finds the usual place in its own home.
+            let isAround =
+                cache != shell["HOME"].map { "\($0)/.cache" }
+                && software?.folders.contains { $0.path.lies(in: real) } == true
+            return isAround || layout.isInProject(real) || software?.sends(real) == true
+        }
+        var chosen = ["PYTHONUNBUFFERED": "1"]
+        chosen["TZ"] = LocalZone.name(shell) ?? shell["TZ"]
+        if [nil, "none"].contains(spec.container.network), spec.nodes == nil {
+            chosen["HF_HUB_OFFLINE"] = "1"
+        }
+        for (name, value) in shell where !value.isEmpty {
+            if Self.searchPaths.contains(name) {
+                chosen[name] = value.fields(separatedBy: ":").map(place).joined(separator: ":")
+            } else if Self.caches.contains(name), isSent(value) {
+                chosen[name] = place(value)
+            } else if Self.locales.contains(name) ? Self.isLocale(value) : Self.plain.contains(name)
+            {
+                chosen[name] = value
+            }
+        }
+        // LC_ALL would outrank a locale that the user has set.
+        let setsLocale = !names.isDisjoint(with: Self.locales)
+        settings = chosen.filter {
+            !names.contains($0.key) && !(setsLocale && Self.locales.contains($0.key))
+        }.map { "\($0.key)=\($0.value)" }.sorted()
+    }
+
+    /// A locale that this machine lacks has no effect here either.
+    private static func isLocale(_ name: String) -> Bool {
+        guard let locale = newlocale(1 << LC_CTYPE, name, nil) else { return false }
+        freelocale(locale)
+        return true
+    }
+}

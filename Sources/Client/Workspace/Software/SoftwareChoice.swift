@@ -1,0 +1,226 @@
+import Console
+package import ControlAPI
+import FileTrees
+import Glibc
+import Model
+import OperatingSystem
+
+/// Which installed folders a run sends: those that its flags name, and what its command resolves into.
+package struct SoftwareChoice {
+    /// The absolute paths of the folders, in the order in which they go on `PATH`.
+    private(set) var folders: [String] = []
+    /// The absolute path of the `uv` that goes along.
+    private(set) var uv: String?
+    /// A Python outside any environment that the command runs.
+    private(set) var python: String?
+    /// The `Rscript` of the R that it runs, and the options that decide what that reads at its start.
+    private(set) var r: (program: String, options: [String])?
+    /// The user's own programs that it runs, which may need libraries.
+    private(set) var binaries: [String] = []
+    /// The environment that `--with-env` would add, if a failure may be for lack of it.
+    package private(set) var omitted: String?
+    /// The real path of the folder that is sent as `/work`.
+    let project: String?
+    /// The places in `/work` that `--upload` names.
+    let uploads: [String]
+    /// The places that the task has from volumes.
+    let volumes: [String]
+    private(set) var command: LocalCommand
+    /// The shell's variables, with those paths of interpreters that `--env` sets.
+    private(set) var variables: [String: String]
+
+    private let folder: String
+    private let words: [String]
+
+    /// Programs that are likely to start Python.
+    private static let starters: Set = [
+        "python", "pytest", "uv", "sh", "bash", "zsh", "make", TaskClient.supervisorName,
+    ]
+    private static let rOptions: Set = ["--vanilla", "--no-environ", "--no-init-file"]
+    /// How many programs the loader is asked about.
+    private static let binaryCountMax = 16
+
+    /// Chooses for a run in the absolute `folder`, from a shell with these variables.
+    ///
+    /// - Throws: `ClientFailure` if a flag names nothing.
+    package init(
+        _ files: FileOptions, for spec: SpecView, in folder: String, variables: [String: String]
+    ) throws {
+        (self.folder, self.variables, words) = (folder, variables, spec.command)
+        let sources = try files.upload.map { try UploadSource.parse($0, in: folder) }
+        let top = files.here ? folder : sources.first(where: \.destination.isRoot)?.path
+        project = top.flatMap { LocalPath($0).resolved }
+        uploads = sources.map { "\(TaskFiles.directory)/\($0.destination)" }
+        volumes = (spec.volumes ?? []).compactMap { try? Quantities.volume($0).target }
+            .map { LocalPath($0).normalized }
+        // With an image, the command is one of the image's programs.
+        let hasOwnRoot = spec.image != nil || spec.rootfs != nil
+        let searchPath = variables["PATH"]?.fields(separatedBy: ":") ?? []
+        let commandPath = hasOwnRoot && !files.withEnv ? [] : searchPath
+        let home = variables["HOME"]
+        command = LocalCommand(words, in: folder, searchPath: commandPath, home: home)
+        for case let (key, value)? in (spec.environment ?? []).map(\.keyAndValue)
+        where ShellVariables.searchPaths.contains(key) {
+            self.variables[key] = value
+        }
+        let named = try namedFolders(files)
+        let isAutomatic = files.here && !files.withoutEnv
+        let own = isAutomatic ? usedEnvironments.first { isInProject($0) && isWanted($0) } : nil
+        folders = (own.map { [$0.path] } ?? []) + named
+        if !named.isEmpty {
+            // The task has these first on its PATH.
+            let bins = folders.flatMap { ["\($0)/bin", $0] }
+            command = LocalCommand(words, in: folder, searchPath: bins + commandPath, home: home)
+        }
+        if !hasOwnRoot, !files.withoutEnv, files.here || files.namesSoftware {
+            chooseForCommand(sendsEnvironment: files.here && own == nil)
+            if files.here { chooseForScripts() }
+        }
+        if folders.contains(where: { PythonEnvironment(at: $0) != nil }) {
+            // A Makefile or a script may call uv, too.
+            let isLocked = files.withEnv && LocalPath("uv.lock", in: folder).type != nil
+            uv = command.uv
+            if uv == nil, isLocked {
+                uv = LocalCommand.find("uv", in: folder, searchPath: searchPath)
+            }
+        } else if !files.withoutEnv, !hasOwnRoot, let wanted = wantedEnvironment,
+            mayNeed(wanted, spec.command)
+        {
+            omitted = wanted.path
+        }
+    }
+
+    /// Whether there is nothing to send or to ask.
+    var isEmpty: Bool { folders.isEmpty && python == nil && r == nil && binaries.isEmpty }
+
+    /// The folders that the command's scripts are in, which Python puts on its path.
+    var scriptFolders: [String] {
+        words.filter { $0.hasSuffix(".py") }
+            .compactMap { LocalPath($0, in: folder).resolved.map { LocalPath($0).parent.path } }
+    }
+
+    private func namedFolders(_ files: FileOptions) throws -> [String] {
+        let others = try files.with.map { try Self.named($0, in: folder) }
+        guard files.withEnv else { return others }
+        guard let wanted = wantedEnvironment else {
+            throw ClientFailure(
+                run: "--with-env: no environment is active, and there is no .venv here; "
+                    + "activate one, or name it with --with DIR")
+        }
+        return [wanted.path] + others
+    }
+
+    private mutating func chooseForCommand(sendsEnvironment: Bool) {
+        let programs = command.programs + command.mentioned
+        if let used = usedEnvironments.first {
+            if sendsEnvironment { add(used) }
+        } else if sendsEnvironment {
+            python = programs.lazy.compactMap(Self.python(behind:)).first
+        }
+        let rscripts = programs.filter { ["R", "Rscript"].contains(LocalPath($0).name) }
+            .map { "\(LocalPath($0).parent.path)/Rscript" }
+        if sendsEnvironment || !folders.isEmpty, let program = rscripts.first {
+            r = (program, words.filter(Self.rOptions.contains))
+        }
+        let sent = (folders + [project].compactMap { $0 }).compactMap { LocalPath($0).resolved }
+        let own = programs.filter { PythonEnvironment(holding: $0) == nil && $0 != python }
+            .compactMap { LocalPath($0).resolved }.filter { sent.contains(where: $0.lies(in:)) }
+        binaries = Array(own.distinct.prefix(Self.binaryCountMax))
+    }
+
+    private mutating func chooseForScripts() {
+        if command.isOpenEnded, let active = PythonEnvironment(activeIn: variables),
+            !active.isCondaRoot, !folders.contains(where: { PythonEnvironment(at: $0) != nil })
+        {
+            add(active)
+        }
+        for environment in command.activated.compactMap(PythonEnvironment.init(holding:)) {
+            add(environment)
+        }
+    }
+
+    private mutating func add(_ environment: PythonEnvironment) {
+        let isChosen = folders.contains { LocalPath($0).resolved == environment.realPath }
+        if !isChosen, isWanted(environment) { folders.append(environment.path) }
+    }
+
+    /// The Python that a program is, or that runs it if it is a version manager's stand-in.
+    private static func python(behind program: String) -> String? {
+        guard !LocalCommand.isPython(program) else { return program }
+        let (path, python) = (LocalPath(program), "\(LocalPath(program).parent.path)/python3")
+        let isOfPyenv = path.content(sizeBytesMax: 1_024)?.contains(Array("PYENV_ROOT".utf8))
+        return path.parent.name == "shims" && isOfPyenv == true ? python : nil
+    }
+
+    /// The environment that `--with-env` means.
+    private var wantedEnvironment: PythonEnvironment? {
+        uvEnvironment ?? PythonEnvironment(activeIn: variables)
+            ?? PythonEnvironment(at: "\(folder)/.venv")
+    }
+
+    /// The environment that the command's `uv run` would use for its project.
+    private var uvEnvironment: PythonEnvironment? {
+        guard command.uv != nil else { return nil }
+        let parts = words.flatMap { $0.keyAndValue.map { [$0.key, $0.value] } ?? [$0] }
+        func value(of option: String) -> String? { parts.drop { $0 != option }.dropFirst().first }
+        let start = LocalPath(value(of: "--directory") ?? ".", in: folder).path
+        let named = value(of: "--project") ?? variables["UV_PROJECT"] ?? "."
+        // The same option may be meant for the user's program.
+        let top = LocalPath(named, in: start).resolved ?? folder
+        let names = LocalPath(top).names
+        // The members of a workspace share the environment at its top.
+        return (0...names.count).reversed().lazy
+            .map { "/" + names[..<$0].joined(separator: "/") }
+            .filter { $0 == top || LocalPath("pyproject.toml", in: $0).type != nil }
+            .map { LocalPath(variables["UV_PROJECT_ENVIRONMENT"] ?? ".venv", in: $0).path }
+            .compactMap(PythonEnvironment.init(at:)).first
+    }
+
+    /// The environments that the command resolves into, the likeliest first.
+    private var usedEnvironments: [PythonEnvironment] {
+        // Many shells activate conda's own unasked, and it has common tools such as `xz`.
+        let mentioned = command.mentioned.compactMap { program in
+            PythonEnvironment(holding: program)
+                .flatMap { $0.isCondaRoot && !LocalCommand.isPython(program) ? nil : $0 }
+        }
+        return (uvEnvironment.map { [$0] } ?? [])
+            + command.programs.compactMap(PythonEnvironment.init(holding:)) + mentioned
+    }
+
+    private func isInProject(_ environment: PythonEnvironment) -> Bool {
+        guard let project else { return false }
+        let real = environment.realPath
+        let parent = LocalPath(environment.path).parent.resolved ?? real
+        return real.lies(in: project) || parent.lies(in: project)
+            || real == LocalPath("\(project)/.venv").resolved
+    }
+
+    /// Whether the task does not get an environment otherwise.
+    private func isWanted(_ environment: PythonEnvironment) -> Bool {
+        let (real, layout) = (environment.realPath, SoftwareLayout(project: project))
+        return project?.lies(in: real) == false && !volumes.contains(where: real.lies(in:))
+            && !uploads.contains { $0.lies(in: layout.place(of: real)) }
+    }
+
+    private func mayNeed(_ environment: PythonEnvironment, _ words: [String]) -> Bool {
+        let isUsed = command.programs.contains {
+            PythonEnvironment(holding: $0)?.realPath == environment.realPath
+        }
+        guard !isUsed, !environment.isCondaRoot else { return isUsed }
+        let names = (words.prefix(1) + command.programs).compactMap { LocalPath($0).name }
+        return names.contains { Self.starters.contains(String($0.prefix(while: \.isLetter))) }
+            || words.first.map { LocalPath("\(environment.path)/bin/\($0)").type } == S_IFREG
+    }
+
+    private static func named(_ word: String, in folder: String) throws -> String {
+        let path = LocalPath(word, in: folder)
+        let subject = "--with \(Shell.quoted(word))"
+        guard let type = path.type, access(path.path, R_OK) == 0 else {
+            throw ClientFailure(run: "\(subject): cannot read it: \(errorText())")
+        }
+        guard type == S_IFDIR else {
+            throw ClientFailure(run: "\(subject): not a folder; name its folder, or use --upload")
+        }
+        return path.path
+    }
+}

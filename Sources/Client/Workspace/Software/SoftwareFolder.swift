@@ -1,0 +1,88 @@
+import Console
+import ControlAPI
+import FileTrees
+
+/// A local folder that becomes one read-only tree, with the other wanted folders that lie in it.
+struct SoftwareFolder: Sendable {
+    /// A local folder or file that a task needs.
+    struct Part: Sendable {
+        enum Kind {
+            /// A folder that goes as it is.
+            case plain
+            /// A folder that an installer has filled, perhaps with links into its cache.
+            case installed
+            /// The source of an editable install, which is sent as `--here` would.
+            case source
+            /// A file that goes without the rest of its folder.
+            case file
+        }
+
+        /// Its real path.
+        let path: String
+        var kind = Kind.plain
+        /// The Python that imports from it.
+        var interpreter: String?
+        /// The real paths in it that stay behind.
+        var omitted: [String] = []
+
+        /// The folder that is mounted for it.
+        var top: String { kind == .file ? LocalPath(path).parent.path : path }
+
+        func contains(_ real: String) -> Bool {
+            real.lies(in: path) && !omitted.contains(where: real.lies(in:))
+        }
+    }
+
+    /// Its real path.
+    let path: String
+    /// Its path in the container.
+    let place: String
+    /// The Python that compiles its files; `nil` if it is sent just as it is.
+    let interpreter: String?
+    private(set) var sources: [PackSource] = []
+
+    /// What a conda installation holds for other environments.
+    private static let condaStores = ["pkgs", "envs"]
+
+    /// Gathers those of the parts that lie at or below `path`.
+    init(
+        at path: String, place: String, parts all: [Part], of needs: SoftwareNeeds,
+        rules: IgnoreContext
+    ) throws {
+        let parts = all.filter { $0.path.lies(in: path) }
+        (self.path, self.place) = (path, place)
+        interpreter = parts.lazy.compactMap(\.interpreter).first
+        for part in parts {
+            // Ignore rules add nothing to a folder that goes whole, or by those of an outer one.
+            let isCovered = parts.contains {
+                $0.contains(part.path) && ($0.path != part.path || $0.kind != .source)
+            }
+            guard !(part.kind == .source && isCovered),
+                !sources.contains(where: { $0.path == part.path })
+            else { continue }
+            var source = PackSource(
+                path: part.path, destination: try destination(of: part.path),
+                usesIgnoreRules: part.kind == .source)
+            if part.kind == .source {
+                (source.ignoreContext, source.moduleFolders) = (rules, needs.moduleFolders)
+            }
+            if part.kind == .installed { source.keptLinkTargets = needs.linkTargets }
+            let isConda = PythonEnvironment(at: part.path)?.kind == .conda
+            let stores = isConda ? Self.condaStores.map { "\(part.path)/\($0)" } : []
+            source.omittedPaths = try (stores + part.omitted).filter { $0.lies(in: part.path) }
+                .map(destination)
+            sources.append(source)
+        }
+    }
+
+    /// Sends other content for one of its files.
+    mutating func replace(_ file: String, with content: String) throws {
+        sources.append(
+            PackSource(
+                path: file, destination: try destination(of: file), content: Array(content.utf8)))
+    }
+
+    private func destination(of part: String) throws -> TreePath {
+        try TreePath(LocalPath(part).below(path))
+    }
+}

@@ -1,0 +1,96 @@
+import Console
+import ControlAPI
+import Glibc
+import OperatingSystem
+
+/// Says before a run where its answer may differ from the shell's, although the task need not fail.
+struct SoftwareNotices {
+    let choice: SoftwareChoice
+    let plan: SoftwarePlan?
+    /// The absolute path of the current folder.
+    let folder: String
+
+    /// The options that `uv run` and `uv sync` share, and that decide what is installed.
+    private static let uvFlags: Set = [
+        "--frozen", "--no-dev", "--only-dev", "--no-default-groups", "--all-extras", "--all-groups",
+        "--all-packages", "--no-editable",
+    ]
+    private static let uvOptions: Set = [
+        "--project", "--directory", "--package", "--extra", "--group", "--no-group", "--only-group",
+    ]
+
+    /// The lines for a command; blocks.
+    func lines(for command: [String]) -> [String] {
+        [shadowedProgram, deadActivation, startFilesOfR, staleEnvironment(command)].compactMap {
+            $0
+        }
+    }
+
+    /// A name that will mean the system's program, and not the user's own.
+    private var shadowedProgram: String? {
+        let searchPath = choice.variables["PATH"]?.fields(separatedBy: ":") ?? []
+        let asked = [choice.python, choice.r?.program].compactMap {
+            $0.map { LocalPath($0).parent.path }
+        }
+        for program in choice.command.programs + choice.command.mentioned where program != choice.uv
+        {
+            let path = LocalPath(program)
+            guard searchPath.contains(path.parent.path), !asked.contains(path.parent.path),
+                let name = path.name, LocalPath("/usr/bin/\(name)").type != nil,
+                let real = path.resolved, !SoftwareLayout(project: nil).isSystem(real),
+                plan?.sends(real) != true, PythonEnvironment(holding: program) == nil
+            else { continue }
+            let bin = LocalPath(real).parent
+            let home = choice.variables["HOME"].flatMap { LocalPath($0).resolved } ?? "/"
+            let isPrefix = bin.name == "bin" && !"\(home)/.local".lies(in: bin.parent.path)
+            return "\(Shell.quoted(program)) is not sent, so the task runs the node's \(name); to "
+                + "send yours, add: --with \(Shell.quoted(isPrefix ? bin.parent.path : bin.path))"
+        }
+        return nil
+    }
+
+    private var deadActivation: String? {
+        choice.command.deadActivation.map {
+            "\($0) finds no environment inside a task; activate it before you submit, or begin the "
+                + "command with: conda run -n NAME, poetry run or pixi run"
+        }
+    }
+
+    /// Those of the home stay behind, since they may hold tokens; R prefers the current folder's.
+    private var startFilesOfR: String? {
+        guard let r = choice.r, !r.options.contains("--vanilla"),
+            let home = choice.variables["HOME"]
+        else { return nil }
+        let files = [(".Rprofile", "--no-init-file"), (".Renviron", "--no-environ")].filter {
+            !r.options.contains($1) && LocalPath($0, in: home).type == S_IFREG
+                && LocalPath($0, in: folder).type == nil
+        }.map { "~/\($0.0)" }
+        return files.isEmpty
+            ? nil
+            : "R starts without \(files.joined(separator: " and ")) in the task; put the settings "
+                + "that it needs into a file of that name in this folder"
+    }
+
+    /// At home, `uv run` would first install what has changed.
+    private func staleEnvironment(_ command: [String]) -> String? {
+        guard let uv = choice.uv, choice.command.uv != nil, plan != nil,
+            choice.variables["UV_NO_SYNC"] == nil,
+            !command.contains("--no-sync"), !command.contains("--no-project")
+        else { return nil }
+        var (rest, options) = (command.drop { $0 != "run" }.dropFirst(), [String]())
+        while let word = rest.popFirst(), word.hasPrefix("-") {
+            if Self.uvFlags.contains(word) || Self.uvOptions.contains(word.keyAndValue?.key ?? word)
+            {
+                options.append(word)
+            }
+            if Self.uvOptions.contains(word), let value = rest.popFirst() { options.append(value) }
+        }
+        let check = try? ProgramResult(
+            running: [uv, "sync", "--check", "--inexact", "--offline"] + options,
+            environment: choice.variables)
+        guard check?.code == 1 else { return nil }
+        let sync = (["uv", "sync"] + options).map(Shell.quoted).joined(separator: " ")
+        return "uv finds the environment out of date, and the task gets it as it is; to update it, "
+            + "run: \(sync)"
+    }
+}

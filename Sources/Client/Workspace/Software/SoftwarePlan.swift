@@ -1,0 +1,163 @@
+import Console
+import ControlAPI
+import FileTrees
+import Glibc
+import Model
+
+/// The installed folders that a task gets, and how its spec changes for them.
+package struct SoftwarePlan: Sendable {
+    private(set) var folders: [SoftwareFolder] = []
+    /// All but the folders, whose trees are not known before the upload.
+    private(set) var software = TaskSoftware()
+    /// What activation sets, as `KEY=VALUE`.
+    private(set) var variables: [String] = []
+    /// The program's path in the container, if the command names one in the folders by a path.
+    private(set) var program: String?
+    /// What the task will lack.
+    private(set) var warnings: [String]
+    /// The real paths of the folders from which Python imports sources.
+    let moduleFolders: [String]
+    let layout: SoftwareLayout
+
+    /// Where `uv` goes: its own folder, such as `~/.local/bin`, holds unrelated programs.
+    package static let uvPlace = "/opt/magpie-uv"
+
+    /// Asks the interpreters and activates conda; there may be no folder to send.
+    ///
+    /// - Throws: `InvalidInput` or `FileTreeError` for what cannot be sent.
+    init(_ choice: SoftwareChoice, command: [String]) throws {
+        var needs = try SoftwareNeeds(of: choice, project: choice.project)
+        // A folder around the project has a copy of it, so that path cannot lead to /work.
+        if needs.parts.contains(where: { choice.project?.lies(in: $0.top) == true }) {
+            needs = try SoftwareNeeds(of: choice, project: nil)
+        }
+        let paths = needs.parts.map(\.top).distinct
+        let tops = paths.filter { path in !paths.contains { $0 != path && path.lies(in: $0) } }
+        var layout = needs.layout
+        layout.moveAside(
+            sources: tops.filter { top in
+                needs.parts.allSatisfy { $0.kind == .source || !$0.path.lies(in: top) }
+            })
+        (self.layout, moduleFolders) = (layout, needs.moduleFolders)
+        warnings = needs.warnings.distinct
+        let rules = IgnoreContext(environment: choice.variables) { Output.notice($0) }
+        guard !tops.isEmpty else { return }
+        folders = try tops.map {
+            try SoftwareFolder(
+                at: $0, place: layout.place(of: $0), parts: needs.parts, of: needs, rules: rules)
+        }
+        software.links = layout.links(beside: tops)
+        software.searchPath = needs.searchPath.distinct.map(layout.place)
+        // With the node's own interpreter, any node may do.
+        if needs.sendsPrograms { software.architecture = Self.architecture }
+        software.systemFiles = (needs.systemFiles + layout.systemLinks(beside: tops)).distinct
+            .filter { file in
+                !tops.contains(where: file.lies(in:))
+            }
+        variables = needs.variables.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }
+        try relocateHooks(of: needs)
+        if let uv = choice.uv, let environment = needs.environments.first {
+            try add(uv: uv, for: layout.place(of: environment.realPath), needs, rules)
+        }
+        if command.first?.utf8.contains(UInt8(ascii: "/")) == true,
+            let first = choice.command.programs.first
+        {
+            program =
+                first == choice.uv
+                ? "uv"
+                : place(ofProgram: first) ?? LocalPath(first).resolved.flatMap(place(ofProgram:))
+        }
+        try check(against: choice.uploads)
+    }
+
+    /// The paths in `/work` that the folders and links take, so that no upload may have them.
+    var takenPaths: [TreePath] { places.compactMap { try? TreePath($0) } }
+
+    /// Whether a real path lies in what is sent.
+    func sends(_ real: String) -> Bool {
+        folders.contains { $0.sources.contains { real.lies(in: $0.path) } }
+    }
+
+    /// The software with the folders' trees.
+    func view(with trees: [FileTree]) -> SoftwareView {
+        var software = software
+        software.folders = zip(folders, trees).map { .init(path: $0.place, tree: $1) }
+        return SoftwareView(software)
+    }
+
+    private var places: [String] { folders.map(\.place) + software.links.map(\.path) }
+
+    private static var architecture: String {
+        var system = utsname()
+        uname(&system)
+        return withUnsafeBytes(of: system.machine) {
+            String(decoding: $0.prefix { $0 != 0 }, as: UTF8.self)
+        }
+    }
+
+    /// Points editable installs at their sources' places, where no link can do that.
+    private mutating func relocateHooks(of needs: SoftwareNeeds) throws {
+        let hooks = needs.siteFolders.distinct.flatMap { LocalPath($0).entries }.filter {
+            $0.hasSuffix(".pth") || $0.hasSuffix("_finder.py") && $0.contains("/__editable__")
+        }
+        for hook in hooks {
+            guard
+                let text = LocalPath(hook).content().flatMap({
+                    String(validating: $0, as: UTF8.self)
+                })
+            else { continue }
+            var relocated = layout.breaksHooks ? layout.relocating(text) : text
+            if hook.hasSuffix(".pth") {
+                relocated = layout.anchoring(relocated, in: LocalPath(hook).parent.path)
+            }
+            guard relocated != text,
+                let index = folders.firstIndex(where: { hook.lies(in: $0.path) })
+            else { continue }
+            try folders[index].replace(hook, with: relocated)
+        }
+    }
+
+    private mutating func add(
+        uv: String, for environment: String, _ needs: SoftwareNeeds, _ rules: IgnoreContext
+    ) throws {
+        // The environment is read-only, and so may be the task's home.
+        variables += ["UV_NO_CACHE=1", "UV_NO_SYNC=1", "UV_PROJECT_ENVIRONMENT=\(environment)"]
+        guard let real = LocalPath(uv).resolved,
+            !software.searchPath.contains(where: { directory in
+                folders.contains { "\($0.path)/bin/uv" == real && "\($0.place)/bin" == directory }
+            })
+        else { return }
+        guard LocalPath(real).name == "uv",
+            LocalPath(real).content(sizeBytesMax: 2) != Array("#!".utf8)
+        else {
+            return warnings.append(
+                "\(uv) only starts the real uv, so it is not sent; put that one first on PATH")
+        }
+        folders.append(
+            try SoftwareFolder(
+                at: LocalPath(real).parent.path, place: Self.uvPlace, parts: [.init(path: real)],
+                of: needs,
+                rules: rules))
+        software.searchPath.append(Self.uvPlace)
+    }
+
+    /// The last name is not resolved: a link to Python must be started by its own path.
+    private func place(ofProgram path: String) -> String? {
+        guard let folder = LocalPath(path).parent.resolved, let name = LocalPath(path).name,
+            folders.contains(where: { $0.place != Self.uvPlace && folder.lies(in: $0.path) })
+        else { return nil }
+        // The task works on the project's copy in /work, also where a folder has another.
+        let isSource = folders.flatMap(\.sources).filter { folder.lies(in: $0.path) }
+            .allSatisfy(\.usesIgnoreRules)
+        return isSource ? nil : layout.place(of: "\(folder)/\(name)")
+    }
+
+    private func check(against uploads: [String]) throws(InvalidInput) {
+        for place in places {
+            guard let upload = uploads.first(where: { $0.lies(in: place) }) else { continue }
+            throw InvalidInput("\(place) is mounted read-only; omit the --upload to \(upload)")
+        }
+        let empty = FileTree(digest: BlobDigest(hashing: []), sizeBytes: 0, entryCount: 0)
+        _ = try view(with: folders.map { _ in empty }).software()
+    }
+}

@@ -1,0 +1,112 @@
+import APIClient
+import Console
+import ControlAPI
+import FileTrees
+import Model
+
+/// Stores each folder of a plan as a tree; one that has not changed costs a walk and two requests.
+struct SoftwareUpload: Sendable {
+    let api: BlobAPI
+    let plan: SoftwarePlan
+    let caches: UploadCacheFolder?
+    /// How many nodes must store the trees, as in the submission.
+    let ack: String?
+    let notices: UploadNotices
+
+    /// How many folders are sent at once.
+    private static let concurrencyMax = 4
+    /// The time of every folder, 2000-01-01: running Python at home changes their own.
+    private static let folderNanoseconds: Int64 = 946_684_800_000_000_000
+    /// How long compiling may take before the user is told.
+    private static let noticeDelay: Duration = .seconds(2)
+
+    /// Uploads.
+    func run() async throws -> SoftwareView {
+        defer { caches?.prune() }
+        var trees = [FileTree?](repeating: nil, count: plan.folders.count)
+        try await withThrowingTaskGroup(of: (index: Int, tree: FileTree).self) { group in
+            for (index, folder) in plan.folders.enumerated() {
+                if index >= Self.concurrencyMax, let done = try await group.next() {
+                    trees[done.index] = done.tree
+                }
+                group.addTask { (index, try await send(folder)) }
+            }
+            for try await done in group { trees[done.index] = done.tree }
+        }
+        return plan.view(with: trees.compactMap { $0 })
+    }
+
+    private func send(_ folder: SoftwareFolder) async throws -> FileTree {
+        let record = try await store(folder)
+        for line in record.notices { Output.notice(line) }
+        try await TreeUpload.copy(record.tree, ack: ack, api)
+        return record.tree
+    }
+
+    private func store(_ folder: SoftwareFolder) async throws -> SoftwareCache.Record {
+        let cache = try await onThread { caches?.softwareCache(for: folder.sources) }
+        let interpreter = cache == nil ? nil : folder.interpreter
+        var sources = folder.sources
+        for index in sources.indices { sources[index].omitsBytecode = interpreter != nil }
+        let (survey, modules) = try await onThread { [sources] in
+            var modules: [TreePath] = []
+            let survey = try SourceSurvey(sources) {
+                if Bytecode.isSource($0) { modules.append($0) }
+            }
+            return (survey, modules)
+        }
+        var fingerprint = survey.fingerprint
+        if let record = cache?.record(for: fingerprint), try await isStored(record.tree) {
+            return record
+        }
+        if let cache, let interpreter {
+            if await compile(modules, in: folder.path, with: interpreter, into: cache) {
+                // First, so that the folders have the modes of the user's.
+                sources.insert(PackSource(path: cache.bytecodePath), at: 0)
+            } else {
+                (sources, fingerprint) = (folder.sources, nil)
+            }
+        }
+        let result = try await TreeUpload(
+            api: api, sources: sources, cache: caches?.cache(for: folder.sources),
+            label: "uploading \(LocalPath(folder.place).name ?? "")",
+            folderNanoseconds: Self.folderNanoseconds
+        ).store()
+        guard result.tree.entryCount > 0 else {
+            throw InvalidInput("\(folder.path) has no files to send")
+        }
+        let record = SoftwareCache.Record(
+            tree: result.tree, notices: notices.lines(about: result, in: folder.path))
+        if let fingerprint { cache?.keep(record, for: fingerprint) }
+        return record
+    }
+
+    /// Whether the node has all of a tree, which it then keeps as it would after an upload.
+    private func isStored(_ tree: FileTree) async throws -> Bool {
+        do {
+            try await api.store(tree)
+            return true
+        } catch let error as ServerError where error.status == 409 {
+            return false
+        }
+    }
+
+    private func compile(
+        _ modules: [TreePath], in folder: String, with interpreter: String,
+        into cache: SoftwareCache
+    ) async -> Bool {
+        let notice = Task {
+            try await Task.sleep(for: Self.noticeDelay)
+            Output.notice("compiling the Python files of \(folder) once, for quick imports")
+        }
+        defer { notice.cancel() }
+        let failure = try? await onThread {
+            Bytecode.update(cache, for: modules, in: folder, with: interpreter)
+        }
+        guard let failure else { return true }
+        Output.notice(
+            "could not compile the Python files of \(folder) (\(failure)); imports in the "
+                + "task may be slow")
+        return false
+    }
+}

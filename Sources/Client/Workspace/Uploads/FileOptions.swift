@@ -1,0 +1,51 @@
+import Console
+package import ControlAPI
+import FileTrees
+import Model
+
+/// Which local files and installed folders go with a task, and which files come back.
+package struct FileOptions {
+    /// The switches of `client run` with these names.
+    package var (here, withEnv, withoutEnv) = (false, false, false)
+    /// The values of its options with these names.
+    package var (upload, download, with) = ([String](), [String](), [String]())
+
+    /// Sends nothing.
+    package init() {}
+
+    /// Whether the user has asked for installed folders.
+    var namesSoftware: Bool { withEnv || !with.isEmpty }
+
+    /// Whether an attached run copies the task's files to the current folder.
+    var returnsFiles: Bool { here || !download.isEmpty }
+
+    /// What is known before the upload: which files the task keeps; `nil` if it needs no `/work`.
+    package func view(for spec: SpecView, importsFiles: Bool) throws -> FilesView? {
+        guard !(withEnv && withoutEnv) else {
+            throw ClientFailure(
+                run: "--with-env cannot be combined with --without-env; omit one of them")
+        }
+        guard here || spec.delete != true else {
+            throw ClientFailure(run: "--delete applies to the folder that --here sends; add --here")
+        }
+        guard
+            returnsFiles || namesSoftware || importsFiles || !upload.isEmpty
+                || spec.checkpoint != nil
+        else { return nil }
+        let view = FilesView(download: download.map(Self.relative).nonEmpty)
+        do {
+            _ = try (view.files(), DownloadGlobs(view.download ?? []))
+        } catch {
+            throw ClientFailure(run: "--download: \(error)")
+        }
+        return view
+    }
+
+    /// A pattern without a leading `/work/`.
+    private static func relative(_ pattern: String) -> String {
+        let names = pattern.fields(separatedBy: "/")
+        guard names.prefix(2).joined(separator: "/") == TaskFiles.directory else { return pattern }
+        let rest = names.dropFirst(2).drop(while: \.isEmpty)
+        return rest.isEmpty ? "." : rest.joined(separator: "/")
+    }
+}

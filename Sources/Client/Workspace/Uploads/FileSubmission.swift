@@ -1,0 +1,191 @@
+package import APIClient
+import Console
+package import ControlAPI
+import FileTrees
+import Model
+
+/// A submission together with the upload that comes before it.
+///
+/// A program that is sent only because the command names it must not make a submission fail: the
+/// container may have that command. The task is then submitted without files.
+package struct FileSubmission {
+    private let api: BlobAPI
+    private let plan: UploadPlan
+    private let files: FileOptions
+    /// Explains a failure afterwards.
+    package var leftBehind: LeftBehind?
+    /// The entries of an array, which are uploaded too.
+    package let entries: EntryList?
+    /// The request as it is without the files.
+    private var plain: SubmitRequest
+    /// The request with the trees that were uploaded so far.
+    package private(set) var request: SubmitRequest
+    private let wasSentInPlace: @Sendable (TreePath) -> Bool
+    private var cache: UploadCache?
+    /// Why the program was not sent along.
+    private var omission: String?
+    /// The node at which the latest upload began.
+    private var uploadNode: String?
+
+    /// Sends nothing before `upload`.
+    package init(
+        _ request: SubmitRequest, _ plan: UploadPlan, _ files: FileOptions,
+        entries: EntryList? = nil, to api: BlobAPI
+    ) {
+        (self.api, self.plan, self.files, self.entries) = (api, plan, files, entries)
+        (plain, self.request) = (request, request)
+        wasSentInPlace = plan.inPlaceTest
+    }
+
+    /// Whether the task waits for others.
+    package var hasParents: Bool { request.spec.dependencies != nil }
+
+    /// What is done with the task's files when it has ended.
+    package var fileReturn: FileReturn {
+        FileReturn(
+            api: api, isWanted: files.returnsFiles, patterns: plain.spec.files?.download ?? [],
+            cache: plan.mirrorsFolder ? cache : nil, comparison: comparison)
+    }
+
+    private var comparison: LocalComparison? {
+        guard files.returnsFiles, let id = plain.id else { return nil }
+        let local = LocalComparison(
+            of: id, patterns: plain.spec.files?.download ?? [], isWhole: files.here,
+            deletes: plain.spec.delete == true, records: UploadCacheFolder())
+        local.comparison.wasSentInPlace = wasSentInPlace
+        return local
+    }
+
+    /// What brings the task's files back while it runs, if it was submitted as a desk.
+    package func desk(of task: TaskView) -> Desk? {
+        guard request.spec.desk == true else { return nil }
+        let files = DeskFiles(
+            of: task.id, inputs: request.spec.files?.inputs,
+            patterns: plain.spec.files?.download ?? [],
+            namedFolders: plain.spec.checkpointFolders, records: UploadCacheFolder())
+        return Desk(api: api, files: files, cache: fileReturn.cache)
+    }
+
+    /// Uploads the files and the entries, if there are any; no task exists before `submit`.
+    package mutating func upload(caches: @autoclosure () -> UploadCacheFolder?) async throws {
+        repeat {
+            (uploadNode, omission) = (try await api.connection.open().name, nil)
+            do {
+                try await uploadFiles(caches: caches())
+                try await uploadEntries()
+            } catch _ where hasLeftUploads && !Task.isCancelled {}
+        } while hasLeftUploads
+    }
+
+    /// Whether another node has taken over, which may lack what was uploaded.
+    private var hasLeftUploads: Bool { uploadNode.map { $0 != api.connection.name } ?? false }
+
+    private mutating func uploadEntries() async throws {
+        guard let entries else { return }
+        try await api.checkSupport()
+        let tree = TreeView(try await TreeUpload.send(entries, ack: plain.ack, to: api))
+        plain.spec.array?.entries = tree
+        request.spec.array?.entries = tree
+    }
+
+    private mutating func uploadFiles(caches: @autoclosure () -> UploadCacheFolder?) async throws {
+        guard plain.spec.files != nil || plan.fallbackProgram != nil else { return }
+        do {
+            try await reporting(code: 125) {
+                try await api.checkSupport()
+                let caches = caches()
+                let notices = UploadNotices(for: plain.spec, beside: plan.software)
+                let folders = plan.software.map {
+                    SoftwareUpload(
+                        api: api, plan: $0, caches: caches, ack: plain.ack, notices: notices)
+                }
+                async let software = folders?.run()
+                let inputs = plan.sources.isEmpty ? nil : try await send(caches, notices)
+                request.spec.software = try await software
+                request.spec.command = plan.command
+                request.spec.files = FilesView(
+                    inputs: inputs.map { TreeView($0) }, download: plain.spec.files?.download,
+                    program: plan.fallbackProgram)
+            }
+        } catch var failure as ClientFailure {
+            guard plan.fallbackProgram != nil else {
+                (failure.code, failure.consequence) = (125, "no task was submitted")
+                throw failure
+            }
+            omission = failure.message
+        }
+    }
+
+    /// The spec with its uploads, for a schedule: nobody would see its runs fail for lack of the program.
+    package func uploadedSpec() throws -> SpecView {
+        guard let omission else { return request.spec }
+        throw ClientFailure("cannot upload \(plan.command[0]): \(omission)", code: 125)
+    }
+
+    /// Submits the task.
+    package mutating func submit() async throws -> SubmitReply {
+        do {
+            return try await api.connection.submit(request)
+        } catch let failure as ClientFailure where failure.refusal != nil && hasLeftUploads {
+            try await upload(caches: UploadCacheFolder())
+            return try await submit()
+        } catch let failure as ClientFailure
+            where failure.refusal != nil && request.spec.files?.program != nil
+        {
+            (omission, request) = (failure.message, plain)
+            return try await submit()
+        }
+    }
+
+    /// Has the paths of the current folder lead to `/work`, if that is what `--here` sends.
+    package mutating func linkFolder(logicalPath: String?) {
+        guard files.here, let real = LocalPath(".").resolved else { return }
+        let logical = logicalPath.flatMap {
+            $0.isAbsolutePath && $0 != real && LocalPath($0).resolved == real ? $0 : nil
+        }
+        let paths = [real] + (logical.map { [$0] } ?? [])
+        request.spec.localPaths = paths
+        let notice = FolderLinkNotice(
+            command: plan.command, environment: plain.spec.environment ?? [])
+        Output.notice(paths.lazy.compactMap(notice.text).first)
+    }
+
+    /// Submits the task as a desk; a cluster that refuses only that runs it without.
+    package mutating func submitDesk() async throws -> SubmitReply {
+        request.spec.desk = true
+        do {
+            return try await submit()
+        } catch let failure as ClientFailure
+            where [400, 409].contains(failure.refusal?.status) && plain.spec.delete != true
+        {
+            request.spec.desk = nil
+            let reply = try await submit()
+            Output.notice(
+                "files come back only when the task ends, and are lost if it moves, since "
+                    + "some nodes run a version before 0.4.0; upgrade the daemon on every node")
+            return reply
+        }
+    }
+
+    /// Says why the program was not sent, if the task has failed for lack of it.
+    package func explanation(for task: TaskView) -> String? {
+        guard let omission, task.has(.programMissing) else { return nil }
+        return "\(plan.command[0]) could not be sent along: \(omission)"
+    }
+
+    /// Uploads what `/work` holds; returns `nil` if that is nothing.
+    private mutating func send(_ caches: UploadCacheFolder?, _ notices: UploadNotices) async throws
+        -> FileTree?
+    {
+        cache = caches?.cache(for: plan.sources)
+        defer { caches?.prune() }
+        let result = try await TreeUpload(
+            api: api, sources: plan.sources, cache: cache, rootPaths: request.spec.localPaths ?? []
+        ).store()
+        for line in notices.lines(about: result) { Output.notice(line) }
+        if let cache, let id = plain.id { caches?.record(cache, for: id) }
+        guard result.tree.entryCount > 0 else { return nil }
+        try await TreeUpload.copy(result.tree, ack: plain.ack, api)
+        return result.tree
+    }
+}

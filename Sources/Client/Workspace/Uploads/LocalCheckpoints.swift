@@ -1,0 +1,130 @@
+import Console
+import ControlAPI
+import FileTrees
+import Glibc
+
+/// Decides what a task gets of the checkpoint folders on this machine, and tells the user the rest.
+///
+/// A task continues from them. The members of an array do not: their files come home to one folder, so each
+/// would start from another's state.
+struct LocalCheckpoints {
+    private let paths: [TreePath]
+    private let isArray: Bool
+    private let downloads: [String]
+
+    /// Files that only keep a folder in a repository.
+    private static let placeholders: Set<[UInt8]> = Set(
+        [".gitkeep", ".keep", ".gitignore", ".magpieignore"].map { Array($0.utf8) })
+
+    init(for spec: SpecView) throws {
+        paths = try Set(spec.checkpointFolders.map { try TreePath($0) }).sorted()
+        isArray = spec.array != nil
+        downloads = spec.files?.download ?? []
+    }
+
+    /// The folders that `--here` sends although Git ignores them.
+    var keptFolders: [TreePath] { isArray ? [] : paths.filter { !$0.isRoot } }
+
+    /// Refuses uploads that would give the members of an array each other's state.
+    func check(_ sources: [PackSource]) throws {
+        guard isArray else { return }
+        for path in paths where !path.isRoot {
+            // What the user names is meant for all members.
+            let unnamed = sources.filter { !path.contains($0.destination) }
+            guard let sent = try Self.files(.below(path), of: unnamed).text,
+                !sources.contains(where: { $0.destination == path })
+            else { continue }
+            let word = Shell.quoted("\(path)")
+            throw ClientFailure(
+                run: "--checkpoint \(word): every member would start from the local \(sent), which "
+                    + "may be another member's state; to resume an array, use: client retry ID; to "
+                    + "start over, move \(word) away; to give it to all members, add: --upload \(word)"
+            )
+        }
+        if paths.contains(.root) { try checkWholeWork(sources) }
+    }
+
+    /// With `.`, whatever comes home may be a member's state.
+    private func checkWholeWork(_ sources: [PackSource]) throws {
+        guard !downloads.isEmpty else {
+            guard sources.contains(where: \.usesIgnoreRules) else { return }
+            throw ClientFailure(
+                run:
+                    "--checkpoint . with --here would bring all members' state to this folder, and "
+                    + "the next array would start from it; name the results with --download, or "
+                    + "give --checkpoint a folder")
+        }
+        let whole = sources.filter(\.destination.isRoot)
+        guard let sent = try Self.files(.matching(DownloadGlobs(downloads)), of: whole).text else {
+            return
+        }
+        throw ClientFailure(
+            run:
+                "--checkpoint .: every member would start with the local \(sent), which --download "
+                + "matches and which may be another member's state; to resume an array, use: client "
+                + "retry ID; to start over, move those files away or add them to .magpieignore")
+    }
+
+    /// One line for each folder of which `--here` leaves something behind.
+    func notices(_ sources: [PackSource]) throws -> [String] {
+        guard let here = sources.first(where: \.usesIgnoreRules) else { return [] }
+        return try paths.compactMap { path in
+            try path.isRoot ? Self.rulesNotice(in: here.path) : notice(path, here, sources)
+        }
+    }
+
+    private static func rulesNotice(in folder: String) -> String? {
+        let names = [".gitignore", ".magpieignore"].filter { LocalPath($0, in: folder).type != nil }
+        guard !names.isEmpty else { return nil }
+        return
+            "--checkpoint . stores no new file that a rule of \(names.joined(separator: " or ")) "
+            + "excludes; if the program saves to such a path, add a ! rule to .magpieignore"
+    }
+
+    private func notice(_ path: TreePath, _ here: PackSource, _ sources: [PackSource]) throws
+        -> String?
+    {
+        let local = LocalPath("\(path)", in: here.path)
+        guard local.type == S_IFDIR, !sources.contains(where: { $0.destination == path }),
+            !here.omittedPaths.contains(where: { $0.contains(path) })
+        else { return nil }
+        var sent: Set<TreePath> = []
+        try Self.forEachFile(.below(path), of: sources) { sent.insert($0) }
+        var left = PathTally()
+        // What is left behind may be so because it cannot be read.
+        try? Self.forEachFile(.below(path), of: [PackSource(path: local.path, destination: path)]) {
+            if !sent.contains($0) { left.add($0) }
+        }
+        guard let text = left.text else { return nil }
+        let top = LocalPath(here.path).resolved.map { LocalPath("\($0)/\(path)").normalized }
+        let cause =
+            if isArray {
+                "each member has its own checkpoint"
+            } else if local.resolved != top {
+                "a link leads there"
+            } else {
+                ".magpieignore excludes it"
+            }
+        return "the task starts without the local \(text), since \(cause); to send it, add: "
+            + "--upload \(Shell.quoted("\(path)"))"
+    }
+
+    private static func files(_ selection: PackSelection, of sources: [PackSource]) throws
+        -> PathTally
+    {
+        var tally = PathTally()
+        try forEachFile(selection, of: sources) { tally.add($0) }
+        return tally
+    }
+
+    private static func forEachFile(
+        _ selection: PackSelection, of sources: [PackSource], _ body: (TreePath) -> Void
+    ) throws {
+        var options = PackOptions()
+        options.selection = selection
+        options.filter = { path, _ in path.name.elementsEqual(".git".utf8) ? .skip : .include }
+        try TreePacker.forEachFile(of: sources, options: options) {
+            if !placeholders.contains($0.name) { body($0) }
+        }
+    }
+}

@@ -1,0 +1,123 @@
+import Console
+package import ControlAPI
+import FileTrees
+import Foundation
+import Model
+
+/// All that a run takes from this machine: its files, its installed folders and its shell's variables.
+package struct RunPlan {
+    /// The spec with the command and the variables; it has no trees yet.
+    package private(set) var spec: SpecView
+    /// The files and installed folders.
+    package private(set) var uploads: UploadPlan
+    /// Explains a failure afterwards.
+    package let leftBehind: LeftBehind
+    /// The lines for the user.
+    package private(set) var notices: [String] = []
+
+    /// Plans a run from the absolute `folder`.
+    ///
+    /// - Parameters:
+    ///   - given: The spec that the options make.
+    ///   - files: The options.
+    ///   - folder: The current folder.
+    ///   - variables: Those of the shell.
+    ///   - choosesVariables: Whether any of them go along; a Slurm job has its own rules.
+    ///   - refusal: Says why the cluster cannot mount installed folders.
+    /// - Throws: `ClientFailure`, `InvalidInput` or `FileTreeError` for what cannot be sent.
+    package init(
+        _ given: SpecView, _ files: FileOptions, in folder: String = ".",
+        variables: [String: String] = ProcessInfo.processInfo.environment,
+        choosesVariables: Bool = true, refusal: () async throws -> String? = { nil }
+    ) async throws {
+        let real = LocalPath(folder).resolved ?? "/"
+        let hasOwnRoot = given.image != nil || given.rootfs != nil
+        var (spec, shell, added, notices) = (given, variables, [String](), [String]())
+        if files.here, !files.withoutEnv, !hasOwnRoot,
+            let runner = try ProjectRunner(given.command, in: real, variables: variables)
+        {
+            (spec.command, shell, added) = (runner.command, runner.variables, runner.settings)
+            notices.append(runner.notice)
+        }
+        let choice = try SoftwareChoice(files, for: spec, in: real, variables: shell)
+        var software = try Self.software(for: choice, spec.command, isNamed: files.namesSoftware)
+        // An older cluster runs the task without folders that nobody asked for.
+        if let first = software?.folders.first, let refusal = try await refusal() {
+            guard !files.namesSoftware else {
+                var failure = ClientFailure(refusal, code: 125)
+                failure.consequence = "no task was submitted"
+                throw failure
+            }
+            notices.append("the environment \(first.path) is not sent: \(refusal)")
+            software = nil
+        }
+        uploads = try UploadPlan(files, for: spec, beside: software, in: folder)
+        uploads.omittedEnvironment = choice.omitted
+        leftBehind = LeftBehind(
+            plan: uploads, folder: real, variables: shell, hasFiles: given.files != nil)
+        // Later settings outrank earlier ones.
+        var environment = added + (software?.variables ?? []) + (given.environment ?? [])
+        if files.here || files.namesSoftware {
+            spec.localHome = shell["HOME"].flatMap { LocalPath($0).resolved }
+            if !hasOwnRoot, choosesVariables {
+                let chosen = ShellVariables(
+                    of: shell, in: real, for: spec, project: choice.project, software: software,
+                    except: Set(environment.compactMap { $0.keyAndValue?.key }))
+                environment = chosen.settings + environment
+                spec.localVariables = chosen.settings
+            }
+            if !hasOwnRoot, !files.withoutEnv {
+                notices += SoftwareNotices(choice: choice, plan: software, folder: real).lines(
+                    for: spec.command)
+            }
+        }
+        spec.environment = environment.isEmpty ? nil : environment
+        (self.spec, self.notices) = (spec, notices + (software?.warnings ?? []) + uploads.notices)
+    }
+
+    private static func software(for choice: SoftwareChoice, _ command: [String], isNamed: Bool)
+        throws -> SoftwarePlan?
+    {
+        guard !choice.isEmpty else { return nil }
+        do {
+            return try SoftwarePlan(choice, command: command)
+        } catch let error as InvalidInput {
+            let way = isNamed ? "" : "; to run without it, add --without-env"
+            let subject =
+                choice.folders.isEmpty
+                ? "what the command needs" : choice.folders.joined(separator: ", ")
+            throw ClientFailure(run: "cannot send \(subject): \(error.cause)\(way)")
+        }
+    }
+
+    /// What `--dry-run` prints; it walks all folders, and reads no file.
+    ///
+    /// The user's own variables may be secrets, so it has only their names.
+    package func lines(own: [String]) throws -> [String] {
+        func size(_ sources: [PackSource], omitsBytecode: Bool = false) throws -> String {
+            var sources = sources
+            for index in sources.indices { sources[index].omitsBytecode = omitsBytecode }
+            let total = try TreePacker.measure(sources)
+            return UsageText.size(bytes: total.sizeBytes, entries: total.entryCount)
+        }
+        var fields: [Fields.Field] = [
+            ("Command", Shell.line(uploads.command)),
+            ("Files sent", uploads.sources.isEmpty ? "none" : try size(uploads.sources)),
+        ]
+        for folder in uploads.software?.folders ?? [] {
+            let isCompiled = folder.interpreter != nil
+            let text = try size(folder.sources, omitsBytecode: isCompiled)
+            let more = isCompiled ? ", and its bytecode" : ""
+            fields.append(("Also sent", "\(Shell.quoted(folder.place)), \(text)\(more)"))
+        }
+        let software = uploads.software?.software ?? .init()
+        let needs = [software.architecture].compactMap { $0 } + software.systemFiles
+        fields.append(("Node needs", needs.map(Shell.quoted).joined(separator: ", ")))
+        let path = software.searchPath.map { "\($0):" }.joined()
+        let settings = (spec.environment ?? []).dropLast(own.count).map(Shell.quoted)
+        let variables =
+            (path.isEmpty ? [] : ["PATH=\(Shell.quoted(path))$PATH"]) + settings
+            + own.map { "\(Shell.quoted($0.keyAndValue?.key ?? $0)), as given" }
+        return Fields.lines(of: fields + variables.map { ("Variable", $0) })
+    }
+}

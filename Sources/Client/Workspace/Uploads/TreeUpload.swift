@@ -1,0 +1,106 @@
+import APIClient
+import Console
+import FileTrees
+import Model
+import Synchronization
+
+/// Packs local files, and stores them on a node as a tree.
+struct TreeUpload: Sendable {
+    let api: BlobAPI
+    let sources: [PackSource]
+    let cache: UploadCache?
+    /// What the progress bar says.
+    var label = "uploading"
+    /// The time that every folder gets instead of its own.
+    var folderNanoseconds: Int64?
+    /// The local paths that lead to `/work` in the task.
+    var rootPaths: [String] = []
+
+    /// How long packing runs before a second walk adds up the total; quick uploads are spared it.
+    private static let measureDelay: Duration = .milliseconds(LiveLine.isAvailable ? 300 : 3_000)
+
+    /// Uploads; a tree without entries is not stored.
+    func store() async throws -> PackResult {
+        do {
+            return try await attempt()
+        } catch let error as ServerError where error.status == 409 {
+            // The node has removed blobs since it said that it had them.
+            return try await attempt()
+        }
+    }
+
+    /// Uploads the entries of an array.
+    static func send(_ entries: EntryList, ack: String?, to api: BlobAPI) async throws -> FileTree {
+        let uploader = BlobUploader(api)
+        defer { uploader.fail(CancellationError()) }
+        let tree = try await onThread {
+            let tree = try entries.pack(into: uploader)
+            try uploader.finish()
+            return tree
+        }
+        try await api.store(tree)
+        try await copy(tree, ack: ack, api)
+        return tree
+    }
+
+    /// Waits for a stored tree's copies on as many nodes as `ack` asks.
+    static func copy(_ tree: FileTree, ack: String?, _ api: BlobAPI) async throws {
+        // How many bytes the other nodes lack is not known.
+        let bar = ProgressBar("copying to other nodes")
+        defer { bar.finish() }
+        try await api.copy(tree.digest, ack: ack) { bar.update(doneBytes: $0) }
+    }
+
+    private func attempt() async throws -> PackResult {
+        let bar = ProgressBar(label)
+        defer { bar.finish() }
+        let cached = cache?.blobs() ?? []
+        let present = Set(cached).subtracting(try await api.missing(of: cached))
+        let uploader = BlobUploader(api)
+        let measuring = Task { await measure(for: bar, uploader) }
+        defer {
+            measuring.cancel()
+            uploader.fail(CancellationError())
+        }
+        let result = try await withTaskCancellationHandler {
+            try await onThread {
+                var options = PackOptions()
+                options.cache = cache
+                options.presentBlobs = present
+                options.rootPaths = rootPaths
+                options.auditsLinks = true
+                options.folderNanoseconds = folderNanoseconds
+                options.progress = { bar.update(doneBytes: $0.sizeBytes) }
+                let result = try TreePacker.pack(sources, into: uploader, options: options)
+                try uploader.finish()
+                return result
+            }
+        } onCancel: {
+            uploader.fail(CancellationError())
+        }
+        if result.tree.entryCount > 0 { try await api.store(result.tree) }
+        return result
+    }
+
+    /// Gives the bar its total, and ends an upload early that would exceed the limits.
+    private func measure(for bar: ProgressBar, _ uploader: BlobUploader) async {
+        guard (try? await Task.sleep(for: TreeUpload.measureDelay)) != nil else { return }
+        let isCanceled = Atomic(false)
+        do {
+            let total = try await withTaskCancellationHandler {
+                try await onThread {
+                    var options = PackOptions()
+                    options.isCanceled = { isCanceled.load(ordering: .relaxed) }
+                    return try TreePacker.measure(sources, options: options)
+                }
+            } onCancel: {
+                isCanceled.store(true, ordering: .relaxed)
+            }
+            bar.update(totalBytes: total.sizeBytes)
+        } catch let error as FileTreeError where [.limit, .clash].contains(error.code) {
+            uploader.fail(error)
+        } catch {
+            // The packer reports what it cannot read.
+        }
+    }
+}

@@ -1,0 +1,92 @@
+import Console
+import ControlAPI
+import FileTrees
+import Foundation
+import Glibc
+import Model
+import OperatingSystem
+
+/// What the client remembers of local files: a cache for each set of uploaded paths, what each recent
+/// task was sent, what downloads wrote, and the trees of installed folders.
+///
+/// It only saves time and needless copies of old files, so every failure here means that there is none.
+package struct UploadCacheFolder {
+    /// Beyond these limits the least recently written caches are removed, and so are records of uploads.
+    static let fileCountMax = 256
+    static let sizeBytesMax = 512 << 20
+
+    private let path: String
+    private let sentPath: String
+    private let ledgerPath: String
+    private let softwarePath: String
+
+    /// Creates the folder if it is missing.
+    package init?(_ environment: [String: String] = ProcessInfo.processInfo.environment) {
+        guard let base = LocalPath.base("XDG_CACHE_HOME", or: ".cache", environment) else {
+            return nil
+        }
+        path = "\(base)/magpie/uploads"
+        (sentPath, ledgerPath) = ("\(base)/magpie/sent", "\(base)/magpie/downloads")
+        softwarePath = "\(base)/magpie/software"
+        for folder in [base, "\(base)/magpie", path, sentPath, ledgerPath] { mkdir(folder, 0o700) }
+        guard access(path, W_OK) == 0 else { return nil }
+    }
+
+    /// The cache for these sources.
+    func cache(for sources: [PackSource]) -> UploadCache {
+        UploadCache(path: "\(path)/\(Self.name(for: sources))")
+    }
+
+    /// What is kept for the installed folder that has these sources; blocks while it is in use.
+    func softwareCache(for sources: [PackSource]) -> SoftwareCache? {
+        mkdir(softwarePath, 0o700)
+        defer { SoftwareCache.prune(in: softwarePath) }
+        return SoftwareCache(at: "\(softwarePath)/\(Self.name(for: sources))")
+    }
+
+    /// Records what was sent to a task, whose upload has just written this cache.
+    func record(_ cache: UploadCache, for task: String) {
+        if let record = record(of: task) { cache.freeze(as: record) }
+    }
+
+    /// Records that a retry is sent what the task before it was.
+    package func copyRecord(of task: String, for retry: String) {
+        if let sent = record(of: task) { record(sent, for: retry) }
+    }
+
+    /// What is known of local files when those of a task, an array or a member come back.
+    func origins(for task: String) -> FileOrigins {
+        FileOrigins(upload: record(of: task), ledgerFolder: ledgerPath)
+    }
+
+    /// Enforces the limits; the newest file always stays.
+    func prune() {
+        prune(path)
+        prune(sentPath)
+    }
+
+    private static func name(for sources: [PackSource]) -> String {
+        let key = sources.map {
+            "\(LocalPath($0.path).resolved ?? $0.path)\0\($0.destination)\0\($0.usesIgnoreRules)\0"
+        }
+        return BlobDigest(hashing: Array(key.joined().utf8)).hex
+    }
+
+    private func record(of task: String) -> UploadCache? {
+        TaskID(MemberID(task)?.array ?? task).map { UploadCache(path: "\(sentPath)/\($0)") }
+    }
+
+    private func prune(_ path: String) {
+        let files = Files.names(in: path).compactMap { name in
+            Files.status("\(path)/\(name)").map {
+                (path: "\(path)/\(name)", sizeBytes: $0.st_size, seconds: $0.st_mtim.tv_sec)
+            }
+        }
+        var sizeBytes = 0
+        for (rank, file) in files.sorted(by: { $0.seconds > $1.seconds }).enumerated() {
+            sizeBytes += file.sizeBytes
+            let isOverLimit = rank >= Self.fileCountMax || sizeBytes > Self.sizeBytesMax
+            if rank > 0, isOverLimit { unlink(file.path) }
+        }
+    }
+}

@@ -1,0 +1,90 @@
+import Console
+import ControlAPI
+import FileTrees
+import Glibc
+import Model
+
+/// Tells the user what a task will miss of the files that were sent.
+struct UploadNotices: Sendable {
+    /// The folders that the task has apart from its inputs, so that a link into them may work.
+    private let providedFolders: [[String]]
+    /// The real paths of the installed folders that are sent.
+    private let installed: [String]
+
+    /// How many links one line names.
+    private static let linkCountMax = 3
+    private static let systemFolders = [
+        "/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc", "/dev", "/proc", "/sys",
+    ]
+
+    init(for spec: SpecView, beside software: SoftwarePlan? = nil) {
+        let volumes = (spec.volumes ?? []).compactMap { try? Quantities.volume($0).target }
+        providedFolders = (Self.systemFolders + volumes).map { LocalPath($0).names }
+        installed = software?.folders.flatMap(\.sources).map(\.path) ?? []
+    }
+
+    /// One line for each kind of omission in `/work`.
+    func lines(about result: PackResult) -> [String] {
+        let links = result.looseLinks.filter(isLost)
+        return skips(in: result) + (line(about: links).map { [$0] } ?? [])
+    }
+
+    /// The same for an installed folder.
+    func lines(about result: PackResult, in folder: String) -> [String] {
+        let links = result.looseLinks.filter(isLost)
+        guard let first = links.first, let end = LocalPath(first.localPath).resolved else {
+            return skips(in: result)
+        }
+        let wanted = LocalPath(end).type == S_IFDIR ? end : LocalPath(end).parent.path
+        let more = links.count > 1 ? " and of \(links.count - 1) more in \(folder)" : ""
+        return skips(in: result) + [
+            "the target of the link \(FileTreeError.quoted(first.localPath))\(more) is not sent; "
+                + "to send it, add: --with \(Shell.quoted(wanted))"
+        ]
+    }
+
+    private func skips(in result: PackResult) -> [String] {
+        func skipped(_ paths: [TreePath], count: Int, _ reason: String) -> String? {
+            paths.first.map {
+                "skipped \($0)\(count > 1 ? " and \(count - 1) more" : ""): \(reason)"
+            }
+        }
+        return [
+            skipped(
+                result.skipped, count: result.skippedCount,
+                "sockets, FIFOs and devices are not uploaded"),
+            skipped(result.vanished, count: result.vanishedCount, "deleted during the upload"),
+        ].compactMap { $0 }
+    }
+
+    private func isLost(_ link: LooseLink) -> Bool {
+        let names = LocalPath(link.target).names
+        let isProvided =
+            link.target.isAbsolutePath && providedFolders.contains { names.starts(with: $0) }
+        let end = installed.isEmpty ? nil : LocalPath(link.localPath).resolved
+        return !isProvided && !installed.contains { end?.lies(in: $0) == true }
+    }
+
+    private func line(about links: [LooseLink]) -> String? {
+        guard !links.isEmpty else { return nil }
+        let shown = links.prefix(Self.linkCountMax)
+        let names = shown.map {
+            "\(FileTreeError.quoted($0.path.description)) -> \(FileTreeError.quoted($0.target))"
+        }.joined(separator: ", ")
+        let options = shown.map(Self.option).joined(separator: " ")
+        guard links.count > 1 else {
+            return "the target of the link \(names) is not sent; to send it, add: \(options)"
+        }
+        let more = links.count > shown.count ? " and \(links.count - shown.count) more" : ""
+        return "the targets of the links \(names)\(more) are not sent; to send them, name each "
+            + "link: \(options)"
+    }
+
+    /// The option that sends a link's target in the link's place.
+    private static func option(for link: LooseLink) -> String {
+        let place = link.path.description
+        let isSame = LocalPath(link.localPath).namesInsideFolder?.joined(separator: "/") == place
+        let word = isSame ? place : "\(link.localPath):\(place)"
+        return "--upload \(Shell.quoted(word.hasPrefix("-") ? "./\(word)" : word))"
+    }
+}

@@ -1,0 +1,170 @@
+import Console
+import ControlAPI
+import FileTrees
+import Foundation
+import Glibc
+import Model
+
+/// Which local files a task gets, and where they go in `/work`.
+package struct UploadPlan: Sendable {
+    private(set) var sources: [PackSource] = []
+    /// The task's command; its program has another path if that was outside the folder.
+    private(set) var command: [String]
+    /// The program's path in `/work`, if it is the only reason for the upload.
+    ///
+    /// Such a task must also be submitted when the upload is impossible.
+    private(set) var fallbackProgram: String?
+    /// The installed folders, which are trees of their own.
+    let software: SoftwarePlan?
+    /// An environment that stays behind, though the command may need it.
+    var omittedEnvironment: String?
+    /// What the user must know about the local checkpoint folders.
+    private(set) var notices: [String] = []
+
+    /// Where a program goes whose name is taken by another upload.
+    static let spareFolder = ".magpie-program"
+
+    /// Programs whose first argument is a script, without a version such as `3.11`.
+    private static let interpreters: Set = [
+        "python", "sh", "bash", "perl", "ruby", "node", "Rscript", "julia",
+    ]
+
+    /// Checks the flags against the files in `folder`; reads only ignore files and Git's own.
+    ///
+    /// - Throws: `InvalidInput`, `FileTreeError` or `ClientFailure` for an upload that cannot work.
+    init(
+        _ files: FileOptions, for spec: SpecView, beside software: SoftwarePlan? = nil,
+        in folder: String = "."
+    ) throws {
+        (command, self.software) = (
+            spec.command, software?.folders.isEmpty == false ? software : nil
+        )
+        if let program = software?.program { command[0] = program }
+        let checkpoints = try LocalCheckpoints(for: spec)
+        if files.here {
+            sources = [PackSource(path: folder, usesIgnoreRules: true)]
+            sources[0].keptFolders = checkpoints.keptFolders
+            sources[0].moduleFolders = software?.moduleFolders ?? []
+            sources[0].ignoreContext = IgnoreContext(
+                environment: ProcessInfo.processInfo.environment
+            ) { Output.notice($0) }
+        }
+        for word in files.upload {
+            let source = try UploadSource.parse(word, in: folder)
+            if !sources.contains(source) { sources.append(source) }
+        }
+        for index in sources.indices { sources[index].omittedPaths = software?.takenPaths ?? [] }
+        sources = try RepositoryUpload.completing(sources)
+        try checkpoints.check(sources)
+        notices = try checkpoints.notices(sources)
+        if spec.files != nil, (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true,
+            let word = files.here ? LocalCommand.wrappedProgram(of: command, in: folder) : script
+        {
+            try add(argument: word, in: folder)
+        }
+        guard let word = command.first, !word.isAbsolutePath, word.utf8.contains(UInt8(ascii: "/"))
+        else { return }
+        let program = LocalPath(word, in: folder)
+        guard program.type == S_IFREG,
+            let own = program.namesInsideFolder?.joined(separator: "/") ?? program.name,
+            let path = try? TreePath(own)
+        else { return }
+        if spec.files == nil {
+            sources = [PackSource(path: program.path, destination: path)]
+            fallbackProgram = own
+        } else if (try? TreePath(spec.workdir ?? TaskFiles.directory))?.isRoot == true {
+            // In another working directory the path does not name the local file.
+            let place = try add(program, at: path)
+            if place != path || program.names.contains("..") { command[0] = "./\(place)" }
+        }
+    }
+
+    /// Whether the current folder is the top of `/work`, so that a path means the same in both.
+    var mirrorsFolder: Bool {
+        let folder = LocalPath(".").resolved
+        return sources.contains { $0.destination.isRoot && LocalPath($0.path).resolved == folder }
+    }
+
+    /// Tells whether an input comes from the same path in the current folder.
+    var inPlaceTest: @Sendable (TreePath) -> Bool {
+        let moved = sources.filter {
+            LocalPath($0.path).resolved != LocalPath("./\($0.destination)").resolved
+        }
+        return { path in !moved.contains { $0.destination.contains(path) } }
+    }
+
+    /// Whether nothing is sent to a path in `/work`.
+    func lacks(_ name: String) -> Bool {
+        guard let path = try? TreePath(name),
+            software?.takenPaths.contains(where: { $0.contains(path) }) != true
+        else { return false }
+        do {
+            return try occupant(of: path) == nil
+        } catch {
+            return false
+        }
+    }
+
+    /// The script of a command such as `python3 train.py`.
+    private var script: String? {
+        guard let name = command.first.flatMap({ LocalPath($0).name }),
+            Self.interpreters.contains(String(name.prefix { $0.isLetter }))
+        else { return nil }
+        return command.dropFirst().first { !$0.hasPrefix("-") }
+    }
+
+    /// Adds a file that the command runs, unless the uploads have its path.
+    private mutating func add(argument word: String, in folder: String) throws {
+        let script = LocalPath(word, in: folder)
+        guard !word.isAbsolutePath, script.type == S_IFREG, let names = script.namesInsideFolder,
+            let path = try? TreePath(names.joined(separator: "/")), try occupant(of: path) == nil,
+            software?.takenPaths.contains(where: { $0.contains(path) }) != true
+        else { return }
+        sources.append(PackSource(path: script.path, destination: path))
+    }
+
+    /// Adds the program unless the uploads bring it.
+    ///
+    /// - Returns: Its path in `/work`.
+    private mutating func add(_ program: LocalPath, at path: TreePath) throws -> TreePath {
+        let isInside = program.namesInsideFolder != nil
+        if !isInside, let place = try placeAmongUploads(of: program) { return place }
+        var place = path
+        if let kind = try occupant(of: path) {
+            if isInside, kind != .folder { return path }
+            place = try TreePath("\(UploadPlan.spareFolder)/\(path)")
+        }
+        sources.append(PackSource(path: program.path, destination: place))
+        return place
+    }
+
+    /// Where an upload puts a program that is outside the current folder.
+    private func placeAmongUploads(of program: LocalPath) throws -> TreePath? {
+        guard let names = program.resolved.map({ LocalPath($0).names }) else { return nil }
+        for source in sources {
+            guard let top = LocalPath(source.path).resolved.map({ LocalPath($0).names }),
+                names.starts(with: top)
+            else { continue }
+            let rest = names.dropFirst(top.count).joined(separator: "/")
+            let place = try TreePath("\(source.destination)/\(rest)")
+            if try occupant(of: place) == .file { return place }
+        }
+        return nil
+    }
+
+    /// What the uploads have at a path, or the link or file that is in the way of it.
+    ///
+    /// Walks only along the path, with the packer's own ignore rules.
+    private func occupant(of path: TreePath) throws -> TreeEntryKind? {
+        guard !sources.isEmpty else { return nil }
+        var found: TreeEntryKind?
+        var options = PackOptions()
+        options.filter = { entry, status in
+            guard entry.contains(path) else { return .skip }
+            if entry == path || status.kind != .folder { found = status.kind }
+            return .include
+        }
+        _ = try TreePacker.measure(sources, options: options)
+        return found
+    }
+}

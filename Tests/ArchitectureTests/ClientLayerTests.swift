@@ -1,0 +1,16 @@
+import Foundation
+import Testing
+
+/// What the compiler cannot enforce between the client's targets.
+@Suite struct ClientLayerTests {
+    @Test(
+        arguments: [
+            ("import ArgumentParser", ["Commands", "Setup"]), ("APIPaths.", ["APIClient"]),
+            ("Command.parse(", []), ("SubmitRequest(", ["APIClient", "Submission"]),
+        ] as [(String, Set<String>)])
+    func `only these targets have the text`(text: String, targets: Set<String>) {
+        let files = SourceTree.files(below: "Sources/Client")
+            .filter { $0.lines.contains { $0.contains(text) } }.map(\.path)
+        #expect(Set(files.map { $0.components(separatedBy: "/")[2] }) == targets, "\(files)")
+    }
+}
