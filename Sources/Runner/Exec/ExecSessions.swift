@@ -139,14 +139,15 @@ final class ExecSessions: @unchecked Sendable {
         return lock.withLock { inputs[paths.id] }?.isAbandoned ?? true
     }
 
-    /// Ends what clients run in a container, before it is removed.
+    /// Lets go of a container's input, before the container is removed.
+    ///
+    /// Programs die with it. Their sessions stay until the client has fetched the rest, or falls silent.
     func end(of id: ContainerID) {
-        let pumps = lock.withLock {
-            let found = calls.values.filter { $0.container == id && !$0.isInput }.map(\.pump)
+        let input = lock.withLock {
             calls = calls.filter { !($0.value.isInput && $0.value.container == id) }
-            return found + [inputs.removeValue(forKey: id)].compactMap { $0 }
+            return inputs.removeValue(forKey: id)
         }
-        for pump in pumps { pump.closeUnlessFinished() }
+        input?.close()
     }
 
     /// Ends all programs of clients, and waits until they have: nothing of them outlives the daemon.

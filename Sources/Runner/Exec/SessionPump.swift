@@ -151,11 +151,6 @@ final class SessionPump: @unchecked Sendable {
         wake?.signal()
     }
 
-    /// The container goes: ends the call, unless its program has ended and the client may still fetch the rest.
-    func closeUnlessFinished() {
-        if !endsWithSilence || lock.withLock({ end == nil }) { close() }
-    }
-
     private static let gone = ExecSessionReply.refused(.gone, "the session has ended")
     private static let abandoned = ExecSessionReply.refused(
         .noInput, "the task's input was closed because no client was attached for too long")
