@@ -83,7 +83,8 @@ import Testing
             "#!/bin/sh\n" + #"echo "{\"Username\":\"$1\",\"Secret\":\"$(cat)\"}""#,
             to: "bin/docker-credential-test")
         let auth = Data("get:r.example".utf8).base64EncodedString()
-        #expect(try home.find("r.example/x").entry == ["auth": auth])
+        let (entry, warnings) = try home.find("r.example/x")
+        #expect(entry == ["auth": auth], "\(warnings)")
     }
 
     @Test func `a damaged file is named and passed over`() throws {
