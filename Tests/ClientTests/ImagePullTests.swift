@@ -1,5 +1,6 @@
 import ControlAPI
 import Foundation
+import OperatingSystem
 import Model
 import TestSupport
 import Testing
@@ -17,12 +18,11 @@ import Testing
         deinit { try? FileManager.default.removeItem(atPath: path) }
 
         func write(_ text: String, to file: String) throws {
-            let url = URL(filePath: "\(path)/\(file)")
-            try FileManager.default.createDirectory(
-                at: url.deletingLastPathComponent(), withIntermediateDirectories: true)
-            try Data(text.utf8).write(to: url)
-            try FileManager.default.setAttributes(
-                [.posixPermissions: 0o700], ofItemAtPath: url.path)
+            // Not from this process: another test's child could inherit the open file, and a file
+            // that is open for writing cannot be executed.
+            let script = #"printf %s "$0" | install -D -m 700 /dev/stdin "$1""#
+            try #require(
+                Programs.run("/bin/sh", ["-c", script, text, "\(path)/\(file)"]).code == 0)
         }
 
         /// What is found for an image, and the warnings; variables are paths below the home.
