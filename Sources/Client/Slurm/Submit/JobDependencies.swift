@@ -57,7 +57,7 @@ struct JobDependencies {
             let lacksMembers = wanted == .aftercorr && (!isArray || task.array == nil)
             found += try Self.awaiting(task, by: lacksMembers ? .afterok : wanted, in: folder)
         }
-        guard isSingleton else { return found }
+        guard isSingleton else { return Self.ordered(found) }
         let namesakes = TaskFilter(labels: [JobLabel.name.setting(name)])
         let earlier = try await connection.tasks(
             in: RunState.open, namesakes, submitter: submitter,
@@ -69,7 +69,15 @@ struct JobDependencies {
         {
             found += try Self.awaiting(newest, by: .afterany, in: folder)
         }
-        return found + ids.map { DependencyView(task: $0, condition: Condition.afterany.rawValue) }
+        found += ids.map { DependencyView(task: $0, condition: Condition.afterany.rawValue) }
+        return Self.ordered(found)
+    }
+
+    /// By condition, with uploads last, as `client run` lists them.
+    private static func ordered(_ all: [DependencyView]) -> [DependencyView] {
+        Condition.allCases.flatMap { kind in
+            all.filter { $0.upload == nil && $0.condition ?? "success" == kind.rawValue }
+        } + all.filter { $0.upload != nil }
     }
 
     /// A job with a copy of its folder also gets the parent's files, which it would find in a shared one.
