@@ -47,6 +47,8 @@ struct ClientCommand: AsyncParsableCommand {
     static func main() async {
         // A reader that went away (`client list | head`) is no reason to die by a signal.
         signal(SIGPIPE, SIG_IGN)
+        // A parent may have left it ignored, and the kernel would then drop children's exit codes.
+        signal(SIGCHLD, SIG_DFL)
         if let code = JobProgram.run(CommandLine.arguments) { Glibc.exit(code) }
         if CommandLine.arguments.dropFirst() == [SSHBridge.argument] {
             Glibc.exit((try? await SSHBridge.run()) == nil ? 1 : 0)
