@@ -168,6 +168,8 @@ class Page {
   async click(selector, text = "", offset = null) {
     const point = await this.until(`${selector} with '${text}'`, (all, start, at) => {
       const element = [...document.querySelectorAll(all)].find((each) => each.textContent.startsWith(start));
+      // An action's effect can show before its answer has closed the dialog, which would take the click.
+      if (document.querySelector("dialog[open]")?.contains(element) === false) return null;
       element.scrollIntoView({ block: "nearest" });
       const box = element.getBoundingClientRect();
       return { x: box.x + (at?.x ?? box.width / 2), y: box.y + (at?.y ?? box.height / 2) };

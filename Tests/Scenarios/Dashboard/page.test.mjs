@@ -252,6 +252,7 @@ async function acts(page, ids) {
     await page.press(..."<b>fan", "Enter");
     await page.shows("tbody", /node2 <b>fan drain(ing|ed)/);
     await page.click("button", "Resume");
+    await page.shows(".notice", "accepts tasks again");
     await page.shows("tbody", "node2 node=node2 alive");
     await page.go("schedules");
     await page.click("button", "Pause");
