@@ -47,6 +47,8 @@ def facts():
     for name in magpie.__all__:
         if inspect.isclass(kind := getattr(magpie, name)):
             found.update(_members(name, kind))
+        elif inspect.isfunction(kind):
+            found.update(_parameters(name, kind))
     for instance in (magpie.Future(), magpie.TaskError("")):
         name = type(instance).__name__
         found.update(f"{name}.{key}" for key in vars(instance) if not key.startswith("_"))

@@ -5,8 +5,8 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 # The releases that later versions must stay compatible with, oldest first, and their commits.
 # shellcheck disable=SC2034
-releases=(0.1.0 0.2.0 0.3.0 0.4.0)
-declare -A release_commits=([0.1.0]=a8f379f [0.2.0]=d7adfa5c [0.3.0]=ee637550 [0.4.0]=76cde5d3)
+releases=(0.1.0 0.2.0 0.3.0 0.4.0 0.5.0)
+declare -A release_commits=([0.1.0]=a8f379f [0.2.0]=d7adfa5c [0.3.0]=ee637550 [0.4.0]=76cde5d3 [0.5.0]=4368970e)
 
 forget_own_cluster
 
@@ -114,6 +114,12 @@ build_release() {
         mv "$tree.new" "$tree"
     fi
     [ "$1" = 0.1.0 ] || products+=(magpie-chunk)
+    # From 0.5.0 on there is an unoptimised build, which takes a third of the time.
+    if grep -qs '^quick=' "$tree/Scripts/lib/build.sh"; then
+        bash -euo pipefail -c 'source "$0"; build "$quick" "$@" >&2; echo "$quick"' \
+            "$tree/Scripts/lib/common.sh" "${products[@]}"
+        return
+    fi
     # The scripts of 0.2.0 make this file again only if it is missing, and not when the system's headers have changed.
     "$(toolchain)/clang" -x c++-header -std=c++17 -O2 -fPIC -fblocks -include-pch "$headers" -fsyntax-only \
         -Xclang -fmodules-validate-system-headers /dev/null 2>/dev/null || rm -f "$headers"

@@ -32,6 +32,7 @@ record_ranks() {
     client run --name saved-ranks --nodes 2 --checkpoint ckpt \
         sh -c '[ "$MAGPIE_RANK" = 0 ] || exit 0; '"$counter" || [ $? -eq 3 ]
     ! has 0.4.0 || record_merged_checkpoint
+    ! has 0.5.0 || record_dropped_attempt
     daemon leave --data-dir "$work/guest"
     await_exit "${daemons[guest]}"
     queue --name queued-ranks --nodes 2 sh -c "$script"

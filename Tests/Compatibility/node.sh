@@ -89,6 +89,27 @@ pretend_machine() {
     mount -t tmpfs -o mode=1777 shared "$shared"
 }
 
+# Gives the nodes that start from now on one A100, with the stand-in for NVIDIA's driver and a /dev of their own.
+pretend_gpu() {
+    local name
+    mkdir gpus dev
+    echo '0|NVIDIA A100-SXM4-80GB|81920 MiB|2048 MiB|40 %' >gpus/cards
+    sed "s|/usr/share/gpus|$work/gpus|" "$root/Tests/Scenarios/Setup/nvidia-smi" | install /dev/stdin gpus/nvidia-smi
+    PATH=$work/gpus:$PATH
+    mount -t tmpfs -o mode=755 dev dev
+    cp -ax /dev/. dev
+    rm -rf dev/nvidia*
+    for name in 0 ctl -uvm; do mknod -m 666 "dev/nvidia$name" c 1 3; done
+    for name in pts shm; do mount --rbind "/dev/$name" "dev/$name"; done
+    mount --move dev /dev
+}
+
+# gpu_is_read TASK: whether the driver has been asked about the GPU of this running task.
+gpu_is_read() {
+    sed -i 's/|40 %$/|41 %/' "$work/gpus/cards"
+    client stats -o json "$1" | jq --exit-status 'any(..; .percent? == 41)'
+}
+
 # Writes image.tar, a root file system whose /hello prints a line. It is tiny because it has no libc.
 make_image() {
     mkdir image
@@ -147,6 +168,7 @@ tidy_up() {
         node=$work/${node##*/}
         [ ! -d "$node" ] || daemon purge --data-dir "$node" >/dev/null
     done
+    [[ ! /srv -ef $work ]] || umount --lazy /srv
     for folder in "$work"/{first,hosts}; do
         ! mountpoint -q "$folder" || umount --lazy "$folder"
     done

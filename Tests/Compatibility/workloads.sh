@@ -145,7 +145,7 @@ check_stored_workloads() {
     check "schedules have their times, options and pauses" \
         unchanged schedules.jsonl 'del(.next_run, .last_run, .open_runs, .waits_for)' client schedule list -o json
     check "a schedule has its ended and skipped runs" unchanged schedule-runs.jsonl \
-        'select(.skipped or .state == "complete") | del(.task.reason)' client schedule runs ticks -o json
+        'select(.skipped or .state == "complete") | del(.task.reason, .task.kept_until)' client schedule runs ticks -o json
 }
 
 entries=$(printf 'entry %s\n' a b c d e f g h)
