@@ -73,6 +73,12 @@ import Testing
         #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
     }
 
+    /// A node reports an attempt as lost that its duplicate has frozen.
+    @Test func `a seed with a dropped attempt on a duplicate node is clean`() async throws {
+        let options = ["--nodes", "5", "--tasks", "200", "--faults", "all", "--seed", "823400089"]
+        #expect(try await simulate(["run"] + options).code == 0)
+    }
+
     /// In 641230535 a full disk keeps a collected record until the next start.
     @Test(arguments: ["812300011", "930120057", "930120177", "641230535"])
     func `a larger seed that has shown a fault is clean`(seed: String) async throws {

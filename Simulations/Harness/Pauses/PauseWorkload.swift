@@ -23,6 +23,8 @@ struct PauseWorkload {
     private var withoutFreezer: Set<Int> = []
     /// The attempts that the leader has given up.
     var dropped: Set<ContainerID> = []
+    /// The attempts that a duplicate of their node has reported as lost.
+    var disowned: Set<ContainerID> = []
     /// When the next outage is due, in a run that has them in place of most other incidents.
     private var nextOutage: Int64?
     private var random: SeededGenerator

@@ -18,6 +18,19 @@ extension World {
         checker.fail("\(id) runs on \(machine.name) after it was dropped", at: now)
     }
 
+    /// Notes the attempts that a machine reports as lost while its duplicate has their containers.
+    ///
+    /// To the cluster, their node has returned without them, which ends their patience.
+    func noteDisowned(_ task: TaskID, by machine: Machine) {
+        guard pauses.isOn, impostor?.key.id == machine.key.id,
+            let duplicate = disks.first(where: { $0 !== machine && $0.key.id == machine.key.id })
+        else { return }
+        for row in machine.node?.task(task)?.attempts ?? [] where row.phase == .lost {
+            let id = ContainerID(task: task, token: row.token)
+            if duplicate.runtime[id] != nil { pauses.disowned.insert(id) }
+        }
+    }
+
     /// The leader has given an attempt up: it does not run, and has had its patience.
     func checkDrop(of id: ContainerID, by leader: Machine) {
         guard pauses.dropped.insert(id).inserted else { return }
@@ -53,6 +66,7 @@ extension World {
     {
         let owner = ranks.owners[id.task] ?? id.task
         guard let job = job(owning: id.task), !job.isCancelWished, job.spec.array == nil,
+            !pauses.disowned.contains(id),
             let limit = job.spec.patienceLimit, let task = leader.node?.task(owner),
             let zero = task.attempts.last, !zero.phase.isTerminal || owner == id.task,
             ranks.containers[id]?.attempt.token ?? id.token == zero.token,

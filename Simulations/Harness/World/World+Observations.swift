@@ -38,6 +38,7 @@ extension World {
         case .taskChanged(let task):
             noteRun(task, on: machine)
             noteSight(of: task, on: machine)
+            noteDisowned(task, by: machine)
             if isStudy { noteHold(of: task, on: machine) }
             checkRanks(of: task, on: machine)
             if !isStudy, ranks.owners[task] == nil { checkChange(of: task, on: machine) }
