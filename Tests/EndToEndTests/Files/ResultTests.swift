@@ -339,7 +339,11 @@ struct ResultTests {
             FileScenario(
                 "a kill right after the stop signal leaves the program's code as it is",
                 #"""
-                for try in $(seq 10); do exits 143 client run --timeout 0.1s --grace 0 sleep infinity; done
+                for try in $(seq 10); do
+                    id=$(client run -d --grace 0 sh -c 'echo up; exec sleep infinity')
+                    await logged $id up; client cancel $id; client wait $id || true
+                    client status $id -o json | grep '"exit_code" *: *143'
+                done
                 id=$(client run -d --grace 0 sh -c 'trap "" TERM; echo up; sleep 600')
                 await logged $id up; client cancel $id; client wait $id || true
                 client status $id -o json | grep '"exit_code" *: *137'
