@@ -101,12 +101,62 @@ import Testing
         #expect(try trip.notes.isEmpty && trip.files == "b/ b/CMakeCache.txt=2")
     }
 
-    @Test func `the user's links are followed`() throws {
+    @Test func `links that the user has named are followed, and those that stay inside`() throws {
         try trip.local(
-            "ln -s ../outside x; ln -s ../outside out; ln -s $PWD/../outside/g xg; echo mine > x/g")
-        try trip.run("rm out; mkdir x out; echo 1 > x/a; echo 2 > out/b; echo 3 > xg")
-        #expect(try [trip.scratch.summary("outside"), trip.kept] == ["a=1 b=2 g=3", "xg=mine"])
+            """
+            ln -s ../outside x; ln -s $PWD/../outside/g xg; echo mine > x/g
+            mkdir d; ln -s $PWD/d xd; ln -s . x/same
+            """)
+        trip.namedLinks = ["x", "xg"]
+        try trip.run("mkdir -p x/same xd; echo 1 > x/a; echo 2 > x/same/b; echo 3 | tee xg xd/c")
+        #expect(try trip.scratch.summary("outside") == "a=1 b=2 g=3 same->.")
+        #expect(try trip.kept == "xg=mine" && trip.local("cat d/c") == "3\n")
         #expect(try trip.local("find . -type l | wc -l") == "3\n")
+    }
+
+    @Test(arguments: [
+        ("ln -s ../outside x", "x", "x.task/f"), ("ln -s $PWD/../outside x", "x", "x.task/f"),
+        ("mkdir -p d/e; ln -s ../../../outside d/e/x", "d/e/x", "d/e/x.task/f"),
+        ("ln -s ../outside xa; ln -s xa x", "x", "x.task/f"),
+        ("ln -s .. x", "x/outside", "x.task/outside/f"),
+        ("mkdir d; ln -s ../../outside d/xa; ln -s d x", "x/xa", "d/xa.task/f"),
+        ("mkdir x; ln -s ../../outside/f x/f", "x", "x/f.task"),
+        ("mkdir x; ln -s ../../outside/new x/f", "x", "x/f.task"),
+        ("mkdir ../big; ln -s ../outside ../big/in; ln -s ../big xn", "xn/in", "xn/in.task/f"),
+    ])
+    func `no other link leads a download out of its folder`(
+        links: String, folder: String, saved: String
+    ) throws {
+        try trip.local("echo mine > ../outside/f; \(links)")
+        trip.namedLinks = ["xn"]
+        let before = try trip.scratch.inventory("outside")
+        try trip.send()
+        try trip.task("mkdir -p \(folder); seq 300000 > \(folder)/f")
+        for force in [false, true] {
+            try trip.fetch { $0.force = force }
+            #expect(try trip.scratch.inventory("outside") == before)
+            #expect(try trip.local("tail -n 1 \(saved)") == "300000\n")
+            #expect(trip.notes.map { $0.prefix(6) } == ["unfoll", "beside"])
+        }
+    }
+
+    @Test func `a link does not lead a download into the repository`() throws {
+        try trip.send()
+        try trip.local("mkdir -p .git/hooks; ln -s .git/hooks x; ln -s .git/config xc")
+        try trip.task("mkdir x; echo T | tee x/pre-commit xc")
+        try trip.fetch()
+        #expect(try trip.scratch.summary("here/.git") == "hooks/")
+    }
+
+    @Test(arguments: ["../outside", "$PWD/../outside", "../absent"])
+    func `an outward link that the task replaced is kept, and not followed even if named`(
+        target: String
+    ) throws {
+        try trip.local("echo mine > ../outside/f; ln -s \(target) out")
+        trip.namedLinks = ["out"]
+        try trip.run("rm out; mkdir out; echo T > out/f")
+        #expect(try [trip.files, trip.scratch.summary("outside")] == ["out/ out/f=T", "f=mine"])
+        #expect(try trip.notes == ["replaced out"] && trip.kept.hasPrefix("out->"))
     }
 
     @Test func `a link that the task had and replaced is not followed`() throws {

@@ -8,6 +8,8 @@ final class RoundTrip {
     let scratch: Scratch
     /// What the latest merge noted, with paths relative to `here`.
     private(set) var notes: [String] = []
+    /// The links in `here` that the user has named.
+    var namedLinks: [String] = []
     private let store = TestStore()
     private var since: Int64 = 0
     private var number = 0
@@ -63,6 +65,9 @@ final class RoundTrip {
         options.origins = FileOrigins(upload: sent, ledgerFolder: scratch["ledger"])
         (options.unchangedSinceNanoseconds, options.author) = (since, "task \(number)")
         options.editNanoseconds = options.origins.firstEdit(in: scratch["here"])?.nanoseconds
+        options.isNamedLink = { [namedLinks] in
+            namedLinks.map { "/here/\($0)" }.contains(where: $0.hasSuffix)
+        }
         var lines: [String] = []
         options.conflict = { lines.append("beside \($0.savedAs)") }
         options.note = {
@@ -72,6 +77,7 @@ final class RoundTrip {
             case .dangling(let path, _): lines.append("dangling \(path)")
             case .withdrawn(let path, _): lines.append("withdrawn \(path)")
             case .companions(let others, let path, _): lines.append("moved \(others) with \(path)")
+            case .unfollowed(let path, _): lines.append("unfollowed \(path)")
             case .backdated: lines.append("backdated")
             case .partial(let path): lines.append("partial \(path)")
             }

@@ -9,6 +9,8 @@ package struct Memo: Sendable {
     package static let lastTask = Memo("last")
     /// The advice that is given only once.
     package static let advice = Memo("advice")
+    /// The local links that the user has named.
+    package static let links = Memo("links")
     /// The paths outside projects that the user has confirmed.
     package static let confirmations = Memo("confirmed", in: "XDG_CONFIG_HOME", or: ".config")
 

@@ -1,7 +1,7 @@
 import Glibc
 import Model
 
-/// A link that the user made, which a merge follows as a local program would.
+/// A link that no task made, which a merge follows within its `LinkBounds` unless the task had it too.
 ///
 /// A link that a task made is never followed: it could lead a later download to any file of the user's.
 /// Its mtime marks it, which outlasts a rename, a copy and the loss of the download ledger.
@@ -17,6 +17,13 @@ struct LocalLink {
         var takesFile: Bool {
             (status == nil || status?.kind == .file)
                 && faccessat(folder.descriptor, ".", W_OK, 0) == 0
+        }
+
+        /// Opens the folder that is there, under the link's path.
+        func open(_ entry: TreeEntry, shownAs path: String) throws(FileTreeError) -> OutputFolder {
+            var opened = try folder.open(entry, named: name)
+            opened.localPath = path
+            return opened
         }
     }
 
@@ -53,11 +60,11 @@ struct LocalLink {
         }
     }
 
-    /// Whether the task had this link and what it leads to, so that it meant to put something else there.
-    func worksInTask(at path: TreePath) -> Bool {
-        guard wasSent, let target = folder.file.linkTarget(of: FileName(name)),
-            target.first != .slash
+    /// Whether its target is relative, and lies in the folder from which these names lead to the link.
+    func staysInside(at names: [ArraySlice<UInt8>]) -> Bool {
+        guard let target = folder.file.linkTarget(of: FileName(name)), target.first != .slash
         else { return false }
+        let path = TreePath(unchecked: Array(names.joined(separator: [.slash])))
         return LinkResolver { $0 == path ? target : nil }.resolve(path) != nil
     }
 
@@ -88,5 +95,17 @@ struct LocalLink {
 
     private static func isFromTask(_ status: FileStatus, _ origins: FileOrigins) -> Bool {
         status.modifiedNanoseconds % 1_000_000 == mark || origins.wasDownloaded(status)
+    }
+}
+
+extension FileOrigins {
+    /// Whether the link at an absolute path was not sent, and no task made it or another on its way.
+    package func isUsersLink(at path: String) -> Bool {
+        let path = TreePath(unchecked: Array(path.utf8))
+        guard let folder = try? OutputFolder.destination("/\(path.parent)"),
+            let status = folder.file.status(of: FileName(path.name)),
+            let link = LocalLink(named: path.name, in: folder, status, self)
+        else { return false }
+        return !link.wasSent && link.end() != nil
     }
 }

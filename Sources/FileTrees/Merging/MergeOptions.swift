@@ -26,6 +26,8 @@ package struct MergeOptions {
     package var group: String?
     /// The paths that the user asked for; a `LocalOnlyFolder` that holds one is written to.
     package var namedPaths: [TreePath] = []
+    /// Whether the user has named the link at a real path, so that it may lead out of the destination.
+    package var isNamedLink: (String) -> Bool = { _ in false }
     /// The mtime of a local edit that the task did not have; entries are dated before it.
     package var editNanoseconds: Int64?
     /// Added to the name of an entry that goes beside a local one, followed by a number if needed.
@@ -66,6 +68,8 @@ package struct MergeConflict: Hashable, Sendable {
         case changedLocally
         /// It is another kind of entry, such as a folder where the tree has a file.
         case differentKind
+        /// It is a link that leaves the destination, and the user has not named it.
+        case outwardLink
         /// It, or a file that belongs with it such as a journal, is locked or has changed.
         case setInUse
         /// It is a journal that the task was not sent, and the task's has no data.
@@ -90,6 +94,8 @@ package enum MergeNote: Hashable, Sendable {
     case withdrawn(String, keptIn: String)
     /// A local folder was left as it is, without the tree's entries at that path.
     case untouched(String, LocalOnlyFolder, TreePath)
+    /// A local link leaves the destination, so the tree's entry at that path was not written through it.
+    case unfollowed(String, TreePath)
     /// A link was written that leads to nothing on this machine.
     case dangling(String, target: String)
     /// A file was dated before `MergeOptions.editNanoseconds`.

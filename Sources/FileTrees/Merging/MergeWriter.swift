@@ -7,29 +7,13 @@ import Model
 /// A file is written under a temporary name. Only when it is complete is its fate decided, so an edit
 /// during a long download is noticed.
 final class MergeWriter {
-    /// A file or link under its temporary name.
-    private struct Incoming {
-        let new: NewEntry
-        /// The name that it should get.
-        let name: [UInt8]
-        /// Its access, if the umask has not settled that.
-        let access: LocalAccess?
-        /// Reads a file's content or a link's target, if there is a history.
-        var hasher: BlobHasher?
-
-        var content: MergeHistory.Content? {
-            hasher.map {
-                .init(digest: $0.digest(), sizeBytes: new.sizeBytes, mode: new.entry.mode)
-            }
-        }
-    }
-
     private let options: MergeOptions
     private var destination: MergeDestination
     private let cache: CacheUpdate?
     private let times: LocalTimes
     private var folders: FolderStack?
-    private var current: Incoming?
+    private var bounds: LinkBounds?
+    private var current: IncomingEntry?
     /// The fingerprints of what was written: links and `NAME.task` can give two entries one place.
     private var written: Set<UInt64> = []
     /// The links that were written.
@@ -103,8 +87,9 @@ final class MergeWriter {
 
     private func openFolders() throws(FileTreeError) -> FolderStack {
         if let folders { return folders }
-        let opened = FolderStack(try destination.open())
-        folders = opened
+        let top = try destination.open()
+        let opened = FolderStack(top)
+        (folders, bounds) = (opened, LinkBounds(of: top, isNamed: options.isNamedLink))
         return opened
     }
 
@@ -160,7 +145,7 @@ final class MergeWriter {
     }
 
     /// Whether the entry's journals would replace others, which can only be kept with their database.
-    private func displacesJournals(_ incoming: Incoming) -> Bool {
+    private func displacesJournals(_ incoming: IncomingEntry) -> Bool {
         let entry = incoming.new.entry
         guard options.marks.isMade(entry.path),
             entry.path.journals.contains(where: options.journals.contains)
@@ -189,6 +174,15 @@ final class MergeWriter {
             && mayReplace(local)
     }
 
+    /// Whether an entry may go where a local link leads; if not, notes that.
+    private func follows(
+        _ name: [UInt8], in parent: OutputFolder, to end: LocalLink.End, for entry: TreeEntry
+    ) -> Bool {
+        if bounds?.admits(entry.path, at: end, ofLink: name, in: parent) == true { return true }
+        if isResult(entry) { options.note(.unfollowed(parent.localPath(of: name), entry.path)) }
+        return false
+    }
+
     // MARK: Folders
 
     private func folder(
@@ -204,16 +198,22 @@ final class MergeWriter {
         if let created = try create(name) { return created }
         let local = parent.file.status(of: FileName(name))
         if local?.kind == .folder { return try parent.open(entry, named: name) }
+        var obstacle = MergeConflict.Reason.differentKind
         if let local {
             let link = LocalLink(named: name, in: parent, local, options.origins)
-            if let link, !link.worksInTask(at: entry.path) {
+            if let link, !link.wasSent {
                 if let end = link.end(), end.status?.kind == .folder {
-                    var folder = try end.folder.open(entry, named: end.name)
-                    folder.localPath = parent.localPath(of: name)
-                    return folder
+                    if follows(name, in: parent, to: end, for: entry) {
+                        return try end.open(entry, shownAs: parent.localPath(of: name))
+                    }
+                    obstacle = .outwardLink
                 }
             } else if givesWay(local, named: name) {
-                parent.file.remove(FileName(name))
+                if link?.staysInside(at: destination.names(of: entry.path)) == false {
+                    try setAside(local, named: name, in: parent, for: entry)
+                } else {
+                    parent.file.remove(FileName(name))
+                }
                 if let created = try create(name) { return created }
             }
         }
@@ -224,10 +224,20 @@ final class MergeWriter {
         }
         for other in beside.candidates(for: name, in: parent) {
             guard let created = try create(other) else { continue }
-            report(.differentKind, name, savedAs: other, in: parent)
+            report(obstacle, name, savedAs: other, in: parent)
             return created
         }
         throw BesideNames.exhaustion(beside: name, in: parent)
+    }
+
+    /// Keeps a link that leaves the destination, and that the task has replaced.
+    private func setAside(
+        _ link: FileStatus, named name: [UInt8], in parent: OutputFolder, for entry: TreeEntry
+    ) throws(FileTreeError) {
+        let place = try options.replaced.move(
+            name, being: link, in: parent, as: destination.names(of: entry.path),
+            below: destination.folder)
+        if let place { options.note(.replaced(parent.localPath(of: name), keptIn: place)) }
     }
 
     // MARK: Files and links
@@ -235,8 +245,9 @@ final class MergeWriter {
     /// Creates the entry under a temporary name; `nil` for a link that is there already.
     private func begin(
         _ entry: TreeEntry, named name: [UInt8], in parent: OutputFolder
-    ) throws(FileTreeError) -> Incoming? {
+    ) throws(FileTreeError) -> IncomingEntry? {
         var (entry, name, parent) = (entry, name, parent)
+        var obstacle = MergeConflict.Reason.differentKind
         if entry.kind == .link {
             let (local, original) = (parent.file.linkTarget(of: FileName(name)), entry.linkTarget)
             LocalLink.prepare(&entry)
@@ -249,18 +260,24 @@ final class MergeWriter {
             let link = LocalLink(named: name, in: parent, local, options.origins), !link.wasSent,
             let end = link.end(), end.takesFile
         {
-            (parent, name) = (end.folder, end.name)
+            if follows(name, in: parent, to: end, for: entry) {
+                (parent, name) = (end.folder, end.name)
+            } else {
+                obstacle = .outwardLink
+            }
         }
         let access = LocalAccess(of: entry, replacing: name, in: parent, options.origins)
         let mode = access == nil ? LocalAccess.creationMode(for: entry.mode) : 0o600
         var hasher = options.history == nil ? nil : BlobHasher()
         hasher?.update(entry.linkTarget)
-        return Incoming(
+        return IncomingEntry(
             new: try NewEntry(entry, in: parent, named: .temporary(), mode: mode), name: name,
-            access: access, hasher: hasher)
+            access: access, hasher: hasher, obstacle: obstacle)
     }
 
-    private func complete(_ incoming: Incoming, needsContent: Bool = true) throws(FileTreeError) {
+    private func complete(_ incoming: IncomingEntry, needsContent: Bool = true)
+        throws(FileTreeError)
+    {
         let (new, name) = (incoming.new, incoming.name)
         let access = LocalAccess(of: new.entry, replacing: name, in: new.folder, options.origins)
         try new.complete(access: access ?? incoming.access, needsContent: needsContent)
@@ -273,7 +290,7 @@ final class MergeWriter {
         options.history?.noteMerged(incoming.new.entry.path, incoming.content)
     }
 
-    private func place(_ incoming: Incoming) throws(FileTreeError) {
+    private func place(_ incoming: IncomingEntry) throws(FileTreeError) {
         let (new, name) = (incoming.new, incoming.name)
         let (target, path, folder) = (FileName(name), new.entry.path, new.folder.file)
         if path.isJournal, isResult(new.entry), beside.name(following: name, in: new.folder) != nil
@@ -290,7 +307,7 @@ final class MergeWriter {
             return result.identicalCount += 1
         }
         guard local.kind == new.entry.kind || givesWay(local, named: name) else {
-            return try placeBeside(incoming, .differentKind)
+            return try placeBeside(incoming, incoming.obstacle)
         }
         let isEarlier =
             !isFree && !written.contains(local.fingerprint)
@@ -306,7 +323,7 @@ final class MergeWriter {
         try overwrite(local, with: incoming, isEarlier: isEarlier)
     }
 
-    private func placeAsNew(_ incoming: Incoming) throws(FileTreeError) {
+    private func placeAsNew(_ incoming: IncomingEntry) throws(FileTreeError) {
         let (new, name, folder) = (incoming.new, incoming.name, incoming.new.folder.file)
         guard CompanionSet.split(name) == nil || !isInUse(CompanionSet(around: name, in: folder))
         else {
@@ -321,7 +338,7 @@ final class MergeWriter {
     }
 
     /// Gives a local file with the task's content the task's mode and time; it keeps its inode if it can.
-    private func adopt(_ local: FileStatus, for incoming: Incoming) throws(FileTreeError) {
+    private func adopt(_ local: FileStatus, for incoming: IncomingEntry) throws(FileTreeError) {
         let (new, name, folder) = (incoming.new, incoming.name, incoming.new.folder.file)
         try complete(incoming, needsContent: false)
         guard local.kind == .file, let mode = folder.status(of: new.name)?.mode,
@@ -340,7 +357,7 @@ final class MergeWriter {
     }
 
     /// Replaces a local file that has other content, unless it is one of a set that is in use.
-    private func overwrite(_ local: FileStatus, with incoming: Incoming, isEarlier: Bool)
+    private func overwrite(_ local: FileStatus, with incoming: IncomingEntry, isEarlier: Bool)
         throws(FileTreeError)
     {
         let (new, name, origins) = (incoming.new, incoming.name, options.origins)
@@ -409,7 +426,7 @@ final class MergeWriter {
 
     /// Puts the entry beside the local one, in the place of what an earlier merge put there.
     private func placeBeside(
-        _ incoming: Incoming, _ reason: MergeConflict.Reason
+        _ incoming: IncomingEntry, _ reason: MergeConflict.Reason
     ) throws(FileTreeError) {
         let (new, name) = (incoming.new, incoming.name)
         var earlier: (name: [UInt8], status: FileStatus)?

@@ -53,6 +53,30 @@ struct LocalSafetyTests {
         exits 0 client run --download gone ln -s /tmp/absent/m gone
         said 'without a target on this machine: gone -> /tmp/absent/m'
         """#,
+        "outward": #"""
+        mkdir notes p; cd p; echo mine >../notes/todo; echo far >.magpieignore
+        write='rm -f out; mkdir -p out far; echo x | tee out/todo far/todo'
+        for options in '' '--array 1-2'; do
+            rm -rf out far*; ln -s ../notes out; ln -s "$OWN/work/notes" far
+            exits 0 client run --here $options sh -c "$write"
+            said 'replaced out;'; said 'kept far, which is a link that leaves'
+            holds ../notes/todo mine; holds out/todo x; grep -qx x far.task*/todo
+        done
+        hint=$(sed -n 's/.*if far is yours, run: //p' "$OWN/errors")
+        rm -r out; ln -s ../notes out
+        id=$(client run -d --here sh -c "$write"); client wait "$id"
+        exits 1 client cp "$id:out/todo"; said 'the link out leaves'
+        client cp "$id:"; holds ../notes/todo mine; holds out/todo x
+        $hint; holds ../notes/todo x
+        id=$(client run -d --here sh -c 'mkdir -p far; echo y >far/todo'); client wait "$id"
+        client cp "$id:"; holds ../notes/todo y
+        mkdir ../other; ln -sfn ../other far; exits 0 client cp "$id:"; said 'kept far'
+        ln -s ../other/typed typed; client cp "$id:far/todo" typed; holds ../other/typed y
+        id=$(client run -d --array 1-2 --max-parallel 1 --download x sh -c \
+            '[ $MAGPIE_ARRAY_INDEX = 2 ] || exec ln -s ../other x; mkdir x; echo >x/f')
+        client wait "$id"; exits 1 client cp "$id:x" new; said 'made new a link'
+        [ "$(ls ../other)" = typed ]
+        """#,
         "modes": #"""
         chmod 2770 .; umask 007; echo secret >private; chmod 600 private
         client run --download '*' sh -c 'mkdir d; echo | tee d/f d/p private; chmod +x d/p; (umask 077; echo >d/key)'

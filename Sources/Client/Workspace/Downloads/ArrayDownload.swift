@@ -247,7 +247,15 @@ package final class ArrayDownload: @unchecked Sendable {
         options.heed(latestMarks.marks, patterns: patterns, comparison)
         options.isExcluded = try excluding(retriedFilesOf: manifest, and: options.isExcluded)
         // The first chunk creates the copy, which later ones must not take for a folder to copy into.
-        if isRenaming, chunkCount > 0 { options.takesContent = true }
+        if isRenaming, chunkCount > 0 {
+            guard LocalPath(destination).linkTarget == nil || LocalPath(destination).type != S_IFDIR
+            else {
+                throw ClientFailure(
+                    "another \(noun) has made \(destination) a link to a folder; copy them into a "
+                        + "new folder, whose name ends with a slash")
+            }
+            options.takesContent = true
+        }
         options.unchangedSinceNanoseconds = unchangedSince
         options.cache = try cache(for: manifest, source)
         options.conflict = { self.report($0, chunk) }

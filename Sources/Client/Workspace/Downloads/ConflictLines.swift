@@ -30,6 +30,7 @@ struct ConflictLines {
             switch conflict.reason {
             case .changedLocally: change
             case .differentKind: "is a different kind of file"
+            case .outwardLink: "is a link that leaves this folder"
             case .setInUse:
                 "goes with a journal or an index, and one of them is locked or has changed"
             case .unsentJournal: "was not sent, so the task read its database without it"

@@ -27,6 +27,7 @@ final class LocalMerge {
     private let author: String
     private let origins: FileOrigins
     private let replacedFiles = ReplacedFiles()
+    private let links = NamedLinks()
     private var edit: FileOrigins.Edit?
     private var nextEditSearch = ContinuousClock.now
 
@@ -39,6 +40,8 @@ final class LocalMerge {
     private var isBackdated = false
     private var partial: String?
     private var omitsGit = false
+    /// How to have a link followed; it is told once, for the first that was not.
+    private var linkAdvice: (text: String, isTold: Bool)?
 
     /// How many untouched folders get a line; one more says that there are others.
     private static let untouchedCountMax = 10
@@ -60,7 +63,8 @@ final class LocalMerge {
         options.origins = origins
         options.replaced = replacedFiles
         options.author = author
-        options.note = { [self] in add($0) }
+        options.isNamedLink = links.contains
+        options.note = { [self] in add($0, canRepeat: hasEnded || selection.subpath.isRoot) }
         if hasEnded {
             searchEdit(in: selection.subpath.isRoot ? destination : ".")
             options.editNanoseconds = edit?.nanoseconds
@@ -81,6 +85,10 @@ final class LocalMerge {
         var lines = untouched.sorted { $0.key < $1.key }.map(\.value)
         if lines.count > Self.untouchedCountMax {
             lines[Self.untouchedCountMax] = "client: left more such folders as they are"
+        }
+        if let (text, isTold) = linkAdvice, !isTold {
+            lines.insert(text, at: 0)
+            linkAdvice?.isTold = true
         }
         if omitsGit { lines.append(Self.gitMessage(for: task)) }
         if replaced.count > 0 {
@@ -143,7 +151,7 @@ final class LocalMerge {
         nextEditSearch = start + (ContinuousClock.now - start) * 20
     }
 
-    private func add(_ note: MergeNote) {
+    private func add(_ note: MergeNote, canRepeat: Bool) {
         switch note {
         case .replaced(let path, let folder):
             replaced.add(Self.shown(path))
@@ -156,6 +164,8 @@ final class LocalMerge {
             withdrawn.add(Self.shown(path))
             replacedFolder = Self.shown(folder)
         case .dangling(let path, let target): dangling.add("\(Self.shown(path)) -> \(target)")
+        case .unfollowed(let link, let path):
+            linkAdvice = linkAdvice ?? (advice(on: Self.shown(link), canRepeat ? path : nil), false)
         case .backdated: isBackdated = true
         case .partial(let path): partial = path
         case .untouched(let local, let kind, let path):
@@ -168,6 +178,15 @@ final class LocalMerge {
                 + "made; to send it, add --upload \(Shell.quoted(source)); to get the "
                 + "task's, run: client cp \(Shell.quoted("\(task):\(path)")) FOLDER"
         }
+    }
+
+    /// Says how to name a link; `path` is the task's entry, if that can be asked for again.
+    private func advice(on link: String, _ path: TreePath?) -> String {
+        let start = "client: a download follows such a link only once you have named it; "
+        guard let path else { return start + "name \(link) in --download or --upload" }
+        let folder = link.lastIndex(of: "/").map { String(link[...$0]) } ?? "."
+        let words = ["\(task):\(path)", folder.hasPrefix("-") ? "./\(folder)" : folder]
+        return start + "if \(link) is yours, run: client cp \(Shell.line(words))"
     }
 
     /// What to call a folder; `nil` for one that is not worth a line.

@@ -45,6 +45,13 @@ package struct TaskCopy {
         }
         let start = DownloadGlobs.literalStart(of: whole)
         let folder = start == whole && !path.hasSuffix("/.") ? whole.parent : start
+        let origins = UploadCacheFolder()?.origins(for: task.id) ?? FileOrigins()
+        if let link = NamedLinks.foreignLink(toward: folder, in: top, origins) {
+            throw ClientFailure(
+                "cp: the link \(LocalPath(link).way(from: here)) leaves the folder, and a task has "
+                    + "made it or had its own copy; name a destination, as in: client cp "
+                    + "\(Shell.quoted("\(name):\(path)")) .")
+        }
         self.init(of: task.id, path: path, to: folder.isRoot ? top : "\(top)/\(folder)/", node)
     }
 
@@ -57,6 +64,10 @@ package struct TaskCopy {
                     + "own files; ask the owner or an administrator")
         }
         try task.check(rank: rank)
+        if destination != "-" {
+            let name = path.hasSuffix("/.") ? nil : LocalPath(path).names.last
+            NamedLinks.add(on: "\(destination)/\(name ?? "")")
+        }
         var notices: [String] = []
         if from == nil, attempt == nil, destination != "-",
             try task.checkpoint(holding: path) == nil

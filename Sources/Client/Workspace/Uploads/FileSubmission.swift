@@ -68,6 +68,7 @@ package struct FileSubmission {
 
     /// Uploads the files and the entries, if there are any; no task exists before `submit`.
     package mutating func upload(caches: @autoclosure () -> UploadCacheFolder?) async throws {
+        NamedLinks.add(namedBy: files, plain.spec)
         repeat {
             (uploadNode, omission) = (try await api.connection.open().name, nil)
             do {

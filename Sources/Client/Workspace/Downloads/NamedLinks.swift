@@ -1,0 +1,80 @@
+import Console
+import ControlAPI
+import FileTrees
+import Model
+import Synchronization
+
+/// The local links that the user has named, which a download therefore follows out of its folder.
+///
+/// They are remembered for a later `client cp`, each until it leads somewhere else.
+final class NamedLinks {
+    /// Those of this command, which count even if the cache cannot be written.
+    private static let typed = Mutex<Set<String>>([])
+
+    private lazy var keys = NamedLinks.typed.withLock { $0 }.union(Memo.links.lines)
+
+    /// Whether the link at a path was named.
+    func contains(_ link: String) -> Bool { keys.contains(Self.key(of: link)) }
+
+    /// Remembers the links on a path that the user has typed.
+    static func add(on path: String) { add(links(on: path)) }
+
+    /// Remembers the links that the options of a run name.
+    static func add(namedBy files: FileOptions, _ spec: SpecView) {
+        let patterns = (try? DownloadGlobs(spec.files?.download ?? []))?.literalPaths ?? []
+        let results = patterns + spec.checkpointFolders.compactMap { try? TreePath($0) }
+        var named = results.flatMap { links(on: "\(files.top)/\($0)") }
+        // A project's file may be someone else's, and the user has confirmed only where its paths end.
+        let listed = files.project?.file.uploads.map(\.path) ?? []
+        for source in (try? files.sources(in: ".")) ?? [] {
+            guard let sent = LocalPath(source.path).resolved else { continue }
+            if !listed.contains(source.path) {
+                named += links(on: source.path)
+            } else if let top = files.project?.top, sent.lies(in: top) {
+                continue
+            }
+            named += links(on: "\(files.top)/\(source.destination)").filter { end(of: $0) == sent }
+        }
+        add(named)
+    }
+
+    /// The first link on the way to a folder below `top` that leaves it, and that a task has made or had.
+    static func foreignLink(toward folder: TreePath, in top: String, _ origins: FileOrigins)
+        -> String?
+    {
+        guard let top = LocalPath(top).resolved else { return nil }
+        return links(on: "\(top)/\(folder)").first { link in
+            let stays = [top, LocalPath(link).parent.path].contains { place in
+                end(of: link).lies(in: place)
+                    && !LocalPath(LocalPath(end(of: link)).below(place)).names.contains(".git")
+            }
+            return !stays && !origins.isUsersLink(at: link)
+        }
+    }
+
+    private static func add(_ links: [String]) {
+        let keys = links.distinct.map(key)
+        typed.withLock { $0.formUnion(keys) }
+        _ = Memo.links.add(keys)
+    }
+
+    /// The links on a path, each by the real path of its folder and its own name.
+    private static func links(on path: String) -> [String] {
+        var folder = path.isAbsolutePath ? "/" : LocalPath(".").resolved
+        return LocalPath(path).names.compactMap { name in
+            guard let place = folder.map({ LocalPath("\($0)/\(name)") }) else { return nil }
+            folder = place.resolved
+            return place.linkTarget == nil ? nil : place.normalized
+        }
+    }
+
+    /// The real path to which a link leads, at which there may be nothing yet.
+    private static func end(of link: String) -> String {
+        let link = LocalPath(link)
+        return LocalPath(link.linkTarget ?? link.path, in: link.parent.path).destination
+    }
+
+    private static func key(of link: String) -> String {
+        BlobDigest(hashing: Array("\(link)\0\(end(of: link))".utf8)).hex
+    }
+}
