@@ -83,6 +83,18 @@ struct ArrayTests {
             said ' canceled'
             """#),
         FileScenario(
+            "Ctrl-C stops a client that still has results to fetch from what has ended",
+            #"""
+            for options in '--array 1-2' ''; do
+                rm -f id stuck; mkfifo stuck; exec 3<>stuck
+                env --default-signal=INT client run --id-file id --download f $options \
+                    sh -c 'seq 30000 | tee f' >stuck 2>errors 3<&- &
+                await test -s id; client wait $(cat id)
+                press() { kill -INT $! || :; grep -q 'has ended, but' errors; }
+                await press; exits 130 wait $!
+            done
+            """#),
+        FileScenario(
             "a closed pipe, Ctrl-C and a label cancel an array",
             #"""
             client run --name piped --array 1-100000 --max-parallel 1 echo line | head -1

@@ -9,7 +9,8 @@ import Glibc
 ///
 /// The first Ctrl-C is passed on to the program, a second within a second cancels the task, and one
 /// more ends the client. Before the cluster has taken the task in, the first one does. An array, or a
-/// task that waits, has no one program to pass a signal on to, so the first Ctrl-C cancels it.
+/// task that waits, has no one program to pass a signal on to, so the first Ctrl-C cancels it. If the array
+/// has ended, only its output and files are still coming, and the client ends.
 ///
 /// SIGTERM and SIGHUP come from others who want the work to end, and may have it done anew. They
 /// are passed on too; a task that does not run yet, or would run again, is canceled. So is one whose
@@ -70,13 +71,15 @@ final class SignalForwarder: @unchecked Sendable {
 
         /// Whether the task is canceled: its program has been told to end.
         var isCanceled = false
+        /// Why the cluster has refused to cancel the task, and what to do then.
+        var refusal: String?
         /// When the user was told last that a press could not be passed on.
         var cutOff: ContinuousClock.Instant?
         private var last: ContinuousClock.Instant?
 
         mutating func next(at now: ContinuousClock.Instant) -> Meaning {
             defer { last = now }
-            if isCanceled { return .leave }
+            if isCanceled || refusal != nil { return .leave }
             if let cutOff, now - cutOff < Presses.cutOffTime { return .leave }
             guard let last, now - last < Presses.pairWithin else { return .passOn }
             return .cancel
@@ -186,7 +189,8 @@ final class SignalForwarder: @unchecked Sendable {
                 ) { try await endTask(signal, connection) }
                 beginWatch(signal, after: attempt, connection)
             } catch let error as ServerError where error.code == .conflict {
-                // It has ended.
+                // It has ended; after a hangup, its files still come back.
+                if isArray, signal == SIGTERM { leave(signal, endedText) }
             } catch {
                 let cause = (error as? ServerError)?.message ?? "the node can't be reached"
                 leave(
@@ -306,7 +310,8 @@ final class SignalForwarder: @unchecked Sendable {
     }
 
     private func leave() -> Never {
-        let isCanceled = lock.withLock { presses.isCanceled }
+        let (isCanceled, refusal) = lock.withLock { (presses.isCanceled, presses.refusal) }
+        if !isCanceled, let refusal { leave(SIGINT, refusal) }
         leave(
             SIGINT,
             isCanceled
@@ -347,9 +352,18 @@ final class SignalForwarder: @unchecked Sendable {
             try await cancelTask(connection, within: Connection.answerWait)
             beginWatch(SIGINT, after: nil, connection)
         } catch let error as ServerError {
+            let hasEnded = error.code == .conflict
+            if hasEnded, isArray { leave(SIGINT, endedText) }
+            let refusal = hasEnded ? endedText : "the task continues; see: client status \(task)"
+            lock.withLock { presses.refusal = refusal }
             Output.notice(error.message)
         } catch {
             leave()
         }
+    }
+
+    private var endedText: String {
+        "the \(isArray ? "array" : "task") has ended, but not all has arrived here; for its output, "
+            + "run: client logs \(task); for its files, run: client cp \(task):"
     }
 }
