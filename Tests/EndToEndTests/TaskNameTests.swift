@@ -46,6 +46,16 @@ struct TaskNameTests {
         exits 1 client cancel cafe0123 nobody; said 'no task with the name or ID nobody'
         await is $fourth canceled
         exits 1 client stats nobody; said 'no task'
+        short=$(echo $first | cut -c33-)
+        client run --name $short --array 1 --download f touch f; rm f
+        named=$(client list --name $short -o name)
+        [ "$(client status $short -o name)" = $named ]
+        [ "$(client status ${short}_1 -o name)" = ${named}_1 ]
+        client cp $short: .; rm f
+        client cancel $short || :; exits 125 client exec $short true
+        exits 64 client cp $short: web:; said 'second task'
+        exits 64 client cp $short: web:out; said 'second task'
+        client cp $short: ./web:; client cp $short: at-12:30; [ "$(ls | xargs)" = 'at-12:30 web:' ]
         is $first running
         client cancel $end
         await is $first canceled

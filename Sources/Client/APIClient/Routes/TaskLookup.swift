@@ -5,21 +5,24 @@ import Model
 extension Connection {
     /// The task that a person means by an ID, a part of one, or a name.
     ///
-    /// An ID wins over a name. Of several tasks with the name it is the newest, and a note on standard
-    /// error says so. For the role `user`, its own tasks come before those of others. With
-    /// `orScript`, the word may also be the script of an unfinished task.
+    /// A name wins over a short part of an ID, and a long part over a name. Of several tasks with the name
+    /// it is the newest, and a note on standard error says so. For the role `user`, its own tasks come
+    /// before those of others. With `orScript`, the word may also be the script of an unfinished task.
     package func findTask(_ word: String, orScript: Bool = false) async throws -> TaskView {
         let idOrName = try Self.expanded(word)
         var failure = Connection.noTask(idOrName)
-        if Self.isID(idOrName) {
+        if Self.isLongID(idOrName) {
             do {
                 return try await task(idOrName)
             } catch let error as ServerError where [.notFound, .conflict].contains(error.code) {
-                // A name such as "cafe" or "42" looks like a part of an ID.
+                // A name such as "20240131" looks like a part of an ID.
                 failure = error
             }
         }
         guard let named = try await newestTask(named: idOrName) else {
+            if Self.isID(idOrName), !Self.isLongID(idOrName) {
+                return try await task(withArrayID(idOrName))
+            }
             guard let (id, script) = await task(running: idOrName) else { throw failure }
             guard orScript else {
                 throw ServerError(
@@ -43,11 +46,11 @@ extension Connection {
         guard TaskID(idOrName) == nil else { return idOrName }
         guard let named = try await newestTask(named: idOrName) else {
             guard Self.isID(idOrName) else { throw Connection.noTask(idOrName) }
-            return idOrName
+            return try await withArrayID(idOrName)
         }
         var byID: String?
         do {
-            if Self.isID(idOrName) { byID = try await task(idOrName).id }
+            if Self.isLongID(idOrName) { byID = try await task(idOrName).id }
         } catch let error as ServerError where [.notFound, .conflict].contains(error.code) {
             // It only looks like a part of an ID.
         }
@@ -72,6 +75,30 @@ extension Connection {
     /// Whether a word can be a part of an ID; any other might lead to another route.
     static func isID(_ word: String) -> Bool {
         !word.isEmpty && word.allSatisfy { $0.isHexDigit || $0 == "-" } || MemberID(word) != nil
+    }
+
+    /// Whether a word has so much of an ID that no name, such as `A` or `42`, matches one by chance.
+    private static func isLongID(_ word: String) -> Bool {
+        isID(word) && (MemberID(word)?.array ?? word).count >= longIDLengthMin
+    }
+
+    private static let longIDLengthMin = 8
+
+    /// Whether a word surely means a task: it is one's name, or a long part of its ID.
+    package func namesTask(_ word: String) async throws -> Bool {
+        if word == "@last" || word.hasPrefix("@last_") { return true }
+        if Self.isLongID(word), (try? await task(word)) != nil { return true }
+        guard TaskFilter.isName(word) else { return false }
+        return try await newestTask(named: word) != nil
+    }
+
+    /// Puts the ID of the array named `A` into `A_17`, which would otherwise match another's ID.
+    private func withArrayID(_ word: String) async throws -> String {
+        guard let member = MemberID(word), !Self.isLongID(word),
+            let named = try await newestTask(named: member.array)
+        else { return word }
+        named.announce()
+        return MemberID(array: named.id, index: member.index).description
     }
 
     /// Puts its ID in place of `@last`, also in `@last_17`.

@@ -1,4 +1,6 @@
+import APIClient
 import ArgumentParser
+import Console
 import ControlAPI
 import FileTrees
 import Workspace
@@ -72,14 +74,21 @@ struct CopyCommand: AsyncParsableCommand {
         }
     }
 
+    private func split(_ word: String) -> (task: String, path: String)? {
+        let fields = word.fields(separatedBy: ":")
+        guard fields.count > 1, !fields[0].isEmpty, !fields[0].utf8.contains(UInt8(ascii: "/"))
+        else { return nil }
+        return (fields[0], fields.dropFirst().joined(separator: ":"))
+    }
+
+    /// The refusal of a destination that is a second task.
+    private func refusal(ofSecond word: String) -> String {
+        "'\(word)' is a second task, but cp copies from one task to this machine; run it once for "
+            + "each, or for a local folder of that name, write \(Shell.quoted("./\(word)"))"
+    }
+
     /// The task and the path that `source` names.
     func parts() throws -> (task: String, path: String) {
-        func split(_ word: String) -> (task: String, path: String)? {
-            let fields = word.fields(separatedBy: ":")
-            guard fields.count > 1, !fields[0].isEmpty, !fields[0].utf8.contains(UInt8(ascii: "/"))
-            else { return nil }
-            return (fields[0], fields.dropFirst().joined(separator: ":"))
-        }
         guard let (task, path) = split(source) else {
             throw ValidationError(
                 destination.flatMap(split) != nil
@@ -87,6 +96,9 @@ struct CopyCommand: AsyncParsableCommand {
                         + "files, use 'client run --upload'."
                     : "'\(source)' is not TASK:[PATH]. For all files of a task, end with a colon, "
                         + "as in: client cp TASK: DEST")
+        }
+        if let destination, split(destination)?.path == "" {
+            throw ValidationError(refusal(ofSecond: destination))
         }
         guard destination != "" else { throw ValidationError("The destination is empty.") }
         do {
@@ -100,6 +112,10 @@ struct CopyCommand: AsyncParsableCommand {
     func run() async throws {
         let (name, path) = try parts()
         let node = try common.connection
+        // A local name may have a colon too, as `run-12:30` has.
+        if let destination, let other = split(destination)?.task, try await node.namesTask(other) {
+            throw ClientFailure(refusal(ofSecond: destination), code: 64)
+        }
         var copy =
             if let destination { TaskCopy(of: name, path: path, to: destination, node) } else {
                 try await TaskCopy(of: name, path: path, node)
