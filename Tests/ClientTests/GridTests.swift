@@ -1,6 +1,8 @@
 import Model
 import Testing
 
+@testable import Submission
+
 @Suite struct GridTests {
     @Test(arguments: [
         ("0.10,1e-3,007,true", ["0.10", "1e-3", "007", "true"]), ("1-3,9", ["1", "2", "3", "9"]),
@@ -12,6 +14,27 @@ import Testing
     func `values stay text, except rising ranges`(text: String, values: [String]) throws {
         let grid = try Grid(["x=\(text)"])
         #expect((1...UInt32(grid.count)).flatMap(grid.values) == values)
+    }
+
+    @Test(arguments: [
+        ("[64,64],[128,128]", ["[64,64]", "[128,128]"]), ("(1, 2),3-4", ["(1, 2)", "3", "4"]),
+        (#"{"a":[1,2],"b":"]"},{}"#, [#"{"a":[1,2],"b":"]"}"#, "{}"]),
+        (#"'a,b',"c,d""#, ["'a,b'", #""c,d""#]), ("[0,1),[1,2]", ["[0,1)", "[1,2]"]),
+        (#"[1\,2],[3,4]"#, ["[1,2]", "[3,4]"]), ("don't,can't", ["don't", "can't"]),
+        (#"5",6""#, [#"5""#, #"6""#]), (#"\(,\)"#, [#"\("#, #"\)"#]), (":),:(", [":)", ":("]),
+    ])
+    func `a typed comma in brackets or quotes is part of its value`(text: String, values: [String])
+        throws
+    {
+        let typed = GridValues("x=\(text)")
+        let grid = try Grid([typed.setting])
+        #expect((1...UInt32(grid.count)).flatMap(grid.values) == values && typed.notice == nil)
+        #expect(GridValues(typed.setting).setting == typed.setting, "status prints it for pasting")
+    }
+
+    @Test func `a bracket that stays open is text, and is reported`() {
+        let typed = GridValues("x=[1,2],[3,4")
+        #expect(typed.setting == #"x=[1\,2],[3,4"# && typed.notice?.contains("'['") == true)
     }
 
     @Test func `the last list varies fastest`() throws {

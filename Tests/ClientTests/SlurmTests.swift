@@ -65,6 +65,23 @@ import Testing
         #expect(ExportList(text).items.map { "\($0.name)=\($0.value ?? "")" } == expected)
     }
 
+    @Test(arguments: [
+        "NCCL_SOCKET_IFNAME", "GLOO_SOCKET_IFNAME", "UCX_NET_DEVICES", "NCCL_IB_HCA",
+        "FI_TCP_IFACE",
+        "OMPI_MCA_btl_tcp_if_include",
+    ])
+    func `a job without the host's network is not told to use one of its devices`(name: String) {
+        let others = ["NCCL_DEBUG": "INFO", "TP_SOCKET_IFNAME": "lo", "MY_IFACE": "eno1"]
+        let own = others.merging([name: "eno1"]) { $1 }
+        let plain = JobEnvironment(export: nil, own: own, isShared: true, hasHostNetwork: false)
+        #expect(plain.variables == others && plain.notice?.hasSuffix("ALL,\(name)") == true)
+        for (export, isHost) in [("ALL,\(name)", false), ("ALL", true)] {
+            let job = JobEnvironment(
+                export: export, own: own, isShared: true, hasHostNetwork: isHost)
+            #expect(job.variables == own && job.notice == nil)
+        }
+    }
+
     @Test func `a job in a shared folder mounts it, and names no user`() throws {
         let spec = try spec("-t 1-2:3:4 -n2 -c 3 --mem-per-cpu=1GB -p short --nice=5 --no-requeue")
         #expect(spec.volumes == ["/usr:/usr"] && spec.workdir == "/usr/lib" && spec.files == nil)

@@ -30,6 +30,22 @@ package enum VariableNames {
         "token=",
     ]
 
+    /// The libraries that let a variable choose their network device, and how such names end.
+    private static let networkLibraries = """
+        CCL FI GLOO HCCL HOROVOD HYDRA I_MPI MPICH MPIR_CVAR MV2 NCCL NVSHMEM OMPI_MCA PMIX_MCA PRTE_MCA RCCL
+        TP UCX
+        """.split(whereSeparator: \.isWhitespace).map { "\($0)_" }
+    private static let networkEndings = [
+        "_HCA", "_HCA_LIST", "_IF_EXCLUDE", "_IF_INCLUDE", "_IFACE", "_IFNAME", "_NET_DEVICES",
+    ]
+
+    /// Whether a variable names network devices of this machine, other than those that every task has.
+    package static func choosesNetwork(_ name: String, _ value: String) -> Bool {
+        networkLibraries.contains(where: name.hasPrefix)
+            && networkEndings.contains(where: name.uppercased().hasSuffix)
+            && !["", "lo", "=lo", "all"].contains(value)
+    }
+
     /// Whether a variable is named like a secret, or holds a login.
     package static func isSecret(_ name: String, value: String) -> Bool {
         let host = value.firstRange(of: "://").map { value[$0.upperBound...].prefix { $0 != "/" } }

@@ -150,15 +150,16 @@ struct ProjectTests {
             mkdir bin ../far; printf '#!/bin/sh\necho tool\n' >bin/tool; chmod +x bin/tool
             export SEED=31337 URI=file://$PWD/results MAX_TOKENS=5 PATH=$PWD/bin:$OWN/work/far:$PATH
             export HF_TOKEN=hunter2 DB=pg://a:hunter2@db OMP_NUM_THREADS=99 FAR=$OWN/work/far
-            export http_proxy=http://127.0.0.1:1 LATIN=$(printf '\351')
+            export http_proxy=http://127.0.0.1:1 LATIN=$(printf '\351') NCCL_SOCKET_IFNAME=eno1
             exits 0 env 'BASH_FUNC_f%%=() { :; }' client run env >../env
-            for name in HF_TOKEN DB OMP_NUM_THREADS FAR http_proxy LATIN BASH_FUNC_f%%; do
+            for name in HF_TOKEN DB OMP_NUM_THREADS FAR http_proxy LATIN NCCL_SOCKET_IFNAME BASH_FUNC_f%%; do
                 said " $name \("; [ "$(grep -c "^$name=" ../env)" = 0 ]
             done
             grep -x SEED=31337 ../env; grep -x "URI=$URI" ../env; grep -x MAX_TOKENS=5 ../env
             exits 1 grep work/far ../env
             { client status @last; client status @last -o json; client run --dry-run true; } >../shown
             exits 1 grep -e =31337 -e hunter2 ../shown; grep 'Stays:.*HF_TOKEN' ../shown
+            [ "$(client run -e NCCL_SOCKET_IFNAME printenv NCCL_SOCKET_IFNAME)" = eno1 ]
             exits 0 client run tool; quiet; client run "$PWD/bin/tool"
             echo 'echo ${FAR:-default}' >job.sh; exits 0 client run sh job.sh; said 'stay here: FAR '
             exits 1 client run false; said HF_TOKEN
@@ -198,6 +199,7 @@ struct ProjectTests {
             client init | sed -n 's/.*add to magpie.toml: //p' >../line; cat ../line >>magpie.toml
             cd src; exits 125 client run true; pasted 'run once: '
             [ "$(client run cat ../linked/set)" = far ]
+            client run sh -c 'echo new >../linked/set'; holds ../../big/set new
             cp -a .. ../../clone; cd ../../clone; exits 125 client run true
             """#),
         FileScenario(
@@ -222,6 +224,7 @@ struct ProjectTests {
                     {p} -c 'echo "$0|${lr}|$O"' {lr}-{n}-{x} >../out
                 holds ../out "$(for lr in 0.10 '$(id) {n}'; do for n in 1 2; do echo "$lr-$n-{x}|$lr|o$n"; done; done)"
             done
+            [ "$(client run --keep-order --grid 'l=[6,6],[8,8]' echo {l} | xargs)" = '[6,6] [8,8]' ]
             exits 1 client run --grid a=x,y --grid n=1-2 test {a}{n} != y1; said 'member 3 \(a=y n=1\) failed'
             client status @last | grep 'Values: *3 (a=y n=1)'; client status @last_2 | grep 'Values: *a=x n=2'
             exits 125 client run --grid a=1-2000 --grid b=1-2000 true; said 'more than 1000000'

@@ -62,7 +62,9 @@ struct ArrayArguments: ParsableArguments {
             "cannot be combined with --each-line; give the lines as one more --grid")
         request.typedOptions +=
             (eachLine.map { [$0] } ?? []).typed("--each-line") + (null ? ["-0"] : [])
-        request.spec.grid = grid.nonEmpty
+        let lists = grid.map(GridValues.init)
+        request.spec.grid = lists.map(\.setting).nonEmpty
+        request.gridNotices = lists.compactMap(\.notice)
         let product = try RunRequest.reading("--grid", request.spec) {
             (spec) throws(InvalidInput) in try spec.checkedGrid()
         }

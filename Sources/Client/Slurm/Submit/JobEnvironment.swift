@@ -8,6 +8,8 @@ import Workspace
 /// The submitter's variables that a job gets, by `--export`.
 struct JobEnvironment {
     private(set) var variables: [String: String] = [:]
+    /// Names the variables that stay because they choose a network device.
+    private(set) var notice: String?
 
     /// What even `--export=NONE` gives a job, as a login does.
     private static let login = ["HOME", "USER", "LOGNAME", "SHELL"]
@@ -15,7 +17,10 @@ struct JobEnvironment {
     private static let inherited = ["SLURM_ARRAY_TASK_ID"]
 
     /// Chooses among the `own` variables; one that the option names always goes along.
-    init(export: String?, own: [String: String], isShared: Bool, softwareFolders: [String] = []) {
+    init(
+        export: String?, own: [String: String], isShared: Bool, hasHostNetwork: Bool,
+        softwareFolders: [String] = []
+    ) {
         let list = ExportList(export ?? "ALL")
         variables = own.filter { name, _ in
             (list.takesAll || Self.login.contains(name)) && !name.isEmpty
@@ -26,7 +31,14 @@ struct JobEnvironment {
         if list.takesAll, !isShared, !softwareFolders.isEmpty {
             variables["PATH"] = NodeSoftware.searchPath(of: own, in: softwareFolders)
         }
+        let devices = variables.filter { !hasHostNetwork && VariableNames.choosesNetwork($0, $1) }
+        for name in devices.keys { variables[name] = nil }
         for (name, value) in list.items { variables[name] = value ?? own[name] }
+        let staying = devices.keys.filter { variables[$0] == nil }.sorted()
+        notice = staying.first.map {
+            "variables that stay here: \(staying.joined(separator: ", ")) (the job lacks this "
+                + "machine's network devices); to send one, add: --export=ALL,\($0)"
+        }
     }
 
     /// The variables of this process that are text.

@@ -62,11 +62,11 @@ struct JobPlan {
         nodeCount = resources.nodeCount
         (self.name, partition, cpus) = (name, placement.partition, resources.cpus)
         let software = NodeSoftware.folders(of: placement.nodes)
-        variables =
-            JobEnvironment(
-                export: arguments["export"], own: origin.variables,
-                isShared: origin.folder.isShared, softwareFolders: software
-            ).variables
+        let environment = JobEnvironment(
+            export: arguments["export"], own: origin.variables, isShared: origin.folder.isShared,
+            hasHostNetwork: origin.access.hostNetwork == true, softwareFolders: software)
+        variables = environment.variables
+        request.advice = environment.notice
         resources.reserve(in: &spec)
         request.files.here = !origin.folder.isShared
         spec.volumes = origin.folder.shared.map { "\($0):\($0)" }.nonEmpty
@@ -77,6 +77,7 @@ struct JobPlan {
         if nodeCount > 1 { (spec.nodes, spec.launcher) = (UInt32(nodeCount), true) }
         var exported = variables.keys.sorted()
         if case .script(let script, _, _) = work {
+            request.script = script.text
             exported += StepThreads.names(setBy: script.text)
             if software.isEmpty { warnOfModules(in: script) }
         }

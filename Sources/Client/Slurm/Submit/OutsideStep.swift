@@ -27,7 +27,9 @@ enum OutsideStep {
         let isShared = task.spec?.files == nil
         let folder = try JobFolder(nil, shared: connection.isOnThisMachine ? shared : [])
         let own = JobEnvironment(
-            export: nil, own: JobEnvironment.ofProcess(warningAs: .srun), isShared: isShared)
+            export: nil, own: JobEnvironment.ofProcess(warningAs: .srun), isShared: isShared,
+            hasHostNetwork: task.spec?.container.network == "host")
+        Output.notice(own.notice)
         let settings: [JobSetting: String] = [
             .exported: own.variables.keys.joined(separator: ","),
             .umask: String(umask(0), radix: 8),

@@ -25,6 +25,10 @@ package struct RunRequest {
     package var jobID: String?
     /// What the user is told once the request has proved valid.
     package var advice: String?
+    /// The same about the values of `--grid`.
+    package var gridNotices: [String] = []
+    /// The text of a job's batch script.
+    package var script: String?
     /// Whether `run` returns at once; or else whether it tags lines, and keeps the members' order.
     package var (isDetached, isTagged, keepsOrder) = (false, false, false)
     /// The values of `--publish`.
@@ -86,6 +90,7 @@ package struct RunRequest {
         let use = PlaceholderUse(command: spec.command, isProject: files.project != nil)
         Output.notice(use.hint(for: spec, hasEntries: list != nil, isJob: isJob))
         Output.notice(advice)
+        notices(about: spec).forEach(Output.notice)
         try await connection.open()
         let api = BlobAPI(connection)
         let plan = try await RunPlan(
@@ -119,8 +124,9 @@ package struct RunRequest {
 
     /// Prints what the run would take from this machine; asks no node.
     package func describe() async throws {
-        let plan = try await RunPlan(checkedSpec(), files)
-        plan.notices.forEach(Output.notice)
+        let checked = try checkedSpec()
+        let plan = try await RunPlan(checked, files)
+        (notices(about: checked) + plan.notices).forEach(Output.notice)
         Output.lines(try plan.lines(own: spec.environment ?? []))
         plan.warnings { _ in false }.forEach(Output.notice)
     }
@@ -140,6 +146,13 @@ package struct RunRequest {
     }
 
     private var isJob: Bool { jobID != nil }
+
+    /// What will not work as the user probably expects.
+    private func notices(about spec: SpecView) -> [String] {
+        let count = (try? spec.spec())?.resources.counts[ResourceCounts.gpu] ?? 0
+        let gpus = GPUSelection(count: Int(count), isSet: isJob)
+        return gridNotices + [gpus.notice(for: spec, script: script)].compactMap { $0 }
+    }
 
     private static func check(_ spec: SpecView) throws {
         do {

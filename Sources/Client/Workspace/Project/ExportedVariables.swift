@@ -8,6 +8,7 @@ struct ExportedVariables: Sendable {
     enum Cause: String {
         case function = "a shell function"
         case hardware = "chosen for this machine"
+        case network = "a network device of this machine"
         case proxy = "a proxy on this machine"
         case secret = "may be a secret"
         case path = "a path that the task lacks"
@@ -24,6 +25,8 @@ struct ExportedVariables: Sendable {
     private let shell: [String: String]
 
     private static let valueSizeBytesMax = 32 << 10
+    /// What the user may want to send all the same.
+    private static let sendable: [Cause] = [.secret, .hardware, .network, .function, .image]
     /// How many variables a line names.
     private static let shownMax = 8
     /// What describes the login, the desktop or a version manager, or is chosen by `ShellVariables`.
@@ -108,7 +111,7 @@ struct ExportedVariables: Sendable {
         let list = all.prefix(Self.shownMax).map { "\($0.name) (\($0.cause.rawValue))" }.listed(
             of: all.count)
         let hasPaths = all.contains { [.path, .partly].contains($0.cause) }
-        let option = all.first { [.secret, .hardware, .function, .image].contains($0.cause) }.map {
+        let option = all.first { Self.sendable.contains($0.cause) }.map {
             "; to send one, list it under env in \(ProjectFile.name), or add: --env \(Shell.quoted($0.name))"
         }
         return "variables that stay here: \(list)"
@@ -135,6 +138,7 @@ struct ExportedVariables: Sendable {
         {
             return .hardware
         }
+        if VariableNames.choosesNetwork(name, value) { return .network }
         if name.lowercased().hasSuffix("_proxy"), name.lowercased() != "no_proxy",
             ["localhost", "127.", "[::1]"].contains(where: {
                 value.hasPrefix($0) || value.contains("//\($0)")

@@ -1,0 +1,143 @@
+import Console
+import ControlAPI
+import Glibc
+
+/// Finds a `CUDA_VISIBLE_DEVICES` that hides a task's GPUs, which are numbered from 0 on any node.
+///
+/// It knows only values that are written out: in `--env`, in the command, and in the scripts that those name.
+struct GPUSelection {
+    /// How many GPUs the task has on each node.
+    let count: Int
+    /// Whether the task starts with the variable, as a Slurm job does, so that a default has no effect.
+    var isSet = false
+    /// Where the paths of scripts start.
+    var folder = "."
+
+    private static let name = "CUDA_VISIBLE_DEVICES"
+    private static let endings = [".py", ".sh", ".bash", ".R", ".jl", ".env"]
+    /// How many different words are tried as paths, how many scripts are read, and how much of each.
+    private static let wordCountMax = 2_000
+    private static let scriptCountMax = 16
+    private static let scriptSizeBytesMax = 256 << 10
+
+    /// The line about the first such value; `script` is a job's.
+    func notice(for spec: SpecView, script: String? = nil) -> String? {
+        guard count > 0 else { return nil }
+        let setting = spec.environment?.last { $0.hasPrefix("\(Self.name)=") }
+        var search = self
+        search.isSet = isSet || setting != nil
+        let given: [(String, String?)] = [
+            ("--env", setting), ("the command", spec.command.joined(separator: "\n")),
+        ]
+        for case (let source, let text?) in given {
+            if let line = search.notice(in: text, { _ in source }) { return line }
+        }
+        if let script, let line = search.notice(in: script, { "line \($0) of the script" }) {
+            return line
+        }
+        return search.notice(inScriptsOf: spec.command + [script ?? ""])
+    }
+
+    /// Reads the scripts that some texts name, and those that the shell scripts among them name.
+    private func notice(inScriptsOf texts: [String]) -> String? {
+        var (words, tried, readCount) = (texts.flatMap(Self.words)[...], Set<String>(), 0)
+        while let word = words.popFirst(), tried.count < Self.wordCountMax,
+            readCount < Self.scriptCountMax
+        {
+            guard tried.insert(word).inserted, let (path, text) = script(named: word) else {
+                continue
+            }
+            readCount += 1
+            let interpreter = text.hasPrefix("#!") ? text.prefix { !$0.isNewline } : ""
+            let isPython = path.hasSuffix(".py") || interpreter.contains("python")
+            if let line = notice(in: text, isPython: isPython, { "\(path), line \($0)," }) {
+                return line
+            }
+            if !isPython { words += Self.words(in: text) }
+        }
+        return nil
+    }
+
+    /// The local script that a word names, by its path or as a Python module.
+    private func script(named word: String) -> (path: String, text: String)? {
+        for path in [word, word.replacing(".", with: "/") + ".py"] {
+            let file = LocalPath(path, in: folder)
+            guard
+                Self.endings.contains(where: path.hasSuffix)
+                    || file.content(sizeBytesMax: 2) == Array("#!".utf8),
+                let bytes = file.content(sizeBytesMax: Self.scriptSizeBytesMax)
+            else { continue }
+            return (path, String(decoding: bytes, as: UTF8.self))
+        }
+        return nil
+    }
+
+    private func notice(in text: String, isPython: Bool = false, _ source: (Int) -> String)
+        -> String?
+    {
+        guard strstr(text, Self.name) != nil else { return nil }
+        for (number, line) in Self.lines(of: text).enumerated() {
+            guard let value = value(in: line, isPython: isPython) else { continue }
+            // CUDA takes the devices before the first that does not exist.
+            let devices = value.split { !$0.isNumber }
+            let usable = devices.prefix { Int($0).map { $0 < count } == true }.count
+            guard usable < min(devices.count, count) else { continue }
+            let own = count == 1 ? "GPU is number 0" : "GPUs are numbers 0 to \(count - 1)"
+            return "\(source(number + 1)) sets \(Self.name)=\(value), but the task's \(own) on any "
+                + "node, so CUDA will find \(usable == 0 ? "none" : "only \(usable)"); remove that "
+                + "setting"
+        }
+        return nil
+    }
+
+    /// The numbers that a line assigns to the variable.
+    private func value(in line: String, isPython: Bool) -> String? {
+        guard let place = line.firstRange(of: Self.name) else { return nil }
+        let (before, after) = (line[..<place.lowerBound], line[place.upperBound...])
+        let call = before.dropLast()
+        let isQuoted = after.first == "\"" || after.first == "'"
+        let isSetter = call.hasSuffix("putenv(") || !isSet && call.hasSuffix("setdefault(")
+        // What a script prints, and a shell's line in a Python docstring, only show a usage.
+        let statement = before.split(whereSeparator: ";&|".contains).last ?? ""
+        let verb = statement.split { $0.isWhitespace || $0 == "(" }.first ?? ""
+        guard !["echo", "printf", "print"].contains(verb),
+            before.last.map({ $0.isLetter || $0.isNumber || "_$".contains($0) }) != true,
+            isQuoted || !isPython || before.contains("(")
+        else { return nil }
+        var rest = after.drop(while: "\"'] ".contains)
+        guard let sign = rest.popFirst(),
+            sign == "=" || isQuoted && (sign == ":" || sign == "," && isSetter)
+        else { return nil }
+        rest = rest.drop { $0 == " " }.trimmingPrefix("str(")
+        return numbers(atStartOf: rest)
+    }
+
+    /// The list of numbers with which a text begins, if that is a whole value.
+    private func numbers(atStartOf text: Substring) -> String? {
+        var rest = text
+        var end = rest.first.flatMap { "\"'".contains($0) ? $0 : nil }
+        if end != nil { rest.removeFirst() }
+        let fallback = "${\(Self.name):-"
+        if !isSet, rest.hasPrefix(fallback) { (rest, end) = (rest.dropFirst(fallback.count), "}") }
+        let value = rest.prefix { "0123456789,".contains($0) || end != nil && $0 == " " }
+        rest = rest.dropFirst(value.count)
+        let isWhole =
+            end == nil
+            ? rest.first.map { " \t;&)\"'".contains($0) } != false && !rest.hasPrefix(" - ")
+            : rest.first == end
+        return isWhole ? String(value) : nil
+    }
+
+    /// The lines without their comments.
+    private static func lines(of text: String) -> [String] {
+        text.utf8.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).map {
+            let code = $0.prefix { $0 != UInt8(ascii: "#") && $0 != UInt8(ascii: "\r") }
+            return String(decoding: code, as: UTF8.self)
+        }
+    }
+
+    private static func words(in text: String) -> [String] {
+        lines(of: text).flatMap { $0.split(whereSeparator: " \t\"';&|()".contains) }
+            .map(String.init)
+    }
+}

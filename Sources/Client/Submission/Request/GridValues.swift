@@ -1,0 +1,51 @@
+/// Reads a `--grid` setting as people type it: a comma inside brackets or quotes belongs to its value.
+///
+/// Nodes split at every comma without a backslash, and stored grids must keep their members, so the client
+/// adds the backslashes.
+package struct GridValues {
+    /// The setting as `Grid` reads it.
+    package let setting: String
+    /// What the user is told if a bracket stays open, and commas after it therefore separate values.
+    package let notice: String?
+
+    /// Reads `NAME=VALUES`.
+    package init(_ typed: String) {
+        let text = Array(typed.utf8)
+        let (comma, backslash) = (UInt8(ascii: ","), UInt8(ascii: "\\"))
+        func isPlain(_ index: Int) -> Bool { index > 0 && text[index - 1] == backslash }
+        func next(_ quote: UInt8, after index: Int) -> Int? {
+            text.indices.dropFirst(index + 1).first { text[$0] == quote && !isPlain($0) }
+        }
+        var (open, groups, index) = ([Int](), RangeSet<Int>(), 0)
+        while index < text.count {
+            defer { index += 1 }
+            let byte = text[index]
+            if isPlain(index) { continue }
+            if "([{".utf8.contains(byte) {
+                open.append(index)
+            } else if ")]}".utf8.contains(byte), let start = open.popLast() {
+                // Any kind closes, as in the interval [0,1).
+                groups.insert(contentsOf: start..<index)
+            } else if "\"'".utf8.contains(byte), index > 0,
+                "=,:([{ ".utf8.contains(text[index - 1]),
+                let end = next(byte, after: index)
+            {
+                // A quote after anything else is an apostrophe, or a unit.
+                groups.insert(contentsOf: index..<end)
+                index = end
+            }
+        }
+        let commas = Set(text.indices.filter { text[$0] == comma && !isPlain($0) })
+        let escaped = text.indices.flatMap { index -> [UInt8] in
+            commas.contains(index) && groups.contains(index) ? [backslash, comma] : [text[index]]
+        }
+        setting = String(decoding: escaped, as: UTF8.self)
+        notice = open.first.flatMap { start in
+            guard commas.contains(where: { $0 > start && !groups.contains($0) }) else { return nil }
+            let (name, bracket) = (typed.prefix { $0 != "=" }, Unicode.Scalar(text[start]))
+            return "--grid \(name): a '\(bracket)' is not "
+                + #"closed, so the commas after it separate values; close it, or write \, for a "#
+                + "comma in a value"
+        }
+    }
+}
