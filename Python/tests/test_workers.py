@@ -19,6 +19,7 @@ import numpy
 import pytest
 
 import magpie
+from magpie._outcomes import task_error
 from magpie._session import Session
 
 model = None
@@ -176,6 +177,13 @@ def test_asking_for_the_id_gives_a_call_its_own_task(cluster, client, until):
     client.cancel(until(lambda: alone.task_id))
     assert isinstance(alone.exception(), magpie.TaskError)
     assert other.result() == 1 and other.task_id != alone.task_id
+
+
+def test_an_error_has_the_last_state_of_a_progress_bar_and_the_ends_of_a_long_line() -> None:
+    task = magpie.Task("a", "failed", None, (), None, 1, "", {})
+    log = "".join(f"\r{n}" for n in range(30_000)) + f"\r\n<{'x' * 9999}>\nError\n"
+    lines = str(task_error(task, log)).split("\n")[1:]
+    assert lines == ["29999", f"<{'x' * 499}…{'x' * 499}>", "Error"]
 
 
 def test_a_call_that_kills_its_whole_task_fails_alone(single):

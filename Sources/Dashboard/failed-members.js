@@ -13,7 +13,8 @@ import { paged, panel, remark, runTime, table } from "./widgets.js";
 
 const PAGE_SIZE = 10;
 const LINES_MAX = 5;
-const LINE_LENGTH_MAX = 300;
+/** How much of each end of a long line is shown. */
+const LINE_EDGE_LENGTH = 150;
 /** How many logs are read at once; a browser has six connections, and a node may have to fetch each log. */
 const READS_MAX = 2;
 
@@ -46,7 +47,7 @@ function indexList(text) {
  */
 function readTails(ids) {
   for (const [id, stream] of tails) if (!ids.includes(id)) stream.pause();
-  tails = new Map(ids.map((id) => [id, tails.get(id) ?? new LogStream(id, redraw, { tail: LINES_MAX })]));
+  tails = new Map(ids.map((id) => [id, tails.get(id) ?? new LogStream(id, redraw, { tail: LINES_MAX, brief: "true" })]));
   const unread = [...tails.values()].filter(({ hasEnded, error }) => !hasEnded && (!error || error.isUnreachable));
   for (const stream of unread.slice(0, READS_MAX)) {
     if (isStale() || document.hidden) stream.pause();
@@ -59,10 +60,14 @@ export function releaseTails() {
   if (tails.size > 0 && !document.querySelector(".tail")) readTails([]);
 }
 
+/** @param {string} text */
+const ends = (text) => (text.length > 2 * LINE_EDGE_LENGTH
+  ? `${text.slice(0, LINE_EDGE_LENGTH)}…${text.slice(-LINE_EDGE_LENGTH)}` : text);
+
 /** @param {LogStream} stream */
 function tail({ buffer, error, hasEnded }) {
   const lines = buffer.lines.slice(-LINES_MAX)
-    .map((line) => h("div", { key: line.number, class: line.kind }, shorten(plain(line), LINE_LENGTH_MAX)));
+    .map((line) => h("div", { key: line.number, class: line.kind }, ends(plain(line))));
   const note = error && !error.isUnreachable
     ? capitalize(error.message)
     : lines.length === 0 && (hasEnded ? "It printed nothing." : "Loading…");

@@ -24,7 +24,7 @@ export class LogStream {
   /**
    * @param {string} id
    * @param {() => void} onChange
-   * @param {{ follow?: "true", attempt?: number, tail?: number, rank?: number }} part
+   * @param {{ follow?: "true", attempt?: number, tail?: number, rank?: number, brief?: "true" }} part
    *   Without an attempt, the newest is read.
    */
   constructor(id, onChange, part) {

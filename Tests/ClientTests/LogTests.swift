@@ -1,4 +1,6 @@
 import ArgumentParser
+import ControlAPI
+import Foundation
 import Testing
 
 @testable import APIClient
@@ -26,6 +28,36 @@ import Testing
     ])
     func `bad selections are refused before anything is sent`(words: [String]) throws {
         #expect(throws: (any Error).self) { try LogsCommand.parse(words + ["abc"]).selection() }
+    }
+}
+
+@Suite struct LastLinesTests {
+    /// A piece that begins with `!` is on standard error.
+    @Test(
+        arguments: [
+            (["!\r1%", "!\r2", "!%", "Error\n"], ["2%", "Error"]),
+            (["Err", "!\r1%", "or\n", "!\r2%\r"], ["Error", "2%"]),
+            (["a\r", "\nb\r\r\n\n", "\r1%\r  \r", "Error"], ["a", "b", "Error"]),
+        ] as [([String], [String])])
+    func `a progress bar shows its last state, and overwrites nothing of another stream`(
+        pieces: [String], texts: [String]
+    ) {
+        var lines = LastLines()
+        for piece in pieces {
+            let stream = piece.hasPrefix("!") ? "stderr" : "stdout"
+            lines.take(LogFrame(stream: stream, data: Data(piece.trimmingPrefix("!").utf8)))
+        }
+        #expect(lines.texts == texts)
+    }
+
+    @Test func `lines are bounded in length and in number`() {
+        var lines = LastLines()
+        let edge = String(repeating: "x", count: BriefLine.edgeSizeBytes - 1)
+        let others = Array(repeating: "\ny", count: LastLines.countMax - 1).joined()
+        for piece in ["gone\n<", edge, edge, edge, edge, ">", others] {
+            lines.take(LogFrame(stream: "stdout", data: Data(piece.utf8)))
+        }
+        #expect(lines.texts.count == LastLines.countMax && lines.texts[0] == "<\(edge)…\(edge)>")
     }
 }
 

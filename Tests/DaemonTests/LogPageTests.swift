@@ -33,6 +33,14 @@ import Testing
         await #expect(throws: Gone.self) { try await read("/logs") }
     }
 
+    @Test func `a brief reply leaves out what a progress bar has overwritten`() throws {
+        let entries = ["a\n", "\r1%", "\r2%", "\r\n", "b"].map {
+            LogEntry(stream: .stderr, time: WallTime(milliseconds: 0), bytes: Array($0.utf8))
+        }
+        let filter = try LogQuery(URI("/logs?brief=true").queryParameters).filter
+        #expect(filter.apply(to: entries).kept.flatMap(\.bytes) == Array("a\n\r2%\r\nb".utf8))
+    }
+
     @Test func `output that is missing is told to programs, too`() throws {
         let place = LogCursor(segment: 3, offset: 0)
         var page = LogPage(query: try LogQuery(URI("/logs").queryParameters), isFramed: true)

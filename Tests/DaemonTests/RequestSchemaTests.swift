@@ -135,6 +135,7 @@ import Testing
         ?attempt | 4294967295 | 4294967296 -1
         ?rank | 0 1023 | -1 1024 "x"
         ?timestamps | true | 1
+        ?brief | true | 1
         GET /v1/history
         ?range | "24h" "90" | "" "x" "-1"
         GET /v1/timeline

@@ -48,17 +48,20 @@ struct ClusterAnswerTests {
         try await TestCluster.run(of: 1) { cluster in
             try await shell(at: cluster.nodes[0], in: cluster).run(
                 """
-                script='seq 50; i=${MAGPIE_ARRAY_INDEX:-2}; echo "Error $i"; [ $i = 1 ]'
-                for options in '' '--array 1-3'; do
+                script='seq 50; i=${MAGPIE_ARRAY_INDEX:-2}; printf "\\r%9d" $(seq 30000) >&2
+                    echo "Error $i"; [ $i = 1 ]'
+                for options in '' '--array 1-3' '--array 1-3 --chunk 3'; do
                     id=$(client run -d $options sh -c "$script")
                     exits 1 client wait "$id" >out
-                    holds out failed; said '^  Error 2$'
+                    holds out failed; said '^  Error 2$'; said '^ +30000$'
                     for command in status why; do
                         exits 0 client $command "$id"; said '^  Error 2$'
                         [ "$(grep -c '^  ' "$OWN/errors")" = 10 ]
                         exits 0 client $command -o json "$id"; holds "$OWN/errors" ''
                     done
                 done
+                id=$(client run -d sh -c 'printf "start%0400000d Error" 0; exit 1')
+                exits 1 client wait "$id"; said '^  start0+…0+ Error$'
                 exits 0 client wait "$(client run -d echo fine)"; holds "$OWN/errors" ''
                 """)
         }

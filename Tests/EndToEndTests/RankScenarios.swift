@@ -89,6 +89,13 @@ enum RankScenarios {
             client wait $id
             """#),
         FileScenario(
+            "wait shows the last lines of the rank that failed",
+            #"""
+            id=$(client run -d --nodes 2 sh -c 'seq 20; [ $MAGPIE_RANK = 0 ] || exec sleep 600
+                printf "\r%9d" $(seq 30000); echo; echo Error; exit 3')
+            exits 3 client wait $id; said "client logs --rank 0 $id"; said '^ +30000$'; said '^  Error$'
+            """#),
+        FileScenario(
             "outputs are merged, and those that were not stored are reported",
             #"""
             exits 0 client run --name merged --nodes 3 --here sh -c 'echo $MAGPIE_RANK | tee own$MAGPIE_RANK >both; echo x >same'

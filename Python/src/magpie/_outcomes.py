@@ -14,6 +14,8 @@ from .client import Task
 from .errors import RemoteError, RemoteTraceback, TaskError
 from .future import Future
 
+_LINE_EDGE_LENGTH = 500
+
 
 class ProcessError(TaskError, BrokenProcessPool):
     """A process has died or its initializer has raised. Code for a local pool catches it too."""
@@ -54,8 +56,16 @@ def task_error(task: Task, errors: str) -> TaskError:
     cause = task.reason or ("" if task.exit_code is None else f"exit code {task.exit_code}")
     message = f"task {task.id} gave no result ({task.state}{cause and ': '}{cause})"
     if not task.reason and errors.strip():
-        message += f"; the errors end with:\n{errors.strip()}"
+        message += "; the errors end with:\n" + "\n".join(map(_brief, errors.strip().split("\n")))
     return (ProcessError if task.state == "failed" else TaskError)(message, task.id, task.exit_code)
+
+
+def _brief(line: str) -> str:
+    """The last state of a progress bar, and only the ends of a long line."""
+    state = line.rstrip("\r").rpartition("\r")[2]
+    if len(state) <= 2 * _LINE_EDGE_LENGTH:
+        return state
+    return f"{state[:_LINE_EDGE_LENGTH]}…{state[-_LINE_EDGE_LENGTH:]}"
 
 
 def _crash(code: int, task_id: str) -> TaskError:

@@ -14,6 +14,8 @@ package struct LogSelection {
     package var hasTimes = false
     /// Of which period.
     package var since, until: WallTime?
+    /// Whether the node may shorten lines as by `BriefLine`; one of 0.5.0 or earlier does not.
+    var isBrief = false
 
     /// Selects everything.
     package init() {}
@@ -25,6 +27,7 @@ package struct LogSelection {
             ("rank", rank?.description), ("stream", isError.map { $0 ? "stderr" : "stdout" }),
             ("timestamps", hasTimes ? "true" : nil), ("since", since.map(Quantities.text)),
             ("until", until.map(Quantities.text)), ("from", cursor),
+            ("brief", isBrief ? "true" : nil),
         ]
         let query = parameters.compactMap { name, value in value.map { "\(name)=\($0)" } }
         return "\(APIPaths.task(task))/logs?\(query.joined(separator: "&"))"

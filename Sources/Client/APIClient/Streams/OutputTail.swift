@@ -1,43 +1,53 @@
 import Console
 package import ControlAPI
-import NIOCore
 
 /// Reads the end of a failed task's output, in which hints find their evidence.
 package enum OutputTail {
     /// How many of the last lines are read.
-    private static let lineCount = 30
+    private static let lineCount: UInt32 = 30
     private static let shownCount = 10
-    private static let shownWidth = 500
-    private static let sizeBytesMax = 256 << 10
+    /// How many characters are shown of each end of a long line.
+    private static let shownEdgeCount = 250
     /// How long the log may be silent; a hint is not worth a long wait.
     private static let logWaitMax: Duration = .seconds(5)
 
     /// The last lines of a task, or of an array's first failed member; `nil` if they cannot be had.
     package static func of(_ task: TaskView, _ connection: Connection) async -> String? {
-        var node = connection
-        node.silenceMax = logWaitMax
-        let path = "\(APIPaths.task(source(of: task)))/logs?tail=\(lineCount)"
-        guard let body = try? await node.stream(path, accept: "application/octet-stream"),
-            let output = try? await body.collect(upTo: sizeBytesMax)
-        else { return nil }
-        return String(buffer: output)
+        try? await lines(of: task, rank: nil, connection).joined(separator: "\n")
     }
 
-    /// Prints the last few of them on standard error, if the task or a member has failed.
+    /// Prints the last few of them on standard error, if the task, a member or a rank has failed.
     package static func show(for task: TaskView, _ connection: Connection) async {
-        guard task.array.map({ $0.failedIndices != nil }) ?? (task.state == .failed),
-            let output = await of(task, connection)
-        else { return }
-        // A terminal would show only the last state of a progress bar.
-        let lines = output.split { $0 == "\n" || $0 == "\r\n" }.compactMap {
-            $0.split(separator: "\r").last
+        guard task.array.map({ $0.failedIndices != nil }) ?? (task.state == .failed) else { return }
+        let failed = task.ranks?.filter { $0.state == .failed }
+        let rank = failed?.min { ($0.ended ?? "") < ($1.ended ?? "") }?.rank
+        let command = "client logs \(rank.map { "--rank \($0) " } ?? "")\(source(of: task))"
+        do {
+            let last = try await lines(of: task, rank: rank, connection).suffix(shownCount)
+            if !last.isEmpty { Output.notice("the last lines of '\(command)':") }
+            for line in last { Output.error("  " + cut(line.replacing("\t", with: "    "))) }
+        } catch {
+            // A log that is gone, or is another user's, is no news about the task.
+            guard error.isPassing || !(error is ServerError) else { return }
+            Output.notice("the end of the log could not be read just now; try: \(command)")
         }
-        guard !lines.isEmpty else { return }
-        Output.notice("the last lines of 'client logs \(source(of: task))':")
-        for line in lines.suffix(shownCount) {
-            Output.error(
-                "  " + Screen.cut(String(line.replacing("\t", with: "    ")), to: shownWidth))
-        }
+    }
+
+    private static func lines(of task: TaskView, rank: Int?, _ connection: Connection) async throws
+        -> [String]
+    {
+        var node = connection
+        node.silenceMax = logWaitMax
+        var selection = LogSelection()
+        (selection.tail, selection.rank, selection.isBrief) = (lineCount, rank, true)
+        var (feed, lines) = (LogFeed(of: source(of: task), selection, node), LastLines())
+        _ = try await feed.read(follows: false) { lines.take($0) }
+        return lines.texts
+    }
+
+    private static func cut(_ line: String) -> String {
+        guard line.count > 2 * shownEdgeCount else { return line }
+        return "\(line.prefix(shownEdgeCount))…\(line.suffix(shownEdgeCount))"
     }
 
     private static func source(of task: TaskView) -> String {

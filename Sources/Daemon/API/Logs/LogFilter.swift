@@ -10,6 +10,8 @@ struct LogFilter: Equatable {
     var since: WallTime?
     /// Nothing newer.
     var until: WallTime?
+    /// Whether lines are shortened as by `BriefLine`.
+    var isBrief = false
 
     /// The entries that are wanted, and whether a newer one than wanted was among them.
     func apply(to entries: [LogEntry]) -> (kept: [LogEntry], isPast: Bool) {
@@ -18,7 +20,15 @@ struct LogFilter: Equatable {
                 && until.map { entry.time <= $0 } ?? true
         }
         let isPast = until.map { until in entries.contains { $0.time > until } } ?? false
-        return (kept, isPast)
+        return (isBrief ? LogPage.runs(of: kept, areTimed: false).map(Self.brief) : kept, isPast)
+    }
+
+    private static func brief(_ run: LogEntry) -> LogEntry {
+        let newline = UInt8(ascii: "\n")
+        let lines = run.bytes.split(separator: newline, omittingEmptySubsequences: false)
+        var run = run
+        run.bytes = Array(lines.map(BriefLine.of).joined(separator: [newline]))
+        return run
     }
 }
 
@@ -37,6 +47,7 @@ struct LogQuery {
     init(_ parameters: Parameters, readsCursor: Bool = true) throws {
         follows = try parameters.flag("follow")
         hasTimes = try parameters.flag("timestamps")
+        filter.isBrief = try parameters.flag("brief")
         let isOutput = try parameters.choice("stream", "stdout", or: "stderr")
         filter.stream = isOutput.map { $0 ? .stdout : .stderr }
         if let text = parameters.get("attempt") {

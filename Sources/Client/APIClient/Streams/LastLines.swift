@@ -1,0 +1,46 @@
+import ControlAPI
+import Foundation
+
+/// Gathers the last lines of a log from its frames, in bounded memory.
+///
+/// Each stream of each rank has lines of its own, so that a progress bar on one overwrites nothing of
+/// another. Lines are in the order in which they were last written to.
+struct LastLines {
+    private struct Line {
+        let rank: Int?
+        let stream: String?
+        let bytes: [UInt8]
+        var isOpen: Bool
+    }
+
+    /// How many lines are kept, of all ranks together.
+    static let countMax = 1_000
+
+    private var lines: [Line] = []
+
+    /// The lines that are not blank, each in the last state that a terminal would show.
+    var texts: [String] {
+        lines.map { String(decoding: $0.bytes.filter { $0 != UInt8(ascii: "\r") }, as: UTF8.self) }
+            .filter { !$0.allSatisfy(\.isWhitespace) }
+    }
+
+    mutating func take(_ frame: LogFrame) {
+        if frame.hasGap == true {
+            for index in lines.indices { lines[index].isOpen = false }
+        }
+        guard let data = frame.data else { return }
+        let pieces = Array(data).split(
+            separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
+        for (index, piece) in pieces.enumerated() {
+            let isOpen = index == pieces.count - 1
+            if isOpen, piece.isEmpty { break }
+            let begun = lines.lastIndex {
+                $0.isOpen && $0.rank == frame.rank && $0.stream == frame.stream
+            }
+            let before: [UInt8] = begun.map { lines.remove(at: $0).bytes } ?? []
+            let bytes = BriefLine.of(before[...] + piece)
+            lines.append(Line(rank: frame.rank, stream: frame.stream, bytes: bytes, isOpen: isOpen))
+            if lines.count > Self.countMax { lines.removeFirst() }
+        }
+    }
+}
