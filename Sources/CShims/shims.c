@@ -179,10 +179,10 @@ ssize_t magpie_inotify_read(int descriptor, void *context,
     return count;
 }
 
-int magpie_punch_hole(const char *path, uint64_t length) {
+int magpie_punch_hole(const char *path, uint64_t offset, uint64_t length) {
     int descriptor = open(path, O_WRONLY | O_CLOEXEC);
     if (descriptor < 0) return -1;
-    int status = fallocate(descriptor, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0,
+    int status = fallocate(descriptor, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, (off_t)offset,
                            (off_t)length);
     int failure = errno;
     close(descriptor);

@@ -67,7 +67,7 @@ package struct RunnerConfiguration: Sendable {
         "/usr/share/containers/seccomp.json")
     /// How many containers are made at a time.
     package static let createsMax = 4
-    /// How many segments a log is divided into; the oldest one goes when a new one begins.
+    /// How many segments a log is divided into; see `LogRotator` for which of them stay.
     package static let logSegmentsMax = 4
     /// How large the log of one task grows unless the operator says otherwise, in bytes.
     package static let logSizeBytesUsual: UInt64 = 40 << 20

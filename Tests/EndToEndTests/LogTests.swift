@@ -81,6 +81,64 @@ struct LogTests {
         }
     }
 
+    @Test func `a long log keeps its beginning, through restarts and in its stored copy`()
+        async throws
+    {
+        let options = [["--log-max", "256K"], ["--no-tasks"], ["--no-tasks"]]
+        let own = Dictionary(uniqueKeysWithValues: zip(0..., options))
+        try await TestCluster.run(of: 3, ownOptions: own) { cluster in
+            let holder = cluster.nodes[0]
+            let shell = UserShell(
+                folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[1],
+                variables: ["SHARED": cluster.shared.path])
+            func run(_ script: String) async throws {
+                try await shell.run(
+                    #"""
+                    ends() {
+                        last=$1; shift; client logs "$@" long >out 2>&1 &&
+                            grep -q '^magpie: .* of the log are left out' out &&
+                            [ "$(head -1 out) $(tail -1 out)" = "seed $last" ]
+                    }
+                    \#(script)
+                    """#)
+            }
+            try await run(
+                #"""
+                hold='until [ -e /shared/more ]; do sleep 0.05; done'
+                client run -d --name long -v "$SHARED:/shared" sh -c "echo seed; seq 20000; $hold; seq 40000"
+                client run -d --array 1-2 --chunk 2 -v "$SHARED:/shared" \
+                    sh -c "echo seed; seq 200000; [ \$MAGPIE_ARRAY_INDEX = 1 ] || $hold" >array
+                """#)
+            // A reader would keep a log from being trimmed.
+            try await eventually("both logs are trimmed") { trimmedCount(on: holder) == 2 }
+            try await run(
+                #"""
+                await ends 20000
+                exits 0 client logs "$(cat array)_1" >out; [ "$(head -1 out)" = seed ]
+                said 'member 1 is missing \([0-9]+ bytes\)'
+                await sh -c 'client logs --tail 1 "$(cat array)_2" | grep -x 200000'
+                """#)
+            await holder.stop()
+            try await holder.start(["start"])
+            try await run(
+                #"await ends 20000; touch "$SHARED/more"; ends 40000 -f; client wait long"#)
+            await holder.stop()
+            try await run(#"await ends 40000; [ "$(client logs -n 1 long)" = 40000 ]"#)
+        }
+    }
+
+    /// How many logs of a node end their first segment with the note.
+    private func trimmedCount(on node: TestNode) -> Int {
+        let logs = node.dataDirectory.appendingPathComponent("logs").path
+        let names = (try? FileManager.default.contentsOfDirectory(atPath: logs)) ?? []
+        return names.count { name in
+            ["log", "log.0"].contains {
+                FileManager.default.contents(atPath: "\(logs)/\(name)/\($0)")?
+                    .range(of: Data(" F:0".utf8)) != nil
+            }
+        }
+    }
+
     @Test func `the last output outlives its node`() async throws {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             // It never ends, so its log is not stored, and the copies are all that is left.

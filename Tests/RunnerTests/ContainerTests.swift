@@ -443,9 +443,8 @@ struct ContainerTests {
             let last = await bench.runner.readLog(
                 flood, from: .lastLines(1, of: nil), waitAtMost: .zero)
             #expect(last?.entries.count == 1)
-            let whole = await bench.runner.readLog(
-                flood, from: .at(.beginning), waitAtMost: .zero)
-            #expect(whole?.hasGap(after: .at(.beginning)) == true)
+            let note = await bench.logBeforeGap(flood)?.last?.text
+            #expect(note?.contains("MiB of the log are left out here") == true)
         }
     }
 }

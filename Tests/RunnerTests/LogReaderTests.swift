@@ -201,7 +201,7 @@ import Testing
         let count = 20_000
         let text = (0..<count).map { line("\($0)") }.joined()
         try Files.write(Array(text.utf8), to: folder.path + "/log")
-        let failure = magpie_punch_hole(folder.path + "/log", 512 << 10) == 0 ? 0 : errno
+        let failure = magpie_punch_hole(folder.path + "/log", 0, 512 << 10) == 0 ? 0 : errno
         if failure == EOPNOTSUPP { try Test.cancel("the temporary directory cannot punch holes") }
         try #require(failure == 0)
         let directory = folder.path

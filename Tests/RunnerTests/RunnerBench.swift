@@ -214,6 +214,18 @@ final class RunnerBench: @unchecked Sendable {
         }
     }
 
+    /// The output before a log's first gap; `nil` if it has none.
+    func logBeforeGap(_ id: ContainerID) async -> [LogEntry]? {
+        var (entries, start) = ([LogEntry](), LogStart.at(.beginning))
+        while let chunk = await runner.readLog(id, from: start, waitAtMost: .zero) {
+            if chunk.hasGap(after: start) { return entries }
+            if chunk.entries.isEmpty { break }
+            entries += chunk.entries
+            start = .at(chunk.next)
+        }
+        return nil
+    }
+
     /// Reads a log to its end, or until the test is canceled.
     func log(_ id: ContainerID) async -> [LogEntry] {
         var entries: [LogEntry] = []

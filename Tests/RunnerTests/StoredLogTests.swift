@@ -27,7 +27,7 @@ import Testing
                 }
                 try Files.write(Array(lines.joined().utf8), to: "\(directory)/\(name)")
             }
-            magpie_punch_hole("\(directory)/log.3", 950_001)
+            magpie_punch_hole("\(directory)/log.3", 0, 950_001)
             let tree = try #require(await bench.storeOutputs(id, nil).log)
             let stored = StoredLogs(blobs: bench.blobs)
             let starts: [LogStart] = [

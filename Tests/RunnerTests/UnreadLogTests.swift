@@ -48,10 +48,8 @@ struct UnreadLogTests {
                 RunnerBench.diskUse(of: log) <= bound
             }
             #expect(RunnerBench.diskUse(of: log) > RunnerConfiguration.logSizeBytesMin * 2)
-            // The oldest segment is the last that a trim removes.
-            try await eventually("a reader is told of the gap") {
-                await bench.runner.readLog(id, from: .at(.beginning), waitAtMost: .zero)?
-                    .hasGap(after: .at(.beginning)) == true
+            try await eventually("a reader gets the beginning, and is told of the gap") {
+                await bench.logBeforeGap(id)?.first?.text == "1\n"
             }
         }
     }

@@ -102,9 +102,9 @@ ssize_t magpie_inotify_read(int descriptor, void *context,
 /// there is none.
 int64_t magpie_data_offset(int descriptor, int64_t offset);
 
-/// Frees the disk's blocks under the first `length` bytes of a file, whose size and other bytes stay;
+/// Frees the disk's blocks under `length` bytes from `offset` on; the file's size and other bytes stay;
 /// 0, or -1 and errno (some file systems can't).
-int magpie_punch_hole(const char *path, uint64_t length);
+int magpie_punch_hole(const char *path, uint64_t offset, uint64_t length);
 
 /// Allocates disk blocks for a range of a file, whose size stays; 0, or -1 and errno (some file
 /// systems can't).

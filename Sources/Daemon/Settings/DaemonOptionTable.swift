@@ -253,9 +253,9 @@ struct DaemonOptionTable {
     let logSizeBytesMax = DaemonOption<UInt64>(
         "log-max", value: "size", default: RunnerConfiguration.logSizeBytesUsual,
         help: """
-            Log size limit for each task attempt (default: 40M). The oldest lines are dropped \
-            first; output that a reader has yet to read is kept, up to 1 GiB. Each line counts 45 \
-            bytes more than its text.
+            Log size limit for each task attempt (default: 40M). A longer log keeps its beginning \
+            and its end; output that a reader has yet to read is kept, up to 1 GiB. Each line \
+            counts 45 bytes more than its text.
             """,
         parse: size(
             atLeast: RunnerConfiguration.logSizeBytesMin,

@@ -18,6 +18,22 @@ protocol LogFile {
     func dataOffset(from offset: UInt64) -> UInt64
 }
 
+extension LogFile {
+    /// Where the first whole record after a hole begins; the offset itself if it is in no hole.
+    func firstRecord(from offset: UInt64) -> UInt64 {
+        guard read(offset: offset, limit: 1) == [0] else { return offset }
+        var place = offset
+        // The disk's blocks at both edges of a hole count as data, and hold zeros.
+        while true {
+            place = dataOffset(from: place)
+            guard let block = read(offset: place, limit: LogReader.blockSizeBytes), !block.isEmpty
+            else { return place }
+            if let end = block.firstIndex(of: UInt8(ascii: "\n")) { return place + UInt64(end + 1) }
+            place += UInt64(block.count)
+        }
+    }
+}
+
 /// A log as the monitor writes it.
 struct LogFolder: LogFiles {
     let directory: String

@@ -73,8 +73,11 @@ private struct LineCounter {
             let length = min(place, UInt64(LogReader.blockSizeBytes))
             place -= length
             guard let block = file.read(offset: place, limit: Int(length)) else { return nil }
-            // The head of a segment that grew too large is a hole: no record is in it.
-            if block.first == 0, block.last == 0 { return nil }
+            // Only the beginning of a log can lie before a hole.
+            if block.first == 0, block.last == 0, !block.contains(UInt8(ascii: "\n")) {
+                (place, head) = (min(place, LogHead.sizeBytesMax), [])
+                continue
+            }
             let bytes = block + head
             var end = bytes.count
             while let newline = bytes[..<end].dropLast().lastIndex(of: UInt8(ascii: "\n")) {

@@ -123,15 +123,15 @@ struct LogReader {
     /// - Returns: `nil` when the segment can't be opened.
     private func records(of name: String, from offset: UInt64) -> Part? {
         guard let file = files.open(name) else { return nil }
-        var part = Part(begin: offset, end: offset)
-        skipHole(file, &part)
+        let start = file.firstRecord(from: offset)
+        var part = Part(begin: start, end: start)
         let limit = LogChunk.sizeBytesMax / 2
-        guard let bytes = file.read(offset: part.begin, limit: limit) else { return nil }
-        let start = part.begin
+        guard let bytes = file.read(offset: start, limit: limit) else { return nil }
         var begin = 0
         while let end = bytes[begin...].firstIndex(of: UInt8(ascii: "\n")) {
             let line = bytes[begin..<end]
-            if let tear = LogGap.tear(in: line, offset: start) {
+            // A short hole reads as a line of zeros.
+            if let tear = line.first == 0 ? end + 1 : LogGap.tear(in: line, offset: start) {
                 // A gap lies before an excerpt, never inside it.
                 guard part.entries.isEmpty else {
                     (part.end, part.isCut) = (start + UInt64(begin), true)
@@ -152,20 +152,11 @@ struct LogReader {
         return part
     }
 
-    /// The head of a segment that grew too large is a hole: go on after the first whole record.
-    private func skipHole(_ file: any LogFile, _ part: inout Part) {
-        let data = file.dataOffset(from: part.begin)
-        guard data > part.begin else { return }
-        let block = file.read(offset: data, limit: LogReader.blockSizeBytes)
-        let end = block?.firstIndex(of: UInt8(ascii: "\n")) ?? -1
-        part.begin = data + UInt64(end + 1)
-        part.end = part.begin
-    }
-
     static func entry(_ line: ArraySlice<UInt8>) -> LogEntry? {
         let parts = line.split(
             separator: UInt8(ascii: " "), maxSplits: 3, omittingEmptySubsequences: false)
-        guard parts.count == 4 else { return nil }
+        // A cursor that `LogHead` has overtaken may lie within its note.
+        guard parts.count == 4, parts[1].starts(with: "std".utf8) else { return nil }
         let stream: LogStream = parts[1].elementsEqual("stderr".utf8) ? .stderr : .stdout
         let isWhole = parts[2].first == UInt8(ascii: "F")
         return LogEntry(

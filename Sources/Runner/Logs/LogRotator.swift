@@ -6,6 +6,12 @@ import Synchronization
 
 /// Keeps logs within their bound, with what their readers have yet to read, and marks lost output.
 final class LogRotator: Sendable {
+    private struct SegmentFile {
+        let segment: UInt32
+        let path: String
+        let sizeBytes: UInt64
+    }
+
     private let configuration: RunnerConfiguration
     private let life: @Sendable (ContainerID) -> ContainerLife
     private let packer: LogPacker
@@ -141,59 +147,79 @@ final class LogRotator: Sendable {
         trim(id)
     }
 
-    /// Removes what is more than a log may hold, oldest first.
-    ///
-    /// What somebody has yet to read stays, as long as that has a bound of its own and the disk room.
+    /// Removes what is more than a log may hold: the oldest output after its beginning.
     private func trim(_ id: ContainerID, toAtMost bound: UInt64 = .max) {
         guard !packer.isPacking(id) else { return }
         let paths = ContainerPaths(id, configuration)
-        let directory = paths.log
-        let reader = LogReader(directory: directory)
+        let reader = LogReader(directory: paths.log)
         let segments = reader.segments
+        let segmentSize = configuration.logSegmentSizeBytesMax
         // The one that the monitor writes has its room beside the others, unless it has outgrown that.
         let size = reader.files.size(of: "log") ?? 0
-        let isWritten =
-            !life(id).isOver && size <= configuration.logSegmentSizeBytesMax
-            && bound == .max
+        let isWritten = !life(id).isOver && size <= segmentSize && bound == .max
         let files = (segments.rotated + (isWritten ? [] : [segments.current])).map { segment in
-            let path = "\(directory)/\(reader.name(of: segment, in: segments))"
-            return (segment: segment, path: path, sizeBytes: Files.size(path) ?? 0)
+            let path = "\(paths.log)/\(reader.name(of: segment, in: segments))"
+            return SegmentFile(segment: segment, path: path, sizeBytes: Files.size(path) ?? 0)
         }
-        let memberCount = paths.memberCount.flatMap { hasRoomForLargeLogs ? $0 : nil }
-        let usual =
-            configuration.logSizeBytesMax(memberCount: memberCount)
-            - (isWritten ? configuration.logSegmentSizeBytesMax : 0)
-        var left = usual
-        let (place, isOnlyAwaited) = withFollowers {
-            ($0.place(in: id, at: .now), $0.isOnlyAwaited(in: id, at: .now))
-        }
-        if let place {
-            let unread = files.reduce(0) { $0 + ($1.segment < place.segment ? 0 : $1.sizeBytes) }
-            if unread > left, hasRoomForLargeLogs {
-                let awaited =
-                    isOnlyAwaited ? left + RunnerConfiguration.logAwaitedSizeBytesMax : .max
-                left = max(left, min(unread, awaited, configuration.logUnreadSizeBytesMax))
-            }
-        }
-        left = min(left, bound)
-        withFollowers { $0.note(id, isLarge: left > usual) }
         // The monitor writes into the segment that was rotated last until it has opened the next.
         let newest = reader.files.size(of: "log") == nil ? segments.rotated.suffix(2).first : nil
         let firstOpen = Files.exists(paths.exitFile) ? .max : newest ?? segments.current
+        for file in files where file.segment < firstOpen { LogReserves.release(file.path) }
+
+        let head = LogHead(segmentSizeBytes: segmentSize, isShared: paths.memberCount != nil)
+        let memberCount = paths.memberCount.flatMap { hasRoomForLargeLogs ? $0 : nil }
+        var usual = min(
+            bound,
+            configuration.logSizeBytesMax(memberCount: memberCount) - (isWritten ? segmentSize : 0))
+        if files.reduce(0, { $0 + $1.sizeBytes }) > usual { usual -= min(usual, head.sizeBytes) }
+        let room = min(bound, roomWithUnread(of: id, in: files, usual: usual))
+        withFollowers { $0.note(id, isLarge: room > usual) }
+        keep(last: room, of: files, and: head, segments)
+    }
+
+    /// How much of a log's end stays.
+    ///
+    /// What somebody has yet to read stays, as long as that has a bound of its own and the disk room.
+    private func roomWithUnread(of id: ContainerID, in files: [SegmentFile], usual: UInt64)
+        -> UInt64
+    {
+        let (place, isOnlyAwaited) = withFollowers {
+            ($0.place(in: id, at: .now), $0.isOnlyAwaited(in: id, at: .now))
+        }
+        guard let place else { return usual }
+        let unread = files.reduce(0) { $0 + ($1.segment < place.segment ? 0 : $1.sizeBytes) }
+        guard unread > usual, hasRoomForLargeLogs else { return usual }
+        let awaited = isOnlyAwaited ? usual + RunnerConfiguration.logAwaitedSizeBytesMax : .max
+        return max(usual, min(unread, awaited, configuration.logUnreadSizeBytesMax))
+    }
+
+    /// Frees all but a log's beginning and so many bytes at its end.
+    private func keep(
+        last room: UInt64, of files: [SegmentFile], and head: LogHead,
+        _ segments: LogReader.Segments
+    ) {
+        var (left, loss) = (room, LogHead.Loss())
+        var isSecondKept = segments.current <= 1
         for file in files.reversed() {
-            if file.segment < firstOpen { LogReserves.release(file.path) }
-            if left == 0, file.segment == segments.rotated.last {
+            let kept = min(left, file.sizeBytes)
+            defer { left -= kept }
+            if file.segment == 0, kept < file.sizeBytes,
+                head.cut(file.path, keepingLast: left > 0 || isSecondKept ? kept : nil, after: loss)
+            {
+                return
+            }
+            if left > 0 {
+                // One that is partly too old, or grew while nobody rotated it, begins with a hole.
+                if kept < file.sizeBytes { magpie_punch_hole(file.path, 0, file.sizeBytes - kept) }
+                loss.holeBytes += Descriptor(path: file.path)?.firstRecord(from: 0) ?? 0
+            } else if file.segment == segments.rotated.last {
                 // Its name gives the current segment its number.
                 truncate(file.path, 0)
-            } else if left == 0 {
-                Files.remove(file.path)
-            } else if file.sizeBytes > left {
-                // One that grew while nobody rotated it: its head becomes a hole.
-                magpie_punch_hole(file.path, file.sizeBytes - left)
-                left = 0
             } else {
-                left -= file.sizeBytes
+                Files.remove(file.path)
             }
+            if left == 0 { loss.removedBytes += file.sizeBytes }
+            if file.segment == 1 { isSecondKept = Files.exists(file.path) }
         }
     }
 

@@ -2,6 +2,9 @@ import Model
 
 /// The times in a container's log.
 enum LogTime {
+    /// The length of a time with its zone.
+    static let sizeBytes = 35
+
     /// Reads `2026-11-24T10:00:00.123456789+01:00`; anything else is the year 1970.
     static func parse(_ text: String) -> WallTime {
         let digits = Array(text.utf8)
@@ -12,7 +15,7 @@ enum LogTime {
         let days = CalendarMonth(year: number(0..<4), number: number(5..<7)).day(number(8..<10))
         let seconds = number(11..<13) * 3_600 + number(14..<16) * 60 + number(17..<19)
         var milliseconds = (days * 86_400 + seconds) * 1_000 + number(20..<23)
-        if digits.count >= 35 {
+        if digits.count >= sizeBytes {
             let shift = (number(30..<32) * 60 + number(33..<35)) * 60_000
             milliseconds += digits[29] == UInt8(ascii: "-") ? shift : -shift
         }

@@ -98,21 +98,21 @@ private final class LogTree: LogFiles {
             return bytes
         }
 
-        /// A tree has zeros where the segment had a hole, which can only be at its head.
+        /// A tree has zeros where the segment had its one hole.
         ///
         /// Output may have zeros too, but never a whole block of them: records are shorter.
         func dataOffset(from offset: UInt64) -> UInt64 {
             guard read(offset: offset, limit: 1) == [0] else { return offset }
             let step = UInt64(LogReader.blockSizeBytes)
             func firstData(inBlock index: UInt64) -> Int? {
-                read(offset: index * step, limit: Int(step))?.firstIndex { $0 != 0 }
+                read(offset: offset + index * step, limit: Int(step))?.firstIndex { $0 != 0 }
             }
-            var (low, high) = (UInt64(0), sizeBytes / step)
+            var (low, high) = (UInt64(0), (sizeBytes - offset) / step)
             while low < high {
                 let middle = (low + high) / 2
                 if firstData(inBlock: middle) == nil { low = middle + 1 } else { high = middle }
             }
-            return max(offset, low * step + UInt64(firstData(inBlock: low) ?? 0))
+            return offset + low * step + UInt64(firstData(inBlock: low) ?? 0)
         }
     }
 }

@@ -54,9 +54,10 @@ struct ChunkPage {
                 endMembers(before: position)
                 pending += tails.isEmpty ? [entry] : tails[position].lines(of: entry)
             case .diagnostic(let entry): pending.append(entry)
-            case .missing(let position, _):
+            case .missing(let position, let size):
                 endMembers(before: position)
-                noteGap(LogPage.gapNotice, at: position)
+                let index = chunk.indices[position]
+                noteGap(LogPage.gapNotice(ofMember: index, sizeBytes: size), at: position)
             case .started, .ended: break
             }
         }

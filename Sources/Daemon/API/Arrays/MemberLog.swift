@@ -76,10 +76,8 @@ struct MemberLog: Sendable {
         let trace = MemberTrace(of: member.position, in: log)
         // Other members' missing output is no gap in this one's.
         let isCut = whole.hasGap && !whole.isGapCertain && log.ends[member.position] == nil
-        let isMissing = events.contains {
-            if case .missing(member.position, _) = $0 { true } else { false }
-        }
-        look.isGapCertain = isMissing || wasResuming && whole.isGapCertain
+        for case .missing(member.position, let size) in events { look.missingBytes += size }
+        look.isGapCertain = look.missingBytes > 0 || wasResuming && whole.isGapCertain
         look.hasGap = look.isGapCertain || isCut
         // A cursor at the beginning of a log leads on to a newer attempt.
         if case .ended = trace, whole.cursor.place != .beginning {

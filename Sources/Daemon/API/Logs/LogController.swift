@@ -77,7 +77,8 @@ struct LogController: Sendable {
             let buffer = try page.buffer(of: last)
             if buffer.readableBytes > 0 { try await write(buffer) }
             if last.end != nil || page.isPast || Task.isCancelled { return }
-            if !query.follows, last.chunk.entries.isEmpty { return }
+            // A look at a member's output may have found a gap, and nothing else yet.
+            if !query.follows, last.chunk.entries.isEmpty, last.missingBytes == 0 { return }
             let begin = last.cursor
             do {
                 last = try await look(

@@ -19,14 +19,19 @@ struct LogPage {
     /// Whose output is read, as far as it was said.
     private var attempt: FencingToken?
 
-    static let gapNotice =
-        "some output is missing here: it was rotated out before it was read, the node's disk was "
-        + "full, or it was never copied"
+    private static let gapCauses =
+        "it was rotated out before it was read, the node's disk was full, or it was never copied"
+    static let gapNotice = "some output is missing here: \(gapCauses)"
     static let doubtNotice =
         "a node was lost here; any later output that the task wrote on it is missing"
     static let copyNotice =
         "the node that has the output is not responding; showing the end of the log from copies "
         + "on other nodes"
+
+    /// The notice for a member of a chunk, whose log says how much is missing.
+    static func gapNotice(ofMember index: UInt32, sizeBytes: UInt64) -> String {
+        "some output of member \(index) is missing (\(sizeBytes) bytes): \(gapCauses)"
+    }
 
     init(query: LogQuery, isFramed: Bool, member: ArrayMember? = nil) {
         self.member = member
@@ -106,7 +111,10 @@ struct LogPage {
         if look.chunk.isCopy, !isCopyTold { notices.append(LogFrame(notice: LogPage.copyNotice)) }
         isCopyTold = look.chunk.isCopy
         if look.hasGap {
-            let notice = look.isGapCertain ? LogPage.gapNotice : LogPage.doubtNotice
+            var notice = look.isGapCertain ? LogPage.gapNotice : LogPage.doubtNotice
+            if let member, look.missingBytes > 0 {
+                notice = LogPage.gapNotice(ofMember: member.index, sizeBytes: look.missingBytes)
+            }
             notices.append(LogFrame(notice: notice, hasGap: true))
         }
         return notices

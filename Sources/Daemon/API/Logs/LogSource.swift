@@ -9,6 +9,8 @@ struct LogLook: Sendable {
     var hasGap: Bool
     /// Whether that is certain: a lost node may have had no more to tell than was read.
     var isGapCertain = true
+    /// How much of a member's output is missing, if its chunk's log says so.
+    var missingBytes: UInt64 = 0
     /// The task, once it has ended and all its output was read.
     var end: TaskStatus?
     /// The attempt whose output has ended because it was preempted, and for which task.

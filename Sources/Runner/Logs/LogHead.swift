@@ -1,0 +1,130 @@
+import CShims
+import Foundation
+import Glibc
+import Model
+
+/// Keeps the beginning of a log whose oldest output goes, and ends it with a note of how much has gone.
+///
+/// The beginning stays where it is, in segment 0, so every cursor keeps its meaning. A hole follows the
+/// note until segment 1 is gone too, and then the file ends there: readers of every version report
+/// either as a gap. The note is an ordinary record, which they print. Its tag holds the count.
+struct LogHead {
+    /// What is missing in the segments after the first.
+    struct Loss {
+        /// The size of the segments that were removed just now.
+        var removedBytes: UInt64 = 0
+        /// The size of the hole in the oldest one that is left.
+        var holeBytes: UInt64 = 0
+    }
+
+    /// The record at the end of the beginning.
+    private struct Note {
+        /// Where the records that are kept end.
+        let offset: UInt64
+        let time: String
+        /// Whether those end within a line, which must be ended first.
+        var isLineOpen = false
+        /// How much has gone that no hole accounts for: removed, or overwritten by the note.
+        var removedBytes: UInt64 = 0
+    }
+
+    /// The largest beginning that is kept, with its note.
+    static let sizeBytesMax: UInt64 = 1 << 20
+    /// A note is padded to this size, so that it can be rewritten under a reader.
+    private static let noteSizeBytes = 256
+    /// A hole ends at this multiple of its offset or later.
+    ///
+    /// Versions up to 0.5.0 find a stored hole's end by bisecting the whole segment, and must not land
+    /// before the hole.
+    private static let holeFactor: UInt64 = 4
+    private static let newline = UInt8(ascii: "\n")
+
+    /// How much of the beginning is kept.
+    let sizeBytes: UInt64
+    /// Whether members of a chunk share the log, whose note is then blank: each is told its own loss.
+    private let isShared: Bool
+
+    init(segmentSizeBytes: UInt64, isShared: Bool) {
+        sizeBytes = min(Self.sizeBytesMax, segmentSizeBytes / Self.holeFactor)
+        self.isShared = isShared
+    }
+
+    /// Frees what follows the beginning in segment 0, and brings the note up to date.
+    ///
+    /// - Parameters:
+    ///   - path: The segment's file.
+    ///   - kept: How much of its end stays; `nil` to end the file after the note.
+    ///   - loss: What has gone of later segments.
+    /// - Returns: `false` if the segment has no beginning to keep, and was left as it is.
+    func cut(_ path: String, keepingLast kept: UInt64?, after loss: Loss) -> Bool {
+        guard let file = Descriptor(path: path, O_RDWR), let size = Files.size(path),
+            let bytes = file.read(limit: Int(Self.sizeBytesMax) + 1), bytes.first != 0,
+            var note = Self.note(in: bytes) ?? newNote(in: bytes, segmentSizeBytes: size)
+        else { return false }
+        let end = note.offset + UInt64(records(of: note, missingBytes: 0).count)
+        var resumed = file.firstRecord(from: end)
+        if let kept, case let wanted = max(size - min(kept, size), end * Self.holeFactor),
+            min(wanted, size) > resumed
+        {
+            // A record's last byte stays, so that a reader finds the next record.
+            let from = min(wanted, size) - 1
+            let rest = file.read(offset: from, limit: LogReader.blockSizeBytes)
+            let last = from + UInt64(rest?.firstIndex(of: Self.newline) ?? 0)
+            let first = resumed > end ? end : note.offset
+            // Where no hole can be made, the segment stays whole until it can end after the note.
+            guard magpie_punch_hole(path, first, last - first) == 0 else { return true }
+            resumed = last + 1
+        }
+        note.removedBytes += loss.removedBytes + (kept == nil ? size - end : 0)
+        let holes = loss.holeBytes + (kept == nil ? 0 : resumed - end)
+        let text = records(of: note, missingBytes: note.removedBytes + holes)
+        pwrite(file.number, text, text.count, off_t(note.offset))
+        if kept == nil { ftruncate(file.number, off_t(end)) }
+        return true
+    }
+
+    /// The note that an earlier cut has left, before the hole or at the end of the file.
+    private static func note(in bytes: [UInt8]) -> Note? {
+        let end =
+            Data(bytes).range(of: Data([newline, 0])).map { $0.lowerBound + 1 } ?? bytes.count
+        let offset = end - noteSizeBytes
+        guard offset > 0, bytes[offset - 1] == newline else { return nil }
+        let fields = String(decoding: bytes[offset..<end], as: UTF8.self).split(separator: " ")
+        guard fields.count > 2, fields[2].hasPrefix("F:"),
+            let count = Int64(fields[2].dropFirst(2)).flatMap({ UInt64(exactly: $0) })
+        else { return nil }
+        return Note(offset: UInt64(offset), time: time(of: bytes[offset...]), removedBytes: count)
+    }
+
+    /// A note after the last whole line that fits, or within a line that is too long.
+    private func newNote(in bytes: [UInt8], segmentSizeBytes size: UInt64) -> Note? {
+        let room = Int(min(sizeBytes, size / Self.holeFactor)) - 2 * Self.noteSizeBytes
+        let window = bytes.prefix(max(room, 0)).suffix(LogReader.blockSizeBytes)
+        let lines = window.split(separator: Self.newline, omittingEmptySubsequences: false)
+            .dropFirst(window.startIndex > 0 ? 1 : 0).dropLast()
+        let whole = lines.last { LogReader.entry($0)?.bytes.last == Self.newline }
+        guard let last = whole ?? lines.last else { return nil }
+        var note = Note(
+            offset: UInt64(last.endIndex + 1), time: Self.time(of: last), isLineOpen: whole == nil)
+        note.removedBytes = UInt64(records(of: note, missingBytes: 0).count)
+        return note
+    }
+
+    private static func time(of record: ArraySlice<UInt8>) -> String {
+        let field = record.prefix(LogTime.sizeBytes).prefix { $0 > UInt8(ascii: " ") && $0 < 0x80 }
+        return String(decoding: field, as: UTF8.self)
+    }
+
+    private func records(of note: Note, missingBytes: UInt64) -> [UInt8] {
+        let size =
+            missingBytes < 10 << 20 ? "\(missingBytes >> 10) KiB" : "\(missingBytes >> 20) MiB"
+        let text =
+            "magpie: \(size) of the log are left out here, counting 45 bytes more for each line; "
+            + "to keep more, raise the daemon's --log-max"
+        let prefix = "\(note.time) \(isShared ? "stdout" : "stderr") F"
+        let suffix = "\(note.removedBytes) \(isShared ? "" : text)\n"
+        let padding = Self.noteSizeBytes - prefix.utf8.count - 1 - suffix.utf8.count
+        let record = "\(prefix):\(String(repeating: "0", count: padding))\(suffix)"
+        return Array(((note.isLineOpen ? "\(prefix) \n" : "") + record).utf8)
+    }
+}
