@@ -48,7 +48,7 @@ struct ClusterAnswerTests {
         try await TestCluster.run(of: 1) { cluster in
             try await shell(at: cluster.nodes[0], in: cluster).run(
                 """
-                script='seq 50; i=${MAGPIE_ARRAY_INDEX:-2}; printf "\\r%9d" $(seq 30000) >&2
+                script='seq 50; i=${MAGPIE_ARRAY_INDEX:-2}; seq -f %9g 30000 | tr "\\n" "\\r" >&2
                     echo "Error $i"; [ $i = 1 ]'
                 for options in '' '--array 1-3' '--array 1-3 --chunk 3'; do
                     id=$(client run -d $options sh -c "$script")

@@ -107,7 +107,7 @@ struct LogTests {
                 hold='until [ -e /shared/more ]; do sleep 0.05; done'
                 client run -d --name long -v "$SHARED:/shared" sh -c "echo seed; seq 20000; $hold; seq 40000"
                 client run -d --array 1-2 --chunk 2 -v "$SHARED:/shared" \
-                    sh -c "echo seed; seq 200000; [ \$MAGPIE_ARRAY_INDEX = 1 ] || $hold" >array
+                    sh -c "echo seed; seq 100000; [ \$MAGPIE_ARRAY_INDEX = 1 ] || $hold" >array
                 """#)
             // A reader would keep a log from being trimmed.
             try await eventually("both logs are trimmed") { trimmedCount(on: holder) == 2 }
@@ -116,7 +116,7 @@ struct LogTests {
                 await ends 20000
                 exits 0 client logs "$(cat array)_1" >out; [ "$(head -1 out)" = seed ]
                 said 'member 1 is missing \([0-9]+ bytes\)'
-                await sh -c 'client logs --tail 1 "$(cat array)_2" | grep -x 200000'
+                await sh -c 'client logs --tail 1 "$(cat array)_2" | grep -x 100000'
                 """#)
             await holder.stop()
             try await holder.start(["start"])

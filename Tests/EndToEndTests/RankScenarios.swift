@@ -92,7 +92,7 @@ enum RankScenarios {
             "wait shows the last lines of the rank that failed",
             #"""
             id=$(client run -d --nodes 2 sh -c 'seq 20; [ $MAGPIE_RANK = 0 ] || exec sleep 600
-                printf "\r%9d" $(seq 30000); echo; echo Error; exit 3')
+                seq -f %9g 30000 | tr "\n" "\r"; echo; echo Error; exit 3')
             exits 3 client wait $id; said "client logs --rank 0 $id"; said '^ +30000$'; said '^  Error$'
             """#),
         FileScenario(

@@ -8,12 +8,14 @@ package enum OutputTail {
     private static let shownCount = 10
     /// How many characters are shown of each end of a long line.
     private static let shownEdgeCount = 250
-    /// How long the log may be silent; a hint is not worth a long wait.
+    /// How long the log may be silent for a hint, which is not worth a long wait.
     private static let logWaitMax: Duration = .seconds(5)
 
     /// The last lines of a task, or of an array's first failed member; `nil` if they cannot be had.
     package static func of(_ task: TaskView, _ connection: Connection) async -> String? {
-        try? await lines(of: task, rank: nil, connection).joined(separator: "\n")
+        var node = connection
+        node.silenceMax = logWaitMax
+        return try? await lines(of: task, rank: nil, node).joined(separator: "\n")
     }
 
     /// Prints the last few of them on standard error, if the task, a member or a rank has failed.
@@ -36,11 +38,9 @@ package enum OutputTail {
     private static func lines(of task: TaskView, rank: Int?, _ connection: Connection) async throws
         -> [String]
     {
-        var node = connection
-        node.silenceMax = logWaitMax
         var selection = LogSelection()
         (selection.tail, selection.rank, selection.isBrief) = (lineCount, rank, true)
-        var (feed, lines) = (LogFeed(of: source(of: task), selection, node), LastLines())
+        var (feed, lines) = (LogFeed(of: source(of: task), selection, connection), LastLines())
         _ = try await feed.read(follows: false) { lines.take($0) }
         return lines.texts
     }
