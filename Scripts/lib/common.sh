@@ -15,10 +15,12 @@ MAGPIE_PACKAGES=(
 # What only some tests need. PACKAGE:PROGRAM is not installed where /usr/bin/PROGRAM exists already.
 MAGPIE_TEST_PACKAGES=(
     patchelf
-    podman uidmap slirp4netns chromium mmdebstrap dnsmasq-base curl:curl man-db:man mandoc:mandoc zsh:zsh fish:fish
-    python3:python3 nodejs:node maven:mvn default-jre-headless:java runc:runc make:make git:git e2fsprogs
+    podman uidmap slirp4netns chromium dnsmasq-base curl:curl zsh:zsh fish:fish
+    python3:python3 python3-venv nodejs:node runc:runc make:make git:git e2fsprogs
     openssh-server openssh-client tcsh jq:jq
 )
+# The same for the slow tests.
+MAGPIE_SLOW_TEST_PACKAGES=(mmdebstrap man-db:man mandoc:mandoc maven:mvn default-jre-headless:java)
 # The same, but these change /usr/include, so they must not be installed while a build runs.
 # None may need the newest libc6-dev, as gcc-multilib does: after its upgrade every library compiles again.
 MAGPIE_TEST_COMPILERS=(g++:g++ openmpi-bin libopenmpi-dev)

@@ -13,7 +13,7 @@ import Testing
 @testable import Table
 
 /// A node that leaves takes no task with it.
-@Suite(.slow) struct LeaveTests {
+@Suite struct LeaveTests {
     private static func task(_ number: UInt64) -> TaskID {
         TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | number))
     }
@@ -57,7 +57,7 @@ import Testing
 
     /// The node's session ends while what it gives back can't be delivered: the lock would take
     /// that back from a later session alone.
-    @Test(arguments: [PartitionPolicy.wait, .rerun])
+    @Test(.slow, arguments: [PartitionPolicy.wait, .rerun])
     func `what a node gives back while it is cut off runs elsewhere once it has left`(
         onPartition: PartitionPolicy
     ) throws {
@@ -109,7 +109,9 @@ import Testing
         #expect(pair.nodes[0].task(LeaveTests.own) != nil)
     }
 
-    @Test func `a node that nobody hears any more does not leave with tasks, and goes on`() throws {
+    @Test(.slow) func `a node that nobody hears any more does not leave with tasks, and goes on`()
+        throws
+    {
         var pair = try cutPair()
         submitAlone(to: &pair)
         pair.ask(.leave)
@@ -129,7 +131,7 @@ import Testing
     }
 
     /// The founder alone votes, and the other one's disk has lost the lock's log.
-    @Test func `a node whose vote nobody can take does not leave, and goes on`() throws {
+    @Test(.slow) func `a node whose vote nobody can take does not leave, and goes on`() throws {
         var pair = try JoiningPair.working(isSecondForsworn: true)
         pair.askFounder(.leave)
         pair.run(for: Lifecycle.handoverWait)
@@ -159,7 +161,7 @@ import Testing
         #expect(bench.copies[TableBench.task(2)] == 3)
     }
 
-    @Test func `a node that nobody hears leaves if it has no tasks`() throws {
+    @Test(.slow) func `a node that nobody hears leaves if it has no tasks`() throws {
         var pair = try cutPair()
         pair.run(for: .seconds(30))
         pair.ask(.leave)

@@ -12,7 +12,8 @@ struct ArrayFaultTests {
         echo "$MAGPIE_ARRAY_INDEX"
         """#
 
-    @Test func `five thousand members all finish while nodes are killed and cut off`() async throws
+    @Test(.slow) func `five thousand members all finish while nodes are killed and cut off`()
+        async throws
     {
         let network = try await TestNetwork.make(of: 3)
         do {

@@ -11,7 +11,7 @@ import Testing
 /// These tests load nothing, so others can run beside them. `Scripts/trials/load` does load a machine.
 @Suite(.needsCore, .needsContainers, .timeLimit(.minutes(30)))
 struct BusyNodeTests {
-    @Test(.enabled(if: access("/dev/loop-control", W_OK) == 0, "this needs a loop device"))
+    @Test(.slow, .enabled(if: access("/dev/loop-control", W_OK) == 0, "this needs a loop device"))
     func `tasks keep running while all disks and logs hang for longer than a lease`() async throws {
         try await Checkout.withScratchDirectory { scratch in
             let disk = scratch.path + "/disk"

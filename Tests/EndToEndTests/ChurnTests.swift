@@ -7,7 +7,7 @@ import Testing
 struct ChurnTests {
     static let taskCount = 200
 
-    @Test func `two hundred tasks end exactly once while daemons are killed and restarted`()
+    @Test(.slow) func `two hundred tasks end exactly once while daemons are killed and restarted`()
         async throws
     {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in

@@ -14,7 +14,7 @@ struct FillingTests {
         }
     }
 
-    @Test func `twelve members of 150 MiB all complete`() async throws {
+    @Test(.slow) func `twelve members of 150 MiB all complete`() async throws {
         try await run("client run --array 1-12 perl -e 'vec($x, 150 << 20, 8) = 1; sleep 6'")
     }
 

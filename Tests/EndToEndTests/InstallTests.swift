@@ -14,7 +14,7 @@ import Testing
         }
     }
 
-    @Test(.needsContainers)
+    @Test(.slow, .needsContainers)
     func `tasks run from a prefix, and through a second installation over it`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let prefix = cluster.folder.appendingPathComponent("my prefix").path
@@ -35,7 +35,7 @@ import Testing
         }
     }
 
-    @Test func `the changelog is installed`() async throws {
+    @Test(.slow) func `the changelog is installed`() async throws {
         try await Checkout.withScratchDirectory { prefix in
             try await install(in: prefix.path)
             let file = "\(prefix.path)/share/doc/magpie/changelog.gz"
@@ -58,7 +58,7 @@ import Testing
         }
     }
 
-    @Test func `magpie is the client, unless another program has that name`() async throws {
+    @Test(.slow) func `magpie is the client, unless another program has that name`() async throws {
         try await Checkout.withScratchDirectory { prefix in
             try await install(in: prefix.path)
             let help = try await run(["magpie", "run", "--help"], with: prefix)
@@ -74,7 +74,7 @@ import Testing
     }
 
     @Test(
-        .needs("man", "mandoc"),
+        .slow, .needs("man", "mandoc"),
         arguments: [("client", "--max-attempts"), ("daemon", "--allow-volume")])
     func `man shows an installed page, and mandoc finds no fault in it`(
         program: String, option: String
@@ -112,7 +112,7 @@ import Testing
         }
     }
 
-    @Test(.needs("fish", "zsh"))
+    @Test(.slow, .needs("fish", "zsh"))
     func `fish completes an option, and zsh loads its completions`() async throws {
         try await Checkout.withScratchDirectory { prefix in
             try await install(in: prefix.path)

@@ -39,6 +39,7 @@ struct LauncherTests {
     }
 
     @Test(
+        .slow,
         .enabled(
             if: FileManager.default.fileExists(atPath: "/usr/bin/mpirun.openmpi"),
             "needs openmpi-bin"), arguments: [false] + (TestUser.canBeMade ? [true] : []))
@@ -46,13 +47,15 @@ struct LauncherTests {
         try await run(count: 2, isRootless: isRootless) { try await check($0, "grace") }
     }
 
-    @Test func `the checkpoint of several ranks is what a shared disk would hold`() async throws {
+    @Test(.slow) func `the checkpoint of several ranks is what a shared disk would hold`()
+        async throws
+    {
         try await run { cluster in
             try await execute("checkpoints", ["stories"], through: cluster.nodes[0])
         }
     }
 
-    @Test(needsOpenMPI)
+    @Test(.slow, needsOpenMPI)
     func `an MPI program ends with the undisturbed result after drains and a lost node`()
         async throws
     {

@@ -65,7 +65,7 @@ struct LogTests {
         }
     }
 
-    @Test func `who stays with a task gets all of its output, also more than a node keeps`()
+    @Test(.slow) func `who stays with a task gets all of its output, also more than a node keeps`()
         async throws
     {
         try await TestCluster.run(of: 2) { cluster in

@@ -23,7 +23,7 @@ struct NeighbourTests {
         }
     }
 
-    @Test func `hogs of the disk and of the memory fail, and all other tasks complete`()
+    @Test(.slow) func `hogs of the disk and of the memory fail, and all other tasks complete`()
         async throws
     {
         try await onSmallNode(options: [["--memory", "600M"]]) { _, shell, _ in

@@ -11,7 +11,7 @@ import Testing
 struct OldClusterTests {
     private let visitorCount = 10_000
 
-    @Test func `after ten thousand joins and leaves one more node joins, and runs a task`()
+    @Test(.slow) func `after ten thousand joins and leaves one more node joins, and runs a task`()
         async throws
     {
         try await TestCluster.run(of: 1) { cluster in

@@ -8,7 +8,7 @@ import Testing
 /// played too, or fails the test.
 @Suite(.needsCore, .timeLimit(.minutes(30))) struct OperatorDayTests {
     @Test(
-        .needsContainers,
+        .slow, .needsContainers,
         .enabled(if: DashboardPage.isAvailable, "the dashboard needs chromium and nodejs"))
     func `every node is serviced and one is replaced, and no task is lost or runs twice at once`()
         async throws

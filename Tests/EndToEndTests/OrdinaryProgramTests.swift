@@ -16,7 +16,9 @@ struct OrdinaryProgramTests {
         g++ a.cc && ./a.out && echo compiled
         """
 
-    @Test(.enabled(if: hasPrograms, "needs g++, python3, nodejs, maven and a Java runtime in /usr"))
+    @Test(
+        .slow,
+        .enabled(if: hasPrograms, "needs g++, python3, nodejs, maven and a Java runtime in /usr"))
     func `compilers and language runtimes work`() async throws {
         let rows: [(words: [String], expected: String)] = [
             (["sh", "-c", Self.compile], "compiled"),

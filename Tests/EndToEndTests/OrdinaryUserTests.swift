@@ -178,11 +178,13 @@ struct OrdinaryUserTests {
     }
 
     /// The runner's own tests, run by an ordinary user: what keeps leases, stops tasks, and joins them.
-    @Test(arguments: [
-        "GuardTests", "StopTests", "ProcessTests", "ChunkTests",
-        "CallTests/.*(the task's user|has started ends|with their task)",
-        "ContainerTests/.*(outlives|without a bundle|daemon was away|missing|exit code)",
-    ])
+    @Test(
+        .slow,
+        arguments: [
+            "GuardTests", "StopTests", "ProcessTests", "ChunkTests",
+            "CallTests/.*(the task's user|has started ends|with their task)",
+            "ContainerTests/.*(outlives|without a bundle|daemon was away|missing|exit code)",
+        ])
     func `the runner does for an ordinary user what it does for root`(tests: String) async throws {
         let folder = FileManager.default.temporaryDirectory
             .appendingPathComponent("magpie-user-\(UUID().uuidString.prefix(8))")

@@ -37,7 +37,7 @@ struct RankClientTests {
         }
     }
 
-    @Test func `an attached run outlasts a restart of its node and the loss of a rank`()
+    @Test(.slow) func `an attached run outlasts a restart of its node and the loss of a rank`()
         async throws
     {
         try await TestCluster.run(

@@ -15,7 +15,7 @@ import Testing
     }
 
     @Test(
-        .needsContainers,
+        .slow, .needsContainers,
         arguments: ["$ echo two\none", "$ echo one; echo two\non…", "$ echo one", "$ false"])
     func `wrong output or a failing command is noticed`(block: String) async throws {
         let result = try await play(ConsoleStep.all(in: "```console\n\(block)\n```"))

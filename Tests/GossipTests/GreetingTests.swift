@@ -6,7 +6,7 @@ import Testing
 @testable import GossipHarness
 
 /// The first probe between two members that have nothing to tell each other.
-@Suite(.slow) struct GreetingTests {
+@Suite struct GreetingTests {
     /// A quiet cluster, and two members of it that have not heard from each other.
     private struct Stage {
         let network = VirtualNetwork(seed: 21, count: 40)
@@ -57,7 +57,7 @@ import Testing
     /// What makes a probe more than a greeting.
     enum Difference: CaseIterable { case view, news, rider, boot, address }
 
-    @Test(arguments: [20, 40, 100])
+    @Test(.slow, arguments: [20, 40, 100])
     func `a cluster of any size is quiet before all its members have met`(count: Int) throws {
         let network = VirtualNetwork(seed: 14, count: count)
         try network.form(settling: .seconds(13))
@@ -80,7 +80,7 @@ import Testing
         #expect(stage.answers(to: greeting).isEmpty)
     }
 
-    @Test(arguments: Difference.allCases)
+    @Test(.slow, arguments: Difference.allCases)
     func `a first probe that says anything new is challenged`(difference: Difference) throws {
         let stage = try Stage()
         _ = stage.answers(

@@ -6,7 +6,7 @@ import Testing
 @testable import GossipHarness
 
 /// How soon members believe in each other again once what kept them apart is over.
-@Suite(.slow) struct HealingTests {
+@Suite struct HealingTests {
     @Test(arguments: [3, 5, 40])
     func `a frozen node blames nobody when it wakes, and is back soon`(seconds: Int) throws {
         let network = VirtualNetwork(seed: 6, count: 10)
@@ -24,7 +24,7 @@ import Testing
     }
 
     /// A node in bad health waits for up to nine seconds for an answer that was lost with its link.
-    @Test(arguments: 1...6 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...6 as ClosedRange<UInt64>)
     func `who was deaf or mute sees all others again within two seconds`(seed: UInt64) throws {
         for isDeaf in [true, false] {
             let network = VirtualNetwork(seed: seed, count: 20)
@@ -45,7 +45,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [60, 3_600])
+    @Test(.slow, arguments: [60, 3_600])
     func `a split is noticed and heals, however long it lasts`(seconds: Int) throws {
         let network = VirtualNetwork(seed: 7, count: 10)
         try network.form()
@@ -76,7 +76,7 @@ import Testing
     }
 
     /// The rounds that run were drawn without it.
-    @Test(arguments: 1...6 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...6 as ClosedRange<UInt64>)
     func `who has come back and fails again is missed as soon as anybody`(seed: UInt64) throws {
         let network = VirtualNetwork(seed: seed, count: 20)
         try network.form()

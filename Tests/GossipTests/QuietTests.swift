@@ -6,7 +6,7 @@ import Testing
 @testable import GossipHarness
 
 /// What members that agree say to each other, and what they spare.
-@Suite(.slow) struct QuietTests {
+@Suite struct QuietTests {
     @Test func `an idle cluster is quiet`() throws {
         let network = VirtualNetwork(seed: 14, count: 20)
         try network.form()
@@ -33,7 +33,7 @@ import Testing
         #expect(heard.count { !$0.isAnswer } >= 9)
     }
 
-    @Test func `members that agree spare each other whole views, but not for ever`() throws {
+    @Test(.slow) func `members that agree spare each other whole views, but not for ever`() throws {
         let network = VirtualNetwork(seed: 18, count: 4)
         try network.form(settling: .seconds(60))
         func frames(within time: Duration) -> Int {

@@ -6,7 +6,7 @@ import Testing
 @testable import GossipHarness
 
 /// The last member notices a death soon after the others, whatever it has missed; profile `lan`.
-@Suite(.slow) struct StragglerTests {
+@Suite struct StragglerTests {
     /// Lets the last members die, and waits until the first one has noticed.
     private func network(of count: Int, dead: Int) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: 1, count: count)
@@ -17,7 +17,7 @@ import Testing
     }
 
     /// With these seeds rumours bring one member one confirmation of two, which is worth 7.6 s.
-    @Test(arguments: [(540, 0), (18, 0.1), (88, 0.1)] as [(UInt64, Double)])
+    @Test(.slow, arguments: [(540, 0), (18, 0.1), (88, 0.1)] as [(UInt64, Double)])
     func `who has missed a confirmation gets it from its helpers`(seed: UInt64, loss: Double) throws
     {
         let network = VirtualNetwork(seed: seed, count: 20)
@@ -31,7 +31,7 @@ import Testing
         #expect((0..<19).allSatisfy { network.state(of: 19, at: $0) == .dead })
     }
 
-    @Test(arguments: 1...3 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...3 as ClosedRange<UInt64>)
     func `who has missed all rumours of a death does not wait for its round`(seed: UInt64) throws {
         let network = VirtualNetwork(seed: seed, count: 60)
         try network.form()
@@ -47,7 +47,7 @@ import Testing
         #expect(network.state(of: 59, at: 7) == .dead)
     }
 
-    @Test(arguments: 1...4 as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...4 as ClosedRange<UInt64>)
     func `more deaths than probes have room for are noticed within 25 seconds`(seed: UInt64) throws
     {
         let network = VirtualNetwork(seed: seed, count: 40)
@@ -61,7 +61,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [SuspicionRules.remindersMax, SuspicionRules.remindersMax + 1])
+    @Test(.slow, arguments: [SuspicionRules.remindersMax, SuspicionRules.remindersMax + 1])
     func `a probe carries so many reminders, which fit its datagram`(dead: Int) throws {
         let network = try network(of: 20, dead: dead)
         var membership = try #require(network.machines[0].membership)

@@ -8,13 +8,15 @@ import Testing
 @testable import GossipHarness
 
 /// Nodes come and go in great number, and a few stay.
-@Suite(.slow) struct TurnoverTests {
+@Suite struct TurnoverTests {
     /// Each joiner is shown all that came before it: the time grows with the square.
     private static let joinCount =
         ProcessInfo.processInfo.environment["MAGPIE_TURNOVER_JOINS"].flatMap { Int($0) } ?? 200
     private let staying = 0..<5
 
-    @Test func `nodes join and leave: nobody returns, nobody is dead, and little is kept`() throws {
+    @Test(.slow) func `nodes join and leave: nobody returns, nobody is dead, and little is kept`()
+        throws
+    {
         let visitors = staying.count..<staying.count * (1 + Self.joinCount / staying.count)
         let network = try form(count: visitors.upperBound)
         let tokens = try staying.map { try network.token(from: $0, lifetime: .seconds(86_400)) }
@@ -55,7 +57,8 @@ import Testing
         }
     }
 
-    @Test func `after ten thousand a newcomer sees the living at once, and revives nobody`() throws
+    @Test(.slow) func `after ten thousand a newcomer sees the living at once, and revives nobody`()
+        throws
     {
         let network = try formAfterTenThousand()
         network.delayMax = .milliseconds(100)
@@ -70,14 +73,15 @@ import Testing
         #expect(network.machines[5].bytesSent < 20_000)
     }
 
-    @Test func `after ten thousand an idle cluster sends no more than before`() throws {
+    @Test(.slow) func `after ten thousand an idle cluster sends no more than before`() throws {
         let network = try formAfterTenThousand()
         let before = network.machines[1].bytesSent
         network.run(for: .seconds(900))
         #expect(network.machines[1].bytesSent - before < 900 * 500)
     }
 
-    @Test func `after ten thousand most restart at once, and the one that does not is missed`()
+    @Test(.slow)
+    func `after ten thousand most restart at once, and the one that does not is missed`()
         throws
     {
         let network = try formAfterTenThousand()
@@ -89,7 +93,8 @@ import Testing
         #expect(network.deaths(of: 0...3, seenBy: staying, since: .zero) == 0)
     }
 
-    @Test func `who has left comes first in a view while a living member's admission hangs on it`()
+    @Test(.slow)
+    func `who has left comes first in a view while a living member's admission hangs on it`()
         throws
     {
         let network = try formAfterTenThousand()

@@ -7,7 +7,7 @@ import Testing
 @testable import LockHarness
 
 /// The lock's disk use: bounded, however many tasks there ever were.
-@Suite(.slow) struct CompactionTests {
+@Suite struct CompactionTests {
     /// What one claimed, ended and collected task leaves in the log at most, in bytes.
     private static let entrySizeBytesMax = 256
     /// Entries that are applied while a snapshot is being written.
@@ -17,7 +17,7 @@ import Testing
     /// How many tasks are collected together.
     private static let batch = 32
 
-    @Test func `many claims and compactions leave a short log and a small snapshot`() {
+    @Test(.slow) func `many claims and compactions leave a short log and a small snapshot`() {
         let bench = LockBench(seed: 61)
         bench.found(3)
         var task = 0
@@ -63,7 +63,7 @@ import Testing
     }
 
     /// A member with a full disk holds up collection, and then all that has ended is due at once.
-    @Test(arguments: [0, 1])
+    @Test(.slow, arguments: [0, 1])
     func `who has heard of more collected tasks than it remembers asks again`(excess: Int) {
         let bench = LockBench(seed: 62)
         bench.found(1)

@@ -7,7 +7,7 @@ import Testing
 @testable import LockHarness
 
 /// A lock with nothing to do says little; whoever needs it finds it as soon as ever.
-@Suite(.slow) struct QuietLockTests {
+@Suite struct QuietLockTests {
     private static let configuration = LockConfiguration(profile: .lan)
 
     private func bench(_ count: Int, seed: UInt64 = 31) -> LockBench {
@@ -24,7 +24,7 @@ import Testing
 
     /// Messages a second and node: a renewal and its answer in eight seconds, and what the leader
     /// says to four voters in five.
-    @Test(arguments: [(5, 0.6), (20, 0.36)])
+    @Test(.slow, arguments: [(5, 0.6), (20, 0.36)])
     func `an idle lock says little, however many ask it`(count: Int, most: Double) {
         let bench = bench(count)
         let before = bench.record.messages
@@ -35,7 +35,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test(arguments: [false, true])
+    @Test(.slow, arguments: [false, true])
     func `two lost renewals in a row break no lease`(hasClaim: Bool) {
         let bench = bench(7)
         let holder = leader(of: bench) == 7 ? 6 : 7
@@ -55,7 +55,7 @@ import Testing
         #expect(bench.record.violations.isEmpty)
     }
 
-    @Test func `whoever has a claim renews as often as before`() {
+    @Test(.slow) func `whoever has a claim renews as often as before`() {
         func renewals(hasClaim: Bool) -> Int {
             let bench = bench(7)
             let holder = leader(of: bench) == 7 ? 6 : 7
@@ -74,7 +74,7 @@ import Testing
     }
 
     /// The leader may be silent for five seconds, but not towards somebody who asks.
-    @Test(arguments: 1...12)
+    @Test(.slow, arguments: 1...12)
     func `a dead leader is replaced as soon as somebody waits for it`(seed: UInt64) throws {
         let bench = bench(20, seed: seed)
         let dead = leader(of: bench)

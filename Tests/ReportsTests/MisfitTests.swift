@@ -1,6 +1,5 @@
 import Gossip
 import Model
-import TestSupport
 import Testing
 
 @testable import Administration
@@ -14,7 +13,7 @@ import Testing
 @testable import Table
 
 /// Nodes for which somebody has mistaken an option.
-@Suite(.slow) struct MisfitTests {
+@Suite struct MisfitTests {
     @Test func `two nodes of one name both say so, once`() throws {
         var pair = try JoiningPair.working { $1.name = "same" }
         pair.run(for: .seconds(60))

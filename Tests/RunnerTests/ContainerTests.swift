@@ -275,7 +275,7 @@ struct ContainerTests {
         }
     }
 
-    @Test func `rotated logs come back whole`() async throws {
+    @Test(.slow) func `rotated logs come back whole`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()
             let count = 300_000

@@ -14,7 +14,7 @@ import Testing
 @testable import Table
 
 /// Tasks that wait for a node that is away: the others ask for them all the same, but seldom.
-@Suite(.slow) struct AbsenceTests {
+@Suite struct AbsenceTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | 31))
 
     /// A rack of ten machines with forty such tasks each must not keep the lock busy.
@@ -26,7 +26,8 @@ import Testing
         #expect(perSecond < 1)
     }
 
-    @Test func `what waits for a dead node is asked for seldom, and taken once it is forgotten`()
+    @Test(.slow)
+    func `what waits for a dead node is asked for seldom, and taken once it is forgotten`()
         throws
     {
         var pair = try JoiningPair.working { $1.profile = .local }

@@ -13,7 +13,7 @@ import Testing
 @testable import Table
 
 /// Who may stop whom, and when.
-@Suite(.slow) struct PreemptionTests {
+@Suite struct PreemptionTests {
     private func cheap(cores: UInt32 = 1, by: String = "ana", priority: Int32 = 0) -> TaskSpec {
         BusyCluster.task(cores: cores, by: by, priority: priority, isPreemptible: true)
     }
@@ -42,7 +42,7 @@ import Testing
         #expect(busy.secondsUntilStart(of: urgent, within: 10) != nil && busy.victims.isEmpty)
     }
 
-    @Test func `only the node that is granted the task stops anything`() throws {
+    @Test(.slow) func `only the node that is granted the task stops anything`() throws {
         let busy = try BusyCluster(3)
         busy.submit(12) { _ in cheap() }
         busy.run(for: 5)
@@ -73,7 +73,7 @@ import Testing
     }
 
     /// Other tasks keep starting, so that the victim ages past the priority that has stopped it.
-    @Test func `ageing does not lift a victim above its preemptor`() throws {
+    @Test(.slow) func `ageing does not lift a victim above its preemptor`() throws {
         let busy = try BusyCluster(2)
         let victim = try busy.launch(
             BusyCluster.task(cores: 4, priority: -1, isPreemptible: true, on: 0))
@@ -127,7 +127,7 @@ import Testing
         #expect(busy.victims.isEmpty)
     }
 
-    @Test(arguments: [nil, NodeMutation.preemptsWithoutShares])
+    @Test(.slow, arguments: [nil, NodeMutation.preemptsWithoutShares])
     func `two submitters do not stop each other in turn`(mutation: NodeMutation?) throws {
         let busy = try BusyCluster(1, isHasty: true, mutation: mutation)
         try busy.launch(cheap(cores: 4))
@@ -151,7 +151,7 @@ import Testing
         #expect(try #require(busy.secondsUntilStart(of: next, within: 50)) > 25)
     }
 
-    @Test(arguments: [false, true])
+    @Test(.slow, arguments: [false, true])
     func `nodes that all see 6:2 make it 4:4`(isArray: Bool) throws {
         let busy = try BusyCluster(4, isHasty: true)
         busy.stopTime = .seconds(4)
@@ -166,7 +166,7 @@ import Testing
         #expect(busy.victims.count == 2)
     }
 
-    @Test(arguments: [nil, NodeMutation.preemptsOnStaleShares])
+    @Test(.slow, arguments: [nil, NodeMutation.preemptsOnStaleShares])
     func `a submitter preempts no further while one of its claims waits`(mutation: NodeMutation?)
         throws
     {
@@ -257,7 +257,7 @@ import Testing
         #expect(rig.node.table.record(victim)?.latestAttempt?.count.used == 0)
     }
 
-    @Test(arguments: [0, 143] as [Int32])
+    @Test(.slow, arguments: [0, 143] as [Int32])
     func `no exit code ends the task, and the device passes on after the exit`(code: Int32) throws {
         var (rig, id) = try stopping()
         rig.run(for: .seconds(10))
@@ -271,7 +271,7 @@ import Testing
         #expect(devices == [Self.device])
     }
 
-    @Test(arguments: [false, true])
+    @Test(.slow, arguments: [false, true])
     func `the cause outlasts a restart of the daemon`(hasExited: Bool) throws {
         var (rig, id) = try stopping()
         let exit = ContainerEvent.exited(ExitStatus(code: 0))
@@ -290,7 +290,8 @@ import Testing
         #expect(rig.node.task(victim)?.state == .queued)
     }
 
-    @Test func `a preemptor that is canceled while it waits never gets a container`() throws {
+    @Test(.slow) func `a preemptor that is canceled while it waits never gets a container`() throws
+    {
         var (rig, id) = try stopping()
         _ = rig.ask(.cancel(winner))
         rig.step(.container(id, .exited(ExitStatus(code: 0))))
@@ -299,7 +300,7 @@ import Testing
         #expect(rig.creates(of: victim).count == 2)
     }
 
-    @Test func `a preemptor is given back when its victim does not end`() throws {
+    @Test(.slow) func `a preemptor is given back when its victim does not end`() throws {
         var (rig, _) = try stopping()
         rig.run(for: .seconds(30) + RoomWaits.margin)
         let status = try #require(rig.node.task(winner))

@@ -14,8 +14,10 @@ import Testing
 @testable import Table
 
 /// Which nodes keep room for a large task, who may use it meanwhile, and what `why` says.
-@Suite(.slow) struct RoomKeepingTests {
-    @Test func `a whole-node task of priority 1000 waits only for the tasks that run`() throws {
+@Suite struct RoomKeepingTests {
+    @Test(.slow) func `a whole-node task of priority 1000 waits only for the tasks that run`()
+        throws
+    {
         let busy = try BusyCluster(3)
         busy.submit(100) { BusyCluster.task(seconds: 60 + $0 * 7 % 31, priority: -10) }
         busy.run(for: 20)
@@ -29,7 +31,8 @@ import Testing
         #expect(busy.keepers.isEmpty)
     }
 
-    @Test func `a four-core task is not overtaken for long by a burst of later small ones`() throws
+    @Test(.slow) func `a four-core task is not overtaken for long by a burst of later small ones`()
+        throws
     {
         let busy = try BusyCluster(1)
         busy.submit(4) { BusyCluster.task(seconds: 5 + 3 * $0) }
@@ -41,7 +44,9 @@ import Testing
         #expect(seconds <= PassedTask.lead.seconds + 17)
     }
 
-    @Test func `more nodes join in when one's tasks do not end, but only a share of them`() throws {
+    @Test(.slow) func `more nodes join in when one's tasks do not end, but only a share of them`()
+        throws
+    {
         let busy = try BusyCluster(4)
         for node in 0..<4 { try busy.launch(BusyCluster.task(on: node)) }
         busy.submit(400) { BusyCluster.task(seconds: 20 + $0 % 9) }
@@ -58,7 +63,8 @@ import Testing
         #expect(busy.keepers == both && RoomKeepers.countMax(among: 100) == 25)
     }
 
-    @Test func `no room is kept beside a service, and the node that is free first keeps it`() throws
+    @Test(.slow) func `no room is kept beside a service, and the node that is free first keeps it`()
+        throws
     {
         let busy = try BusyCluster(3)
         var service = BusyCluster.task(on: 0)
@@ -84,7 +90,7 @@ import Testing
     }
 
     /// Its row still says that it runs when the node chooses the next task.
-    @Test func `a task that has just ended is not in its submitter's share`() throws {
+    @Test(.slow) func `a task that has just ended is not in its submitter's share`() throws {
         let busy = try BusyCluster(2)
         try busy.launch(BusyCluster.task(by: "ben", on: 1))
         busy.submit(2) { _ in BusyCluster.task(cores: 4, seconds: 5, on: 0) }
@@ -95,7 +101,7 @@ import Testing
     }
 
     /// Cy holds nothing and goes first; ben holds more than ana, and must not follow in the same batch.
-    @Test func `a later task of a batch does not overtake the large one either`() throws {
+    @Test(.slow) func `a later task of a batch does not overtake the large one either`() throws {
         let busy = try BusyCluster(2)
         try busy.launch(BusyCluster.task(on: 1))
         try busy.launch(BusyCluster.task(cores: 3, by: "ben", on: 1))
@@ -132,7 +138,7 @@ import Testing
         #expect(busy.runs.count > 12)
     }
 
-    @Test(arguments: [false, true])
+    @Test(.slow, arguments: [false, true])
     func `a task backfills only where its inputs are`(areLocal: Bool) throws {
         let (busy, _) = try keeping(nodes: 2)
         var spec = BusyCluster.task(timeout: 10, on: 0)
@@ -157,7 +163,7 @@ import Testing
         #expect(busy.victims.count == 3)
     }
 
-    @Test(arguments: [0, 1])
+    @Test(.slow, arguments: [0, 1])
     func `any node says where room is kept, for whom, and for how long`(asked: Int) throws {
         let (busy, large) = try keeping(nodes: 2)
         let small = busy.submit(BusyCluster.task(on: 0))

@@ -2,7 +2,6 @@ import CRDT
 import Foundation
 import Lock
 import Model
-import TestSupport
 import Testing
 
 @testable import Administration
@@ -16,7 +15,7 @@ import Testing
 @testable import Table
 
 /// What a per-minute schedule leaves behind; `MAGPIE_SCHEDULE_RUNS=525600` runs it for a year.
-@Suite(.slow) struct ScheduleHistoryTests {
+@Suite struct ScheduleHistoryTests {
     private static let runCount =
         ProcessInfo.processInfo.environment["MAGPIE_SCHEDULE_RUNS"].flatMap { Int64($0) } ?? 40
 

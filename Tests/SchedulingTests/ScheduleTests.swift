@@ -14,7 +14,7 @@ import Testing
 @testable import Table
 
 /// Which runs of a schedule start, and which are skipped, on whole nodes.
-@Suite(.slow) struct ScheduleTests {
+@Suite struct ScheduleTests {
     private static let id = FileCluster.schedule
     private static let year: Int64 = 525_600
 
@@ -28,7 +28,7 @@ import Testing
 
     // MARK: Starting and skipping
 
-    @Test func `a run starts once at its time, and only runs are listed as tasks`() throws {
+    @Test(.slow) func `a run starts once at its time, and only runs are listed as tasks`() throws {
         var spec = FileCluster.scheduled("*/5 * * * *")
         (spec.submitter, spec.priority, spec.labels) = ("ada", -3, ["team=a"])
         let cluster = try cluster(3, spec)
@@ -50,10 +50,12 @@ import Testing
         #expect(try !cluster.scheduleStatus().isRemoved)
     }
 
-    @Test(arguments: [
-        (ScheduleSpec.Overlap.forbid, nil), (.allow, nil),
-        (.forbid, NodeMutation.startsOverlappingRuns),
-    ])
+    @Test(
+        .slow,
+        arguments: [
+            (ScheduleSpec.Overlap.forbid, nil), (.allow, nil),
+            (.forbid, NodeMutation.startsOverlappingRuns),
+        ])
     func `under forbid only the latest blocked run starts, when the earlier one has ended`(
         overlap: ScheduleSpec.Overlap, mutation: NodeMutation?
     ) throws {
@@ -71,7 +73,7 @@ import Testing
         #expect(try cluster.skips() == [2: RunSkip(.overlap, count: 2)])
     }
 
-    @Test(arguments: [(20, [year]), (40, [])] as [(Int64, [Int64])])
+    @Test(.slow, arguments: [(20, [year]), (40, [])] as [(Int64, [Int64])])
     func `a year of downtime costs one close, and the latest run starts within its deadline`(
         lateSeconds: Int64, started: [Int64]
     ) throws {
@@ -99,7 +101,7 @@ import Testing
     }
 
     /// Node 2 starts the run, and is lost before any table has heard of that.
-    @Test(arguments: [nil, NodeMutation.skipsStartedRuns])
+    @Test(.slow, arguments: [nil, NodeMutation.skipsStartedRuns])
     func `a run that has started is never recorded as skipped`(mutation: NodeMutation?) throws {
         let cluster = try cluster(3, FileCluster.scheduled(on: 2), mutation: mutation)
         cluster.loses = { sender, _, packet in sender == 2 && packet.hasPrefix("table") }
@@ -132,7 +134,7 @@ import Testing
 
     // MARK: Nodes that know less, or know wrong
 
-    @Test(arguments: [nil, NodeMutation.trustsRunRows])
+    @Test(.slow, arguments: [nil, NodeMutation.trustsRunRows])
     func `a wrong clock or an early record starts nothing, and uses up no run`(
         mutation: NodeMutation?
     ) throws {
@@ -173,7 +175,8 @@ import Testing
     }
 
     /// The client repeats itself at node 2, which has not heard of the schedule, a minute later.
-    @Test func `a schedule that two nodes took in with different starts runs each minute once`()
+    @Test(.slow)
+    func `a schedule that two nodes took in with different starts runs each minute once`()
         throws
     {
         let cluster = try FileCluster(3, isReadable: true)
@@ -189,7 +192,7 @@ import Testing
         #expect(cluster.add(spec, at: 1)?.copies == 3)
     }
 
-    @Test func `a run waits for one from before the start that its node knows`() throws {
+    @Test(.slow) func `a run waits for one from before the start that its node knows`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         cluster.loses = { $0 == 2 && $2.contains("\(FileCluster.schedule)") }
         cluster.add(FileCluster.scheduled(), at: 2)
@@ -203,7 +206,8 @@ import Testing
     }
 
     /// Node 2 is the first to take it in, and is down when the first run is due.
-    @Test func `of two starts the earlier counts, and its skip spares the runs of the later`()
+    @Test(.slow)
+    func `of two starts the earlier counts, and its skip spares the runs of the later`()
         throws
     {
         let cluster = try FileCluster(3, isReadable: true)
@@ -222,7 +226,8 @@ import Testing
     }
 
     /// Only node 2 can run the schedule, and it learns nothing but what the lock answers.
-    @Test(arguments: [(nil, false), (nil, true), (NodeMutation.removesScheduleOnFlag, false)])
+    @Test(
+        .slow, arguments: [(nil, false), (nil, true), (NodeMutation.removesScheduleOnFlag, false)])
     func `a stale node starts no run of a removed schedule`(
         mutation: NodeMutation?, isCollected: Bool
     ) throws {
@@ -254,7 +259,7 @@ import Testing
 
     // MARK: Pausing, and manual runs
 
-    @Test(arguments: [nil, NodeMutation.firesPausedRuns])
+    @Test(.slow, arguments: [nil, NodeMutation.firesPausedRuns])
     func `a pause survives restarts, and its runs do not start on resume`(mutation: NodeMutation?)
         throws
     {
@@ -285,7 +290,7 @@ import Testing
         }
     }
 
-    @Test func `under forbid manual and scheduled runs take turns`() throws {
+    @Test(.slow) func `under forbid manual and scheduled runs take turns`() throws {
         let cluster = try cluster()
         func runNow(_ number: UInt64) -> NodeReply? {
             cluster.reply(

@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 /// The central queue with EASY backfill, against schedules that were worked out on paper.
-@Suite(.slow) struct BackfillQueueTests {
+@Suite struct BackfillQueueTests {
     struct Job {
         var at: Int64
         var cores: UInt32
@@ -158,7 +158,7 @@ import Testing
         #expect(starts(jobs, nodes: 2) == [0, 0, 20, 20, 30])
     }
 
-    @Test(arguments: [BackfillQueue.lookAheadMax - 1, BackfillQueue.lookAheadMax])
+    @Test(.slow, arguments: [BackfillQueue.lookAheadMax - 1, BackfillQueue.lookAheadMax])
     func `a pass looks only so far`(waiting: Int) {
         let jobs =
             [Job(at: 0, cores: 3, runs: 100, timeout: 100)]

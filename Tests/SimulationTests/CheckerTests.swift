@@ -7,7 +7,7 @@ import Testing
 @testable import Reports
 
 /// A checker that can't fail is worth nothing: each check is shown what it must notice.
-@Suite(.slow) struct CheckerTests {
+@Suite struct CheckerTests {
     private let task = TaskID(Wide128(high: 0, low: 1))
 
     private func token(_ index: UInt64) -> FencingToken {
@@ -29,7 +29,8 @@ import Testing
             reason: "")
     }
 
-    @Test(arguments: [(5, 5, true), (5, 4, true), (5, 6, false)] as [(UInt64, UInt64, Bool)])
+    @Test(
+        .slow, arguments: [(5, 5, true), (5, 4, true), (5, 6, false)] as [(UInt64, UInt64, Bool)])
     func `a token that does not rise is noticed`(first: UInt64, second: UInt64, isCaught: Bool) {
         var checker = Checker()
         checker.granted(task, token(first), to: "n1", at: 0)
@@ -37,7 +38,7 @@ import Testing
         #expect((checker.violation != nil) == isCaught)
     }
 
-    @Test func `a container of a token that its node was not granted is noticed`() {
+    @Test(.slow) func `a container of a token that its node was not granted is noticed`() {
         var checker = Checker()
         checker.granted(task, token(1), to: "n1", at: 0)
         checker.created(container(1), on: "n1", at: 1)
@@ -49,7 +50,8 @@ import Testing
         #expect(checker.violation != nil)
     }
 
-    @Test func `a record that is dropped before its acknowledged task has ended is noticed`() {
+    @Test(.slow) func `a record that is dropped before its acknowledged task has ended is noticed`()
+    {
         var checker = Checker()
         checker.dropped(task, isAcknowledged: false, by: "n1", at: 0)
         #expect(checker.violation == nil)
@@ -61,7 +63,7 @@ import Testing
         #expect(checker.violation == nil)
     }
 
-    @Test func `two copies at a time are noticed, one after the other is fine`() {
+    @Test(.slow) func `two copies at a time are noticed, one after the other is fine`() {
         var checker = Checker()
         checker.started(container(1), on: "n1", at: 0)
         checker.ended(container(1), exit: ExitStatus(code: 1), on: "n1")
@@ -83,7 +85,7 @@ import Testing
         #expect(checker.violation != nil)
     }
 
-    @Test func `tables that differ at one index are noticed`() {
+    @Test(.slow) func `tables that differ at one index are noticed`() {
         var checker = Checker()
         checker.applied(8, 111, by: "n1", at: 0)
         checker.applied(16, 222, by: "n1", at: 1)
@@ -93,7 +95,8 @@ import Testing
         #expect(checker.violation != nil)
     }
 
-    @Test(arguments: [(7, 9, false), (8, 9, true), (7, 10, true)] as [(UInt64, UInt64, Bool)])
+    @Test(
+        .slow, arguments: [(7, 9, false), (8, 9, true), (7, 10, true)] as [(UInt64, UInt64, Bool)])
     func `a committed entry that is another one elsewhere or later is noticed`(
         term: UInt64, print: UInt64, isCaught: Bool
     ) {
@@ -108,7 +111,7 @@ import Testing
         #expect((own.violation != nil) == isCaught)
     }
 
-    @Test func `a start under an earlier token, or one more than is allowed, is noticed`() {
+    @Test(.slow) func `a start under an earlier token, or one more than is allowed, is noticed`() {
         func run(_ tokens: [UInt64], attemptsMax: Int?) -> Violation? {
             var checker = Checker()
             for (time, index) in tokens.enumerated() {
@@ -125,7 +128,7 @@ import Testing
         #expect(run([1, 2], attemptsMax: 2) == nil)
     }
 
-    @Test func `a collected task that is back is noticed`() {
+    @Test(.slow) func `a collected task that is back is noticed`() {
         var checker = Checker()
         checker.granted(task, token(1), to: "n1", at: 0)
         checker.collected(task, by: "n1")
@@ -142,7 +145,7 @@ import Testing
         #expect(checker.violation != nil)
     }
 
-    @Test func `an end that changes is noticed`() {
+    @Test(.slow) func `an end that changes is noticed`() {
         var checker = Checker()
         checker.started(container(1), on: "n1", at: 0)
         checker.ended(container(1), exit: ExitStatus(code: 0), on: "n1")
@@ -161,15 +164,17 @@ import Testing
         var testDescription: String { "\(state) \(restart) \(wasCancelWished)" }
     }
 
-    @Test(arguments: [
-        Lie(state: .complete, isLie: true),
-        Lie(state: .canceled, isLie: true),
-        Lie(state: .canceled, wasCancelWished: true, isLie: false),
-        Lie(state: .lost, isLie: true),
-        Lie(state: .lost, restart: .never, isLie: false),
-        Lie(state: .failed, isLie: true),
-        Lie(state: .running, isLie: false),
-    ])
+    @Test(
+        .slow,
+        arguments: [
+            Lie(state: .complete, isLie: true),
+            Lie(state: .canceled, isLie: true),
+            Lie(state: .canceled, wasCancelWished: true, isLie: false),
+            Lie(state: .lost, isLie: true),
+            Lie(state: .lost, restart: .never, isLie: false),
+            Lie(state: .failed, isLie: true),
+            Lie(state: .running, isLie: false),
+        ])
     func `an end that is not true is noticed`(row: Lie) {
         var checker = Checker()
         checker.saw(
@@ -191,24 +196,26 @@ import Testing
         }
     }
 
-    @Test(arguments: [
-        Exit(ran: 3, told: 3, isLie: false),
-        Exit(ran: 3, told: 4, isLie: true),
-        Exit(ran: 3, told: nil, isLie: true),
-        Exit(ran: nil, told: 3, isLie: true),
-        Exit(ran: 0, told: 0, isLie: true),
-        Exit(ran: 0, told: 0, timeout: .seconds(1), isLie: false),
-        Exit(command: ["missing"], ran: nil, told: 127, isLie: false),
-        Exit(command: ["missing"], ran: nil, told: 1, isLie: true),
-        Exit(state: .complete, ran: 0, told: 0, isLie: false),
-        Exit(state: .complete, ran: 0, told: 3, isLie: true),
-        Exit(ran: 143, told: 143, timeout: .seconds(1), cause: .timedOut, isLie: false),
-        Exit(ran: 0, told: 0, timeout: .seconds(1), cause: .timedOut, isLie: false),
-        Exit(state: .complete, ran: 0, told: 0, cause: .timedOut, isLie: true),
-        Exit(ran: 143, told: 143, cause: .canceled, isLie: true),
-        Exit(ran: 143, told: 143, cause: .handedBack, isLie: true),
-        Exit(ran: 137, told: 137, cause: .forfeited, isLie: true),
-    ])
+    @Test(
+        .slow,
+        arguments: [
+            Exit(ran: 3, told: 3, isLie: false),
+            Exit(ran: 3, told: 4, isLie: true),
+            Exit(ran: 3, told: nil, isLie: true),
+            Exit(ran: nil, told: 3, isLie: true),
+            Exit(ran: 0, told: 0, isLie: true),
+            Exit(ran: 0, told: 0, timeout: .seconds(1), isLie: false),
+            Exit(command: ["missing"], ran: nil, told: 127, isLie: false),
+            Exit(command: ["missing"], ran: nil, told: 1, isLie: true),
+            Exit(state: .complete, ran: 0, told: 0, isLie: false),
+            Exit(state: .complete, ran: 0, told: 3, isLie: true),
+            Exit(ran: 143, told: 143, timeout: .seconds(1), cause: .timedOut, isLie: false),
+            Exit(ran: 0, told: 0, timeout: .seconds(1), cause: .timedOut, isLie: false),
+            Exit(state: .complete, ran: 0, told: 0, cause: .timedOut, isLie: true),
+            Exit(ran: 143, told: 143, cause: .canceled, isLie: true),
+            Exit(ran: 143, told: 143, cause: .handedBack, isLie: true),
+            Exit(ran: 137, told: 137, cause: .forfeited, isLie: true),
+        ])
     func `an exit code that no attempt had is noticed`(row: Exit) {
         var checker = Checker()
         checker.started(container(1), on: "n1", at: 0)

@@ -5,7 +5,7 @@ import TestSupport
 import Testing
 
 /// The command line, from outside: what it prints, what it refuses, what it leaves behind.
-@Suite(.slow, .timeLimit(.minutes(60))) struct CommandTests {
+@Suite(.timeLimit(.minutes(60))) struct CommandTests {
     private struct Result {
         var code: Int32
         var output: String
@@ -52,7 +52,7 @@ import Testing
     ///
     /// In 126 a restarted sole voter, whose clock is fast, reaches none of its peers.
     /// In 256 a member that has resumed from a checkpoint keeps its row.
-    @Test(arguments: ["1861", "1203", "126", "256"])
+    @Test(.slow, arguments: ["1861", "1203", "126", "256"])
     func `a seed that has shown a fault is clean`(seed: String) async throws {
         let options = [
             "--nodes", "3-5", "--tasks", "40", "--faults", "all", "--ranks", "--unpaused",
@@ -65,7 +65,7 @@ import Testing
     /// In 930120057 a preempted task, whose program has exited, is also killed for its memory.
     /// In 930120177 a task has its parent's outputs, but no node can send their marks.
     /// A stale node claims an ended rank; clocks stop agreeing under a due run; a chunk's row is lost.
-    @Test(arguments: ["653000526", "653000776", "653000980"])
+    @Test(.slow, arguments: ["653000526", "653000776", "653000980"])
     func `a seed that has shown a fault after an outage is clean`(seed: String)
         async throws
     {
@@ -74,19 +74,19 @@ import Testing
     }
 
     /// A node reports an attempt as lost that its duplicate has frozen.
-    @Test func `a seed with a dropped attempt on a duplicate node is clean`() async throws {
+    @Test(.slow) func `a seed with a dropped attempt on a duplicate node is clean`() async throws {
         let options = ["--nodes", "5", "--tasks", "200", "--faults", "all", "--seed", "823400089"]
         #expect(try await simulate(["run"] + options).code == 0)
     }
 
     /// In 641230535 a full disk keeps a collected record until the next start.
-    @Test(arguments: ["812300011", "930120057", "930120177", "641230535"])
+    @Test(.slow, arguments: ["812300011", "930120057", "930120177", "641230535"])
     func `a larger seed that has shown a fault is clean`(seed: String) async throws {
         let options = ["--nodes", "5", "--tasks", "200", "--faults", "all", "--unpaused"]
         #expect(try await simulate(["run"] + options + ["--seed", seed]).code == 0)
     }
 
-    @Test func `a failing seed prints the command that replays it`() async throws {
+    @Test(.slow) func `a failing seed prints the command that replays it`() async throws {
         let options = [
             "--nodes", "4", "--tasks", "25", "--faults", "crash,drift", "--span", "20",
             "--long-tasks", "0.25", "--profile", "lan", "--signatures", "ed25519", "--mutation",
@@ -166,7 +166,8 @@ import Testing
         #expect(result.output.isEmpty)
     }
 
-    @Test func `validate prints each figure with its verdict, and ends with 1 when one is missed`()
+    @Test(.slow)
+    func `validate prints each figure with its verdict, and ends with 1 when one is missed`()
         async throws
     {
         let good = try await simulate(["validate", "--only", "claims,rumours"])
@@ -183,7 +184,7 @@ import Testing
         #expect(rows.contains { $0["verdict"] as? String == "missed" })
     }
 
-    @Test func `fairness prints its figures, and leaves a CSV and a page`() async throws {
+    @Test(.slow) func `fairness prints its figures, and leaves a CSV and a page`() async throws {
         let folder = FileManager.default.temporaryDirectory
             .appendingPathComponent("magpie-fairness-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)

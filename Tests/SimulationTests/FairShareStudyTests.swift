@@ -5,7 +5,7 @@ import Testing
 @testable import SimulationHarness
 
 /// Users in studies: their ideal shares, and what the schedulers give them.
-@Suite(.slow) struct FairShareStudyTests {
+@Suite struct FairShareStudyTests {
     struct Division: CustomTestStringConvertible, Sendable {
         var testDescription: String
         var users: String
@@ -14,26 +14,29 @@ import Testing
         var backlogged: [Bool]
     }
 
-    @Test(arguments: [
-        Division(
-            testDescription: "what a light user leaves is split", users: "a,b,c",
-            demands: [(0.1, 0), (1, 0), (5, 0)], shares: [0.1, 0.45, 0.45],
-            backlogged: [false, true, true]),
-        Division(
-            testDescription: "weights", users: "a(weight=3),b", demands: [(2, 1), (2, 1)],
-            shares: [0.75, 0.25], backlogged: [true, true]),
-        Division(
-            testDescription: "priorities", users: "a(priority=-1),b,c(priority=1)",
-            demands: [(1, 0), (1, 0), (0.7, 0)], shares: [0, 0.3, 0.7],
-            backlogged: [true, true, false]),
-        Division(
-            testDescription: "a user who needs no memory goes on when it runs out",
-            users: "a,b,c", demands: [(0.2, 2), (0.2, 2), (2, 0)], shares: [0.5, 0.5, 0.9],
-            backlogged: [true, true, true]),
-        Division(
-            testDescription: "a user without tasks", users: "a,b", demands: [(0, 0), (0.5, 0.2)],
-            shares: [0, 0.5], backlogged: [false, false]),
-    ])
+    @Test(
+        .slow,
+        arguments: [
+            Division(
+                testDescription: "what a light user leaves is split", users: "a,b,c",
+                demands: [(0.1, 0), (1, 0), (5, 0)], shares: [0.1, 0.45, 0.45],
+                backlogged: [false, true, true]),
+            Division(
+                testDescription: "weights", users: "a(weight=3),b", demands: [(2, 1), (2, 1)],
+                shares: [0.75, 0.25], backlogged: [true, true]),
+            Division(
+                testDescription: "priorities", users: "a(priority=-1),b,c(priority=1)",
+                demands: [(1, 0), (1, 0), (0.7, 0)], shares: [0, 0.3, 0.7],
+                backlogged: [true, true, false]),
+            Division(
+                testDescription: "a user who needs no memory goes on when it runs out",
+                users: "a,b,c", demands: [(0.2, 2), (0.2, 2), (2, 0)], shares: [0.5, 0.5, 0.9],
+                backlogged: [true, true, true]),
+            Division(
+                testDescription: "a user without tasks", users: "a,b",
+                demands: [(0, 0), (0.5, 0.2)],
+                shares: [0, 0.5], backlogged: [false, false]),
+        ])
     func `a cluster is divided by priority, then by dominant share`(row: Division) throws {
         let fair = FairShares(
             of: try [StudyUser](text: row.users),
@@ -54,10 +57,12 @@ import Testing
 
     /// With equal shares the urgent user would be backlogged, and in order of arrival `anna` would get
     /// twice as much as `ben`.
-    @Test(arguments: [
-        ("centralDRF", Fidelity.whole, true), ("proportional", .whole, true),
-        ("proportional", .stealing, true), ("central", .whole, false),
-    ])
+    @Test(
+        .slow,
+        arguments: [
+            ("centralDRF", Fidelity.whole, true), ("proportional", .whole, true),
+            ("proportional", .stealing, true), ("central", .whole, false),
+        ])
     func `submitters and priorities decide the order at both fidelities`(
         policy: String, fidelity: Fidelity, isFair: Bool
     ) throws {

@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 /// What happens to machines during a study.
-@Suite(.slow) struct IncidentTests {
+@Suite struct IncidentTests {
     private func study(_ settings: [(String, String)]) throws -> FairnessStudy {
         var study = FairnessStudy(seed: 4, nodeCount: 5, taskCount: 60, load: 0.5)
         for (name, value) in settings { try study.set(name, to: value) }
@@ -15,7 +15,7 @@ import Testing
         span.map { Double($0.to - $0.from) / 1e9 } ?? .nan
     }
 
-    @Test func `fast machines need less time, slow ones more`() throws {
+    @Test(.slow) func `fast machines need less time, slow ones more`() throws {
         // One task of 10 s, submitted after 20 s.
         var alone = try study([
             ("nodes", "1"), ("cores", "1"), ("tasks", "1"), ("mean", "10"),
@@ -33,7 +33,7 @@ import Testing
         #expect(abs(seconds(World.study(alone).timeline.first) - 5) < 1e-6)
     }
 
-    @Test func `tasks of lost machines run elsewhere`() throws {
+    @Test(.slow) func `tasks of lost machines run elsewhere`() throws {
         let study = try study([("incidents", "loss(at=20s, share=0.4)")])
         let result = World.study(study)
         #expect(result.violation == nil)
@@ -46,7 +46,9 @@ import Testing
         #expect(lost.count == 2)
     }
 
-    @Test func `of what a lost machine ran few ask before the lock says that it is free`() throws {
+    @Test(.slow) func `of what a lost machine ran few ask before the lock says that it is free`()
+        throws
+    {
         var study = try study([
             ("nodes", "14"), ("tasks", "90"), ("mean", "60"),
             ("incidents", "loss(at=150s, share=0.3)"),
@@ -63,7 +65,7 @@ import Testing
         #expect(requests < 2.4, "\(requests)")
     }
 
-    @Test func `machines come back`() throws {
+    @Test(.slow) func `machines come back`() throws {
         let study = try study([
             ("incidents", "loss(at=15s, share=0.4, for=20s)"), ("tasks", "120"),
         ])
@@ -73,7 +75,7 @@ import Testing
         #expect(working.count == 5)
     }
 
-    @Test func `what is cut off goes on when the cut is mended`() throws {
+    @Test(.slow) func `what is cut off goes on when the cut is mended`() throws {
         let study = try study([("incidents", "partition(at=10s, share=0.4, for=40s)")])
         let result = World.study(study)
         #expect(result.violation == nil)
@@ -81,7 +83,7 @@ import Testing
         #expect(result.measures[.reruns] != nil)
     }
 
-    @Test func `the same study gives the same result`() throws {
+    @Test(.slow) func `the same study gives the same result`() throws {
         let study = try study([("incidents", "loss(at=15s,for=10s),slow(at=5s,share=0.4)")])
         let first = World.study(study)
         let second = World.study(study)

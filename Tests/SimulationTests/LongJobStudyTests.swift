@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 /// The workloads and measures of studies with long jobs.
-@Suite(.slow) struct LongJobStudyTests {
+@Suite struct LongJobStudyTests {
     private static let second: Int64 = 1_000_000_000
 
     private func study(_ settings: [String: String]) throws -> FairnessStudy {
@@ -13,7 +13,7 @@ import Testing
         return study
     }
 
-    @Test func `users have run times of their own, and the load holds`() throws {
+    @Test(.slow) func `users have run times of their own, and the load holds`() throws {
         let study = try study([
             "users": "long(cpus=2,mean=1h),short(share=9,mean=1min)", "service": "constant",
             "tasks": "20000", "nodes": "10", "load": "0.8",
@@ -55,7 +55,7 @@ import Testing
         #expect(try #require(try study(settings).problem).description.hasPrefix(reason))
     }
 
-    @Test func `rarer probes save events, and leave the waits`() throws {
+    @Test(.slow) func `rarer probes save events, and leave the waits`() throws {
         var study = try study(["nodes": "3", "tasks": "12", "mean": "2min", "load": "0.3"])
         let real = World.study(study)
         study.probeScale = FairnessStudy.probeScaleMax
@@ -97,7 +97,7 @@ import Testing
         return run
     }
 
-    @Test func `a task is large if it needs more than half of a node`() {
+    @Test(.slow) func `a task is large if it needs more than half of a node`() {
         let result = run([(0, 2, 5), (0, 3, 20), (0, 4, 40)]).result(FairnessStudy())
         #expect(result[.largeWaitMean] == 30 && result[.smallWaitP95] == 5)
         #expect((39...40).contains(result[.largeWaitP95]))

@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 /// Measures of small runs, counted by hand.
-@Suite(.slow) struct MeasureTests {
+@Suite struct MeasureTests {
     private static let second: Int64 = 1_000_000_000
 
     private static func resources(_ cores: Int, _ gibibytes: Int = 1) -> Resources {

@@ -1,10 +1,9 @@
 import Model
 import SimulationHarness
-import TestSupport
 import Testing
 
 /// The workloads and measures of studies with tasks on several nodes.
-@Suite(.slow) struct RankStudyTests {
+@Suite struct RankStudyTests {
     private static let second: Int64 = 1_000_000_000
 
     private func study(_ settings: [String: String]) throws -> FairnessStudy {

@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 /// Reference schedulers run the tasks of studies.
-@Suite(.slow) struct ReferenceTests {
+@Suite struct ReferenceTests {
     private static let second: Int64 = 1_000_000_000
 
     /// Executions of jobs of one task each: when they arrive, cores, seconds.
@@ -75,7 +75,7 @@ import Testing
         return study
     }
 
-    @Test(arguments: names)
+    @Test(.slow, arguments: names)
     func `every task is run once, for as long as it is and where there is room`(
         name: String
     ) throws {
@@ -101,7 +101,7 @@ import Testing
         #expect(World.study(study).waits == result.waits)
     }
 
-    @Test func `who knows more waits for less time`() throws {
+    @Test(.slow) func `who knows more waits for less time`() throws {
         var waits: [String: Double] = [:]
         for name in ReferenceTests.names {
             var sum = 0.0
@@ -113,7 +113,7 @@ import Testing
         #expect(found == found.sorted(), "\(waits)")
     }
 
-    @Test func `a study of one line waits as Erlang says`() throws {
+    @Test(.slow) func `a study of one line waits as Erlang says`() throws {
         var samples: [Double] = []
         for seed in 1...10 {
             var study = FairnessStudy(

@@ -9,7 +9,7 @@ import Testing
 @testable import Simulate
 
 /// Traces in the Standard Workload Format are replayed, and every change to them is told.
-@Suite(.slow) final class ReplayTests {
+@Suite final class ReplayTests {
     private static let second: Int64 = 1_000_000_000
     private let folder = FileManager.default.temporaryDirectory
         .appendingPathComponent("magpie-replay-\(UUID().uuidString)")
@@ -205,7 +205,7 @@ import Testing
         }
     }
 
-    @Test func `a replay runs the core and the central queue, and its report has the notes`()
+    @Test(.slow) func `a replay runs the core and the central queue, and its report has the notes`()
         async throws
     {
         let lines = (0..<12).map { Self.line(at: $0 * 20, given: $0 == 6 ? 8 : 1) }

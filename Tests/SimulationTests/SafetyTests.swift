@@ -5,7 +5,7 @@ import SimulationHarness
 import TestSupport
 import Testing
 
-/// A few seeds of the whole thing; `Scripts/check` runs more of them, in a release build.
+/// Seeds of the whole thing; `Scripts/test --all` runs a hundred more through `simulate`.
 @Suite(.slow) struct SafetyTests {
     @Test(arguments: [1, 7, 24] as [UInt64])
     func `a cluster under faults keeps its promises`(seed: UInt64) {

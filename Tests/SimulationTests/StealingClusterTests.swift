@@ -6,7 +6,7 @@ import Testing
 @testable import SimulationHarness
 
 /// Studies of which only what decides about stealing is the production core's.
-@Suite(.slow) struct StealingClusterTests {
+@Suite struct StealingClusterTests {
     /// A study that is run in both ways.
     struct Setting: CustomTestStringConvertible, Sendable {
         var policy = "proportional"
@@ -45,14 +45,17 @@ import Testing
         return StealingCluster(study, policy, run, isEager: isEager).perform()
     }
 
-    @Test(arguments: [
-        Setting(), Setting(nodes: 40, load: 0.5), Setting(load: 0.05), Setting(nodes: 3, load: 1.5),
-        Setting(policy: "dChoices"), Setting(policy: "spread", cpus: "0.1,1"),
-        Setting(policy: "binPacking", cpus: "0.25,1,4"), Setting(policy: "none", nodes: 6),
-        Setting(policy: "random"), Setting(policy: "memoryless"),
-        Setting(speeds: "1,0.5", delay: "5ms"), Setting(tasks: 1_200, bursts: true),
-        Setting(nodes: 20, load: 2, users: "flood(share=6),light,urgent(priority=1)"),
-    ])
+    @Test(
+        .slow,
+        arguments: [
+            Setting(), Setting(nodes: 40, load: 0.5), Setting(load: 0.05),
+            Setting(nodes: 3, load: 1.5),
+            Setting(policy: "dChoices"), Setting(policy: "spread", cpus: "0.1,1"),
+            Setting(policy: "binPacking", cpus: "0.25,1,4"), Setting(policy: "none", nodes: 6),
+            Setting(policy: "random"), Setting(policy: "memoryless"),
+            Setting(speeds: "1,0.5", delay: "5ms"), Setting(tasks: 1_200, bursts: true),
+            Setting(nodes: 20, load: 2, users: "flood(share=6),light,urgent(priority=1)"),
+        ])
     func `who looks at candidates in turn finds what all nodes would find`(
         setting: Setting
     ) throws {
@@ -71,7 +74,7 @@ import Testing
 
     /// When more tasks wait than a node looks at, and nodes have room for some of them, those that are
     /// told of everything look a little more often.
-    @Test func `behind many tasks that wait both ways are close`() throws {
+    @Test(.slow) func `behind many tasks that wait both ways are close`() throws {
         let setting = Setting(nodes: 20, cpus: "0.1", bursts: true)
         let study = try setting.study()
         let quick = try StealingClusterTests.perform(study, isEager: false)
@@ -84,7 +87,7 @@ import Testing
     }
 
     /// A node that is told of everything notices a little sooner that another user's backlog has begun.
-    @Test func `with users of unequal tasks both ways are close`() throws {
+    @Test(.slow) func `with users of unequal tasks both ways are close`() throws {
         let setting = Setting(load: 2, users: "large(share=4,cpus=3),light")
         let study = try setting.study()
         let quick = try StealingClusterTests.perform(study, isEager: false)
@@ -96,7 +99,7 @@ import Testing
         }
     }
 
-    @Test func `a task costs little more among a thousand nodes than among fifty`() throws {
+    @Test(.slow) func `a task costs little more among a thousand nodes than among fifty`() throws {
         func eventsPerTask(_ nodes: Int) throws -> Double {
             var study = FairnessStudy(seed: 1, nodeCount: nodes, taskCount: 8 * nodes, load: 0.9)
             study.meanService = .seconds(2)
@@ -110,7 +113,7 @@ import Testing
     }
 
     /// The whole core and this fidelity see the same tasks: what they say must be close.
-    @Test func `both fidelities say the same of a small cluster`() throws {
+    @Test(.slow) func `both fidelities say the same of a small cluster`() throws {
         var study = FairnessStudy(seed: 3, nodeCount: 12, taskCount: 250, load: 0.8)
         study.meanService = .seconds(2)
         let whole = World.study(study)
@@ -156,8 +159,9 @@ import Testing
 }
 
 /// Pushes down the production tree.
-@Suite(.slow) struct NewsDelaysTests {
-    @Test func `a share changes at its origin at once, and elsewhere when the push arrives`() {
+@Suite struct NewsDelaysTests {
+    @Test(.slow) func `a share changes at its origin at once, and elsewhere when the push arrives`()
+    {
         let delays = NewsDelays(
             nodeCount: 2, delay: DelayRange(.nanoseconds(5), .nanoseconds(5)), seed: 1)
         let core = Resources(cpuMillis: 1_000, memoryBytes: 0)
@@ -177,7 +181,7 @@ import Testing
         #expect(views(at: 26) == [0, 0.5] && views(at: 27) == [0, 0])
     }
 
-    @Test(arguments: [1, 2, 9, 10, 300])
+    @Test(.slow, arguments: [1, 2, 9, 10, 300])
     func `every node hears of everything, its origin at once`(nodes: Int) {
         let delay = DelayRange(.microseconds(100), .microseconds(600))
         let delays = NewsDelays(nodeCount: nodes, delay: delay, seed: 1)

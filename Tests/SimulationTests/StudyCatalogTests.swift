@@ -17,8 +17,8 @@ enum StudyCatalog {
 }
 
 /// Every study that is committed can be run and drawn.
-@Suite(.slow) struct StudyCatalogTests {
-    @Test(arguments: StudyCatalog.files.map(\.lastPathComponent))
+@Suite struct StudyCatalogTests {
+    @Test(.slow, arguments: StudyCatalog.files.map(\.lastPathComponent))
     func `a committed study can be run, here at small scale`(name: String) throws {
         let file = try #require(StudyCatalog.files.first { $0.lastPathComponent == name })
         var plan = try StudyFile(path: file.path).plan()

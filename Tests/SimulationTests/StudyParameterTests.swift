@@ -1,12 +1,11 @@
 import Cluster
 import SimulationHarness
-import TestSupport
 import Testing
 
 @testable import Scheduling
 
 /// Studies are told by name and in text what they consist of.
-@Suite(.slow) struct StudyParameterTests {
+@Suite struct StudyParameterTests {
     @Test(arguments: FairnessStudy.parameters.map(\.name))
     func `what a parameter says of itself can be set again`(name: String) throws {
         let parameter = try #require(FairnessStudy.parameters.first { $0.name == name })

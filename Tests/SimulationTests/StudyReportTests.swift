@@ -8,7 +8,7 @@ import Testing
 #endif
 
 /// Reports: numbers, page and plots of a small study from end to end.
-@Suite(.slow) struct StudyReportTests {
+@Suite struct StudyReportTests {
     /// Names that would be markup, if they were not taken for text.
     static let plan: StudyPlan = {
         var plan = StudyPlan(
@@ -69,7 +69,7 @@ import Testing
         #expect(StudyOutcome.mean([line(to: 12, every: 1), []]).isEmpty)
     }
 
-    @Test func `the CSV has one line per run and as many fields as names`() {
+    @Test(.slow) func `the CSV has one line per run and as many fields as names`() {
         let lines = StudyReportTests.report.csv.split(separator: "\n")
         #expect(lines.count == 9)
         #expect(Set(lines.map { $0.count { $0 == "," } }).count == 1)
@@ -78,7 +78,7 @@ import Testing
         #expect(lines[8].hasPrefix("40ms,none,2,"))
     }
 
-    @Test func `the page holds its plots and needs nothing else`() {
+    @Test(.slow) func `the page holds its plots and needs nothing else`() {
         let page = StudyReportTests.report.html
         let drawings = StudyReportTests.report.figures.reduce(0) { $0 + $1.drawings.count }
         #expect(drawings == 11)
@@ -94,7 +94,7 @@ import Testing
         }
     }
 
-    @Test func `a plot in a file of its own is whole`() throws {
+    @Test(.slow) func `a plot in a file of its own is whole`() throws {
         let plots = StudyReportTests.report.plots
         #expect(plots.map(\.name).contains("5-1-distribution-of-the-slowdown"))
         #expect(Set(plots.map(\.name)).count == 11)
@@ -104,7 +104,8 @@ import Testing
         }
     }
 
-    @Test func `intervals are those of the seeds, and ratios those of pairs of runs`() throws {
+    @Test(.slow) func `intervals are those of the seeds, and ratios those of pairs of runs`() throws
+    {
         let outcome = StudyReportTests.report.outcome
         let cell = outcome.cells[0]
         let samples = cell.records.compactMap { $0.measures["wait_mean"] }
@@ -120,7 +121,7 @@ import Testing
         #expect(abs(ratio.mean - (samples[0] / others[0] + samples[1] / others[1]) / 2) < 1e-9)
     }
 
-    @Test func `the summary has all cells with all that was measured`() throws {
+    @Test(.slow) func `the summary has all cells with all that was measured`() throws {
         let data = try JSONEncoder().encode(StudyReportTests.report.summary)
         let summary = try JSONDecoder().decode(StudyReport.Summary.self, from: data)
         #expect(summary.cells.count == 4)
@@ -130,7 +131,7 @@ import Testing
         #expect(summary.cells[0].ratios?["jain"] != nil)
     }
 
-    @Test func `a terminal gets the numbers in columns`() {
+    @Test(.slow) func `a terminal gets the numbers in columns`() {
         let text = StudyReportTests.report.text
         #expect(text.contains("slope 5ms") && text.contains("slope 40ms"))
         #expect(text.split(separator: "\n").count { $0.hasPrefix("Jain's index") } == 2)

@@ -3,8 +3,8 @@ import TestSupport
 import Testing
 
 /// The study of membership, as far as it takes a moment.
-@Suite(.slow) struct SwimTests {
-    /// Few nodes, for a debug build; `Scripts/check` compares more of them with theory.
+@Suite struct SwimTests {
+    /// Few nodes, for a debug build; `Scripts/test --all` compares more of them with theory.
     private static let study = {
         var study = SwimStudy(nodeCount: 24, seed: 3)
         study.eventCount = 2
@@ -18,7 +18,7 @@ import Testing
         #expect(table() == table())
     }
 
-    @Test func `who can tell everybody in person that it leaves spreads nothing`() throws {
+    @Test(.slow) func `who can tell everybody in person that it leaves spreads nothing`() throws {
         let few = try #require(SwimTests.study.rows(of: .leaves).first)
         #expect(few.theory == nil)
         #expect(few.verdict == .none)

@@ -5,7 +5,7 @@ import Testing
 /// The simulator reproduces published figures, and would not if its models were wrong.
 ///
 /// Seeds are fixed, so these either always pass or never.
-@Suite(.slow) struct ValidationTests {
+@Suite struct ValidationTests {
     /// A case, and what is wrong with its model on purpose.
     struct Wrong: Sendable, CustomTestStringConvertible {
         var name: String
@@ -13,7 +13,7 @@ import Testing
         var testDescription: String { "\(name), \(mutation.rawValue)" }
     }
 
-    @Test(arguments: Validation.cases.map(\.name))
+    @Test(.slow, arguments: Validation.cases.map(\.name))
     func `published figures are met at small scale`(name: String) throws {
         let one = try #require(Validation.cases.first { $0.name == name })
         let rows = one.run(.small, nil)
@@ -25,19 +25,21 @@ import Testing
         }
     }
 
-    @Test(arguments: [
-        Wrong(name: "erlang", mutation: .servesEvenly),
-        Wrong(name: "supermarket", mutation: .asksOne),
-        Wrong(name: "supermarket-100", mutation: .asksOne),
-        Wrong(name: "stealing", mutation: .stealsNothing),
-        Wrong(name: "rumours", mutation: .hearsNothing),
-        Wrong(name: "table-push", mutation: .losesNothing),
-        Wrong(name: "gossip-rounds", mutation: .tellsTwo),
-        Wrong(name: "detection", mutation: .probesLate),
-        Wrong(name: "erlang", mutation: .bindsEarly),
-        Wrong(name: "claims", mutation: .seesLate),
-        Wrong(name: "drf", mutation: .ignoresShares),
-    ])
+    @Test(
+        .slow,
+        arguments: [
+            Wrong(name: "erlang", mutation: .servesEvenly),
+            Wrong(name: "supermarket", mutation: .asksOne),
+            Wrong(name: "supermarket-100", mutation: .asksOne),
+            Wrong(name: "stealing", mutation: .stealsNothing),
+            Wrong(name: "rumours", mutation: .hearsNothing),
+            Wrong(name: "table-push", mutation: .losesNothing),
+            Wrong(name: "gossip-rounds", mutation: .tellsTwo),
+            Wrong(name: "detection", mutation: .probesLate),
+            Wrong(name: "erlang", mutation: .bindsEarly),
+            Wrong(name: "claims", mutation: .seesLate),
+            Wrong(name: "drf", mutation: .ignoresShares),
+        ])
     func `a wrong model is noticed`(wrong: Wrong) throws {
         let one = try #require(Validation.cases.first { $0.name == wrong.name })
         let verdicts = one.run(.small, wrong.mutation).map(\.verdict)

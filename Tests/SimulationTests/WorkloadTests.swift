@@ -4,7 +4,7 @@ import TestSupport
 import Testing
 
 /// Workloads are what they say that they are.
-@Suite(.slow) struct WorkloadTests {
+@Suite struct WorkloadTests {
     struct Row: Sendable, CustomTestStringConvertible {
         var arrivals: Arrivals
         /// The mean of squared gaps, over the squared mean gap.
@@ -14,14 +14,16 @@ import Testing
 
     // Published: 2 without memory; with bursts of geometric size s, 2s; for the interrupted Poisson
     // process 2 + 2λω₁/(ω₁+ω₂)² (Kuczura 1973), here λ = 4, ω₁ = 1/5, ω₂ = 1/15.
-    @Test(arguments: [
-        Row(arrivals: .regular, secondMoment: 1),
-        Row(arrivals: .poisson, secondMoment: 2),
-        Row(arrivals: .bursts(size: 5), secondMoment: 10),
-        Row(
-            arrivals: .onOff(on: .seconds(5), off: .seconds(15)),
-            secondMoment: 2 + 2 * 4 * 0.2 / (0.2 + 1.0 / 15) / (0.2 + 1.0 / 15)),
-    ])
+    @Test(
+        .slow,
+        arguments: [
+            Row(arrivals: .regular, secondMoment: 1),
+            Row(arrivals: .poisson, secondMoment: 2),
+            Row(arrivals: .bursts(size: 5), secondMoment: 10),
+            Row(
+                arrivals: .onOff(on: .seconds(5), off: .seconds(15)),
+                secondMoment: 2 + 2 * 4 * 0.2 / (0.2 + 1.0 / 15) / (0.2 + 1.0 / 15)),
+        ])
     func `gaps between jobs have the mean and the variance that are published`(row: Row) {
         var random = SeededGenerator(seed: 11)
         let times = row.arrivals.times(count: 200_000, interval: 1, using: &random)
@@ -129,8 +131,8 @@ import Testing
 }
 
 /// Recorded tasks are read as they were written, or refused with a line.
-@Suite(.slow) struct StudyTraceTests {
-    @Test func `a table gives a job per line, in the order of submission`() throws {
+@Suite struct StudyTraceTests {
+    @Test(.slow) func `a table gives a job per line, in the order of submission`() throws {
         let trace = try StudyTrace(
             """
             # exported on a Monday
@@ -155,7 +157,7 @@ import Testing
             ])
     }
 
-    @Test func `Sparrow's lines give a job with all of its tasks`() throws {
+    @Test(.slow) func `Sparrow's lines give a job with all of its tasks`() throws {
         let trace = try StudyTrace("100 2 1.5 1 2\r\n103 1 4 4\n")
         #expect(trace.jobs.map(\.services) == [[1_000_000_000, 2_000_000_000], [4_000_000_000]])
         #expect(trace.jobs.map(\.submitted) == [0, 3_000_000_000])
@@ -168,27 +170,29 @@ import Testing
         var testDescription: String { text }
     }
 
-    @Test(arguments: [
-        Refused(text: "", reason: "the trace has no tasks"),
-        Refused(text: "# nothing\n\n", reason: "the trace has no tasks"),
-        Refused(
-            text: "1,1,64M,2,a\n2,1,64M,2\n",
-            reason: "line 2: 4 fields; expected five: submit,cpu,memory,duration,user"),
-        Refused(text: "1,one,64M,2,a", reason: "line 1: cpu: 'one' is not a number"),
-        Refused(
-            text: "1,0,64M,2,a", reason: "line 1: cpu must be between 0.001 and 1024, not 0"),
-        Refused(
-            text: "1,1,64X,2,a",
-            reason: "line 1: memory: '64X' is not an amount of memory such as 64M or 4G"),
-        Refused(
-            text: "-1,1,64M,2,a",
-            reason: "line 1: submit must be between 0 and 100000000, not -1"),
-        Refused(text: "1,1,64M,nan,a", reason: "line 1: duration must be between"),
-        Refused(text: "1 2", reason: "line 1: 2 numbers; expected submit n mean t1 … tn"),
-        Refused(text: "#\n1 2 3 4", reason: "line 2: 1 run times for 2 tasks"),
-        Refused(text: "1 0 3", reason: "line 1: '0' is not a task count from 1 to 1000000"),
-        Refused(text: "1 1 3 x", reason: "line 1: run time: 'x' is not a number"),
-    ])
+    @Test(
+        .slow,
+        arguments: [
+            Refused(text: "", reason: "the trace has no tasks"),
+            Refused(text: "# nothing\n\n", reason: "the trace has no tasks"),
+            Refused(
+                text: "1,1,64M,2,a\n2,1,64M,2\n",
+                reason: "line 2: 4 fields; expected five: submit,cpu,memory,duration,user"),
+            Refused(text: "1,one,64M,2,a", reason: "line 1: cpu: 'one' is not a number"),
+            Refused(
+                text: "1,0,64M,2,a", reason: "line 1: cpu must be between 0.001 and 1024, not 0"),
+            Refused(
+                text: "1,1,64X,2,a",
+                reason: "line 1: memory: '64X' is not an amount of memory such as 64M or 4G"),
+            Refused(
+                text: "-1,1,64M,2,a",
+                reason: "line 1: submit must be between 0 and 100000000, not -1"),
+            Refused(text: "1,1,64M,nan,a", reason: "line 1: duration must be between"),
+            Refused(text: "1 2", reason: "line 1: 2 numbers; expected submit n mean t1 … tn"),
+            Refused(text: "#\n1 2 3 4", reason: "line 2: 1 run times for 2 tasks"),
+            Refused(text: "1 0 3", reason: "line 1: '0' is not a task count from 1 to 1000000"),
+            Refused(text: "1 1 3 x", reason: "line 1: run time: 'x' is not a number"),
+        ])
     func `a line that is wrong is named`(row: Refused) {
         #expect {
             try StudyTrace(row.text)
@@ -197,7 +201,7 @@ import Testing
         }
     }
 
-    @Test func `a trace has a bound`() throws {
+    @Test(.slow) func `a trace has a bound`() throws {
         #expect(try StudyTrace("1 2 1 1 1\n2 1 1 1", taskCountMax: 3).taskCount == 3)
         #expect {
             try StudyTrace("1 2 1 1 1\n2 2 1 1 1", taskCountMax: 3)
@@ -206,7 +210,7 @@ import Testing
         }
     }
 
-    @Test func `a study runs what was recorded`() throws {
+    @Test(.slow) func `a study runs what was recorded`() throws {
         var study = FairnessStudy(seed: 1, nodeCount: 2, taskCount: 1, load: 0.5)
         try study.set("trace", to: "monday.csv")
         #expect("\(try #require(study.problem))" == "trace monday.csv: the file was not loaded")

@@ -7,7 +7,7 @@ import Testing
 @testable import Reports
 
 /// The harness as a whole: what it does to nodes, and what it makes of what they do.
-@Suite(.slow) struct WorldTests {
+@Suite struct WorldTests {
     private func scenario(
         seed: UInt64 = 11, nodes: Int = 3, tasks: Int = 30, faults: [FaultKind]
     ) -> Scenario {
@@ -19,7 +19,7 @@ import Testing
         return scenario
     }
 
-    @Test func `without faults nothing goes wrong, and no lease lapses`() {
+    @Test(.slow) func `without faults nothing goes wrong, and no lease lapses`() {
         let report = World.run(scenario(faults: []))
         #expect(report.violation == nil)
         #expect(report.counts.incidents.isEmpty)
@@ -27,7 +27,7 @@ import Testing
         #expect(report.states.values.reduce(0, +) == 30)
     }
 
-    @Test func `the lock of a large cluster is checked, too`() {
+    @Test(.slow) func `the lock of a large cluster is checked, too`() {
         var scenario = scenario(nodes: 65, tasks: 3, faults: [])
         scenario.safetyPhase = .seconds(1)
         let report = World.run(scenario)
@@ -40,7 +40,7 @@ import Testing
         #expect(report.violation == nil)
     }
 
-    @Test func `an answer that comes too late is noticed`() {
+    @Test(.slow) func `an answer that comes too late is noticed`() {
         var scenario = scenario(tasks: 10, faults: [])
         #expect(World.run(scenario).violation == nil)
         scenario.answerMax = .microseconds(1)
@@ -50,6 +50,7 @@ import Testing
     /// Found with `simulate run --nodes 1`: nobody looked again at a task whose end was reported
     /// but not closed when its holder, the only node, let go of it.
     @Test(
+        .slow,
         arguments: [
             (.guardfreeze, 2), (.guardfreeze, 4), (.guardkill, 2), (.freeze, 4), (.freeze, 5),
         ] as [(FaultKind, UInt64)])
@@ -60,6 +61,7 @@ import Testing
     }
 
     @Test(
+        .slow,
         arguments: [
             [.crash], [.reboot], [.partition, .oneway, .clog], [.fulldisk, .crash],
             [.freeze, .pause, .drift], [.wipe, .crash], [.guardkill], [.guardfreeze, .crash],
@@ -78,7 +80,7 @@ import Testing
         #expect(missing.isEmpty)
     }
 
-    @Test func `disks are lost from the beginning`() {
+    @Test(.slow) func `disks are lost from the beginning`() {
         let isLost = (1...20 as ClosedRange<UInt64>).contains { seed in
             var scenario = scenario(seed: seed, nodes: 5, faults: [.wipe])
             scenario.safetyPhase = .seconds(10)
@@ -87,7 +89,7 @@ import Testing
         #expect(isLost)
     }
 
-    @Test(arguments: [[.freeze], [.crash]] as [[FaultKind]])
+    @Test(.slow, arguments: [[.freeze], [.crash]] as [[FaultKind]])
     func `without guards a task outlives its lease and runs twice`(kinds: [FaultKind]) {
         func violation(_ seed: UInt64, hasGuard: Bool) -> Violation? {
             var scenario = scenario(seed: seed, faults: kinds)
@@ -102,7 +104,7 @@ import Testing
         if let caught { #expect(violation(caught, hasGuard: true) == nil) }
     }
 
-    @Test func `real signatures change packets, and no promise`() {
+    @Test(.slow) func `real signatures change packets, and no promise`() {
         var real = scenario(tasks: 10, faults: [.loss, .crash])
         real.signatures = .ed25519
         let report = World.run(real)
@@ -111,7 +113,7 @@ import Testing
         #expect(World.run(real).traceHash != report.traceHash)
     }
 
-    @Test func `a trace has a line for every event, and does not change the run`() {
+    @Test(.slow) func `a trace has a line for every event, and does not change the run`() {
         let scenario = scenario(tasks: 5, faults: [.crash])
         var lines: [String] = []
         let traced = World.run(scenario, sink: { lines.append($0) })
@@ -121,7 +123,7 @@ import Testing
         #expect(World.run(scenario).traceHash == traced.traceHash)
     }
 
-    @Test func `swarms leave out kinds of faults, differently for each seed`() {
+    @Test(.slow) func `swarms leave out kinds of faults, differently for each seed`() {
         var seen: Set<[FaultKind]> = []
         for seed in 0..<20 as Range<UInt64> {
             var random = SeededGenerator(seed: seed)
@@ -133,7 +135,7 @@ import Testing
         #expect(seen.count > 10)
     }
 
-    @Test func `unless it storms, a majority of machines is there at any time`() {
+    @Test(.slow) func `unless it storms, a majority of machines is there at any time`() {
         for seed in 1...12 as ClosedRange<UInt64> {
             let scenario = scenario(seed: seed, nodes: 5, faults: [.crash, .reboot, .freeze])
             var absent: Set<String> = []
@@ -150,7 +152,7 @@ import Testing
         }
     }
 
-    @Test func `an old copy of a disk comes back, and nothing runs twice for it`() {
+    @Test(.slow) func `an old copy of a disk comes back, and nothing runs twice for it`() {
         var rollbacks = 0
         for seed in 1...4 as ClosedRange<UInt64> {
             var scenario = scenario(seed: seed, nodes: 5, faults: [.rollback, .reordering])
@@ -163,7 +165,7 @@ import Testing
         #expect(rollbacks > 0)
     }
 
-    @Test(arguments: [2, 82, 98, 247] as [UInt64])
+    @Test(.slow, arguments: [2, 82, 98, 247] as [UInt64])
     func `a copy of a disk comes up elsewhere: the younger stops, and nothing runs twice`(
         seed: UInt64
     ) {
@@ -178,13 +180,13 @@ import Testing
         #expect(report.counts.clonesStopped > 0)
     }
 
-    @Test func `second copies of images are checked against the disks`() {
+    @Test(.slow) func `second copies of images are checked against the disks`() {
         let report = World.run(scenario(faults: []))
         #expect(report.violation == nil)
         #expect(report.counts.imageCopies >= 3)
     }
 
-    @Test func `acknowledgements are checked again after a disk is gone`() {
+    @Test(.slow) func `acknowledgements are checked again after a disk is gone`() {
         var copies = 0
         var checked = 0
         for seed in 1...4 as ClosedRange<UInt64> {
@@ -225,7 +227,7 @@ import Testing
         #expect(World.mayHold(status, id(1), evicted: [id(3)]) == row.mayHold)
     }
 
-    @Test func `a connected majority goes on without the rest, which then comes back`() {
+    @Test(.slow) func `a connected majority goes on without the rest, which then comes back`() {
         var minorities = 0
         for seed in 1...12 as ClosedRange<UInt64> where minorities < 2 {
             let report = World.run(

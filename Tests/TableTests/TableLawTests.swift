@@ -16,7 +16,7 @@ import Testing
 @testable import Table
 
 /// The laws of records and of whole tables over seeded random cases.
-@Suite(.slow) struct TableLawTests {
+@Suite struct TableLawTests {
     private func expectLaws<Step, Value: Lattice & Equatable>(
         _ name: String, _ laws: LatticeLaws<Step, Value>
     ) {
@@ -24,7 +24,7 @@ import Testing
         Issue.record("\(name) is not \(found.law), seed \(found.seed): \(found.steps)")
     }
 
-    @Test func `records and their parts obey the laws`() {
+    @Test(.slow) func `records and their parts obey the laws`() {
         expectLaws(
             "TaskRecord",
             LatticeLaws(
@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    @Test func `a patch makes a new row of nothing, whoever passes it on`() throws {
+    @Test(.slow) func `a patch makes a new row of nothing, whoever passes it on`() throws {
         for seed in 0..<300 as Range<UInt64> {
             var generator = Splitmix(state: seed)
             var row = TableDraws.row(&generator)
@@ -124,7 +124,7 @@ import Testing
         return births + (0..<count).map { _ in TableDraws.delta(&generator) }
     }
 
-    @Test(arguments: 0..<60 as Range<UInt64>)
+    @Test(.slow, arguments: 0..<60 as Range<UInt64>)
     func `deltas in any order, split anyhow and repeated, give the same table`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         let deltas = TableLawTests.deltas(30, &generator)
@@ -152,7 +152,7 @@ import Testing
         #expect(plain.table.digest == other.table.digest)
     }
 
-    @Test(arguments: 0..<60 as Range<UInt64>)
+    @Test(.slow, arguments: 0..<60 as Range<UInt64>)
     func `a delta does what the full state does`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         let deltas = TableLawTests.deltas(30, &generator)
@@ -170,7 +170,7 @@ import Testing
         }
     }
 
-    @Test(arguments: 0..<60 as Range<UInt64>)
+    @Test(.slow, arguments: 0..<60 as Range<UInt64>)
     func `what a replica is sent makes it the join of both, and is all news to it`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         var left = TableLawTests.replica(1)
@@ -213,7 +213,7 @@ import Testing
         #expect(right.table.canonicalBytes() == both.table.canonicalBytes())
     }
 
-    @Test(arguments: 0..<40 as Range<UInt64>)
+    @Test(.slow, arguments: 0..<40 as Range<UInt64>)
     func `ranges alone make two replicas equal`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         var replicas = [TableLawTests.replica(1), TableLawTests.replica(2)]
@@ -258,7 +258,7 @@ import Testing
             == Dictionary(grouping: replica.table.records, by: \.state).mapValues(\.count)
     }
 
-    @Test(arguments: 0..<60 as Range<UInt64>)
+    @Test(.slow, arguments: 0..<60 as Range<UInt64>)
     func `tasks are counted in the states that they are in`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         var replica = TableLawTests.replica(1)
@@ -272,7 +272,7 @@ import Testing
         }
     }
 
-    @Test func `tasks are counted again after a restart`() {
+    @Test(.slow) func `tasks are counted again after a restart`() {
         var bench = TableBench(seed: 1, count: 1)
         for number in 1...30 as ClosedRange<UInt64> {
             bench.submit(number, at: 0)
@@ -284,7 +284,7 @@ import Testing
         #expect(bench.replicas[0].table.stateCounts == [.queued: 10, .running: 10, .complete: 10])
     }
 
-    @Test(arguments: 0..<40 as Range<UInt64>)
+    @Test(.slow, arguments: 0..<40 as Range<UInt64>)
     func `a shortened ID finds what comparing texts finds`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         var replica = TableLawTests.replica(1)

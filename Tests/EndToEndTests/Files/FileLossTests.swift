@@ -6,7 +6,7 @@ import Testing
 /// Files and logs in clusters whose nodes share no folder with the user, and fail one by one.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct FileLossTests {
-    @Test func `a C project is built remotely, and no lost node takes files or logs along`()
+    @Test(.slow) func `a C project is built remotely, and no lost node takes files or logs along`()
         async throws
     {
         try await Checkout.withScratchDirectory { home in

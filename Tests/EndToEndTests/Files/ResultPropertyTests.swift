@@ -73,7 +73,7 @@ struct ResultPropertyTests {
 
         """#
 
-    @Test func `the folders end up equal, or the client names what differs`() async throws {
+    @Test(.slow) func `the folders end up equal, or the client names what differs`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             var differenceCount = 0
             for seed in 0..<16 as Range<UInt64> {
@@ -83,12 +83,20 @@ struct ResultPropertyTests {
         }
     }
 
-    @Test func `in a project they end up equal, with what Git ignores too`() async throws {
+    @Test(.slow) func `in a project they end up equal, with what Git ignores too`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             for seed in 16..<32 as Range<UInt64> where Story(seed: seed).ignores {
                 let differenceCount = try await tell(seed, on: cluster, isProject: true)
                 #expect(differenceCount == 0, "seed \(seed)")
             }
+        }
+    }
+
+    @Test func `a few of those stories hold, in a project and outside`() async throws {
+        let ignoring = try #require((16..<32).first { Story(seed: $0).ignores })
+        try await TestCluster.run(of: 1) { cluster in
+            for seed in 0..<2 as Range<UInt64> { _ = try await tell(seed, on: cluster) }
+            #expect(try await tell(ignoring, on: cluster, isProject: true) == 0)
         }
     }
 

@@ -5,7 +5,7 @@ import Testing
 /// A node's cache of unpacked trees, with a real daemon.
 @Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
 struct UnpackedInputTests {
-    @Test func `a daemon that is killed while it unpacks gives the next tasks whole inputs`()
+    @Test(.slow) func `a daemon that is killed while it unpacks gives the next tasks whole inputs`()
         async throws
     {
         try await TestCluster.run(of: 1) { cluster in

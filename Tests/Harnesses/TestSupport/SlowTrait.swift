@@ -1,11 +1,16 @@
+import Foundation
 package import Testing
 
 extension Trait where Self == ConditionTrait {
-    /// For a long simulation: an unoptimised build runs it only if `--filter` chooses it.
+    /// For a test that costs too much to run on every change; `Scripts/test --all` runs it.
+    ///
+    /// `Scripts/test` decides with `MAGPIE_TEST_SLOW`. Without that, the test runs in an optimised
+    /// build, or if `--filter` chooses it.
     package static var slow: Self {
-        .enabled(
-            if: !_isDebugAssertConfiguration()
-                || CommandLine.arguments.contains { $0.hasPrefix("--filter") },
-            "slow without the optimiser; run Scripts/test, or choose it with --filter")
+        let isChosen = CommandLine.arguments.contains { $0.hasPrefix("--filter") }
+        let setting = ProcessInfo.processInfo.environment["MAGPIE_TEST_SLOW"].flatMap(Bool.init)
+        return .enabled(
+            if: setting ?? (isChosen || !_isDebugAssertConfiguration()),
+            "slow; run Scripts/test --all, or choose it with --filter")
     }
 }
