@@ -73,6 +73,27 @@ import Testing
         #expect(census.faults == [MachineFault(.gpuLost, "GPU 0")])
     }
 
+    @Test func `a mismatch of versions lasts until the driver answers`() {
+        var census = GPUCensus()
+        census.read(report(""))
+        let text = "Failed to initialize NVML: Driver/library version mismatch\nNVML library: 550"
+        for failure in [DriverReport(text, code: 18), DriverReport(failure: "nvidia-smi hangs")] {
+            census.read(failure)
+            #expect(census.faults == [MachineFault(.gpuDriverMismatch)])
+        }
+        census.read(report(""))
+        #expect(census.faults.isEmpty)
+    }
+
+    @Test(arguments: [true, false])
+    func `the driver is awaited until its first answer or failure`(answers: Bool) {
+        var census = GPUCensus()
+        census.isWaiting = true
+        #expect(census.faults == [MachineFault(.gpuDriverAwaited)])
+        census.read(answers ? report("") : DriverReport(failure: "nvidia-smi hangs"))
+        #expect(!census.faults.contains(MachineFault(.gpuDriverAwaited)))
+    }
+
     @Test(
         arguments: [
             (nil, [0, 1, 2]), ("2,0", [0, 2]), ("GPU-1a", [1]), ("0,-1,1", [0]), ("", []),
@@ -91,4 +112,8 @@ import Testing
         #expect(census.roll.usable == [6: 1])
         #expect(census.roll.problems.map { $0.hasPrefix("--exclude-gpu 6:") } == [true])
     }
+}
+
+extension GPUCensus {
+    fileprivate var faults: [MachineFault] { faults(offering: DeviceInventory()) }
 }

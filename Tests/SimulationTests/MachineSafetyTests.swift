@@ -31,4 +31,19 @@ import Testing
         scenario.mutation = nil
         #expect(World.run(scenario).violation == nil)
     }
+
+    @Test func `a GPU that is handed out without its driver is noticed`() {
+        var scenario = Scenario(seed: 0, nodeCount: 3, taskCount: 5)
+        (scenario.faultKinds, scenario.isSwarm, scenario.hasBadMachines) = ([], false, true)
+        (scenario.deviceChance, scenario.safetyPhase) = (1, .seconds(12))
+        (scenario.isRollingUpgrade, scenario.awaitsCleanup) = (false, false)
+        scenario.mutation = .node(.ignoresMachineFaults)
+        let isNoticed = (1...20).contains { (seed: UInt64) in
+            scenario.seed = seed
+            return World.run(scenario).violation?.message.contains("without its driver") == true
+        }
+        #expect(isNoticed)
+        scenario.mutation = nil
+        #expect(World.run(scenario).violation == nil)
+    }
 }

@@ -10,7 +10,7 @@ struct MachineWorkload {
         var life: UInt64 = 0
         var isUnmounted = false
         var busy: Set<Device> = []
-        /// The claims that it was granted without the mount.
+        /// The claims that it was granted without the mount, and so without the GPUs' driver.
         var unmountedClaims: Set<ContainerID> = []
         /// For each claim, the GPUs that have been busy ever since its grant.
         var busySinceGrant: [ContainerID: Set<Device>] = [:]
@@ -93,9 +93,12 @@ extension World {
         let isUnmounted = isSafetyPhase && lab.random.happens(0.3)
         guard isUnmounted != lab[machine].isUnmounted else { return }
         lab[machine].isUnmounted = isUnmounted
-        tell(
-            machine,
-            .faultsChanged(isUnmounted ? [MachineFault(.unmounted, MachineWorkload.folder)] : []))
+        // The GPUs' driver comes and goes with the mount.
+        let faults = [
+            MachineFault(.unmounted, MachineWorkload.folder),
+            MachineFault(machine.index.isMultiple(of: 2) ? .gpuDriverMismatch : .gpuDriverAwaited),
+        ]
+        tell(machine, .faultsChanged(isUnmounted ? faults : []))
     }
 
     /// The command as the machine carries it out: a member of the sweep may fail at once.
@@ -149,11 +152,15 @@ extension World {
             at: now)
     }
 
-    /// No task gets a folder that is not mounted, or a GPU that others have filled.
+    /// No task gets a folder that is not mounted, or a GPU that lacks its driver or that others have filled.
     func checkMachine(for spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard scenario.hasBadMachines else { return }
         if !spec.volumes.isEmpty, lab[machine].unmountedClaims.contains(id) {
             checker.fail("\(machine.name) created \(id) without its mount", at: now)
+        }
+        if spec.resources.counts[ResourceCounts.gpu] > 0, lab[machine].unmountedClaims.contains(id)
+        {
+            checker.fail("\(machine.name) gave \(id) a GPU without its driver", at: now)
         }
         if lab[machine].busySinceGrant[id]?.isDisjoint(with: machine.runtime[id]?.devices ?? [])
             == false

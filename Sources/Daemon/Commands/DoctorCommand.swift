@@ -95,7 +95,8 @@ struct DoctorCommand: AsyncParsableCommand {
         let census = settings.census(asking: settings.driver, waiting: GPUDriver.answerTimeMax)
         let catalog = settings.readCatalog(census.roll)
         let inventory = settings.inventory(of: catalog)
-        var faults = (census.faults + inventory.faults.filter { $0.kind == .gpuSpecMissing }).map {
+        let missingSpec = inventory.faults.filter { $0.kind == .gpuSpecMissing }
+        var faults = (census.faults(offering: inventory) + missingSpec).map {
             Doctor.Finding(
                 subject: "GPUs", level: .warning,
                 message:

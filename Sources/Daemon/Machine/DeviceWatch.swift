@@ -41,7 +41,7 @@ struct DeviceWatch: Sendable {
     var faults: [MachineFault] {
         let busy = readings.filter(\.isBusy).map { "GPU \($0.device.shortName): \($0.outsiders)" }
             .joined(separator: "; ")
-        return census.faults + inventory.faults
+        return census.faults(offering: inventory) + inventory.faults
             + (busy.isEmpty ? [] : [MachineFault(.gpuBusy, busy)])
     }
 
@@ -67,6 +67,8 @@ struct DeviceWatch: Sendable {
                 || watch.labels != before.labels
             {
                 try await Task.sleep(for: Self.writeTime)
+                // A driver that was loaded after the daemon's start lacks some of its device nodes.
+                await thread.run { GPUDriver.makeNodes() }
                 watch.roll = watch.census.roll
                 watch.catalog = settings.readCatalog(watch.roll)
                 watch.takeInventory()
@@ -87,6 +89,7 @@ struct DeviceWatch: Sendable {
                 }
                 report(.gpusRead(watch.readings))
             }
+            // After the readings, so that a node which has waited for them hands out no busy card.
             faults(watch.faults)
         }
     }

@@ -15,7 +15,10 @@ extension MachineFault {
                 || spec.rootfs == .host && SoftwareLabel.paths(in: labels).contains(where: overlaps)
         case .gpuSpecOutdated, .gpuSpecMissing:
             spec.rootfs != .host && spec.resources.counts[ResourceCounts.gpu] > 0
+        case .gpuDriverMismatch, .gpuDriverAwaited: spec.resources.counts[ResourceCounts.gpu] > 0
         case .peerClosed, .peerRankPortsClosed, .gpuLost, .gpuDriverFailing, .gpuBusy: false
+        // Programs that only draw or monitor do without it.
+        case .gpuUVMMissing: false
         }
     }
 
@@ -33,6 +36,10 @@ extension MachineFault {
             "cannot give GPUs to images: the CDI spec \(subject) names missing files"
         case .gpuSpecMissing: "cannot give GPUs to images: it has no CDI spec"
         case .gpuBusy: "has GPUs that other programs use (\(subject))"
+        case .gpuDriverMismatch:
+            "cannot use its GPUs: the driver's libraries and its kernel module differ in version, as after an upgrade"
+        case .gpuDriverAwaited: "is waiting for nvidia-smi to say which GPUs are free"
+        case .gpuUVMMissing: "lacks /dev/nvidia-uvm, so CUDA fails in its tasks"
         }
     }
 
@@ -53,6 +60,13 @@ extension MachineFault {
             "submit the task without an image (or install nvidia-container-toolkit on \(node), and run "
                 + "there: sudo nvidia-ctk cdi generate --output=/etc/cdi/nvidia.yaml)"
         case .gpuBusy: "wait for those programs; 'client nodes --gpus' lists them"
+        case .gpuDriverMismatch:
+            "reboot \(node) (to let its tasks end first, run 'client nodes drain \(node)', and "
+                + "'client nodes resume \(node)' after the reboot)"
+        case .gpuDriverAwaited: "wait half a minute at most"
+        case .gpuUVMMissing:
+            "install the package nvidia-modprobe on \(node) if it lacks that, and run there: "
+                + "sudo modprobe nvidia-uvm && sudo nvidia-modprobe -u -c0"
         }
     }
 

@@ -24,6 +24,12 @@ package struct MachineFault: Hashable, Sendable {
         case gpuSpecMissing = 10
         /// Programs outside Magpie use GPUs; the subject names both.
         case gpuBusy = 11
+        /// NVIDIA's libraries have another version than its kernel module, as after an upgrade.
+        case gpuDriverMismatch = 12
+        /// The GPUs' driver has neither answered nor failed yet, so any card may be busy.
+        case gpuDriverAwaited = 13
+        /// It lacks `/dev/nvidia-uvm`, without which CUDA does not start.
+        case gpuUVMMissing = 14
     }
 
     /// What is wrong.

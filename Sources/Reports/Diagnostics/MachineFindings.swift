@@ -62,7 +62,8 @@ struct MachineFindings {
             else { return nil }
             return "cannot connect to node \(peer.name) at \(peer.address.host) on "
                 + (fault.kind == .peerClosed ? "\(peer.address.port)/tcp" : ranks)
-        case .gpuLost, .gpuDriverFailing, .gpuSpecOutdated, .gpuSpecMissing, .gpuBusy:
+        case .gpuLost, .gpuDriverFailing, .gpuSpecOutdated, .gpuSpecMissing, .gpuBusy,
+            .gpuDriverMismatch, .gpuDriverAwaited, .gpuUVMMissing:
             return fault.predicate
         }
     }
@@ -99,9 +100,9 @@ extension MachineFault {
         case .peerClosed, .peerRankPortsClosed: .linkClosed
         case .unmounted: .mountMissing
         case .gpuLost: .gpuLost
-        case .gpuDriverFailing: .gpuDriverFailing
+        case .gpuDriverFailing, .gpuDriverMismatch, .gpuUVMMissing: .gpuDriverFailing
         case .gpuSpecOutdated: .gpuSpecOutdated
-        case .gpuSpecMissing, .gpuBusy: nil
+        case .gpuSpecMissing, .gpuBusy, .gpuDriverAwaited: nil
         }
     }
 }

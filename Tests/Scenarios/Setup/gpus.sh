@@ -76,12 +76,44 @@ names_driver_faults() {
     offers gpu2 1
     driver_says gpu1 state ''
     driver_says gpu2 state mismatch
-    await_problem 'gpu2 gets no answer from its GPU driver: .*version mismatch'
+    await_problem 'gpu2 cannot use its GPUs'
+    waits_because 'reboot gpu2' --gpus rtx4090:1 true
+    says 0 'reboot gpu2' client why "$task"
+    client run --constraint @node=gpu2 true
+    driver_says gpu2 1 '1|C|/usr/bin/python3|20000 MiB'
+    driver_says gpu2 state ''
+    client wait "$task"
     driver_says gpu2 state hang
     await_problem 'gpu2 gets no answer from its GPU driver: nvidia-smi hangs'
-    client run --gpus rtx4090:1 test -e /dev/nvidia0
+    client run --gpus rtx4090:1 --array 1-4 test -e /dev/nvidia0
     offers gpu1 4
     driver_says gpu2 state ''
+}
+
+awaits_slow_driver() {
+    local minor
+    cluster down gpu1
+    for minor in 1 2 3; do driver_says gpu1 $minor '1|C|/usr/bin/python3|80000 MiB'; done
+    driver_says gpu1 state hang
+    task=$(client run -d --gpus 1 --constraint @node=gpu1 test -e /dev/nvidia0)
+    cluster up gpu1 --set exclude-gpu=
+    await "the task waits" says 0 'gpu1 is waiting for nvidia-smi' client status "$task"
+    client run --constraint @node=gpu1 true
+    prints queued jq -r .state <(client status -o json "$task")
+    driver_says gpu1 4 '1|C|/usr/bin/python3|2000 MiB'
+    driver_says gpu1 state ''
+    client wait "$task"
+    rm "$lab/gpu1/usr/share/gpus/"[1-4]
+}
+
+names_missing_uvm() {
+    on gpu1 rm /dev/nvidia-uvm
+    await_problem 'gpu1 lacks /dev/nvidia-uvm'
+    says 0 '^warning +GPUs +the node lacks /dev/nvidia-uvm' on gpu1 /opt/magpie/current/daemon doctor
+    install <(echo '#!/bin/sh') "$lab/gpu1/usr/sbin/modprobe"
+    install <(printf '#!/bin/sh\n[ "$*" = "-u -c0" ] && mknod -m 666 /dev/nvidia-uvm c 1 3\n') "$lab/gpu1/usr/bin/nvidia-modprobe"
+    paste_on gpu1
+    await "the problem ends" client health
 }
 
 outlives_old_spec() {
@@ -137,6 +169,8 @@ case_gpus() {
     check "a card that a colleague has filled goes to no task" spares_filled_cards
     check "a sweep avoids a bad GPU and a bad node, and names them" avoids_bad_places
     check "health names a lost card, and a driver that fails or hangs" names_driver_faults
+    check "GPU tasks wait for the driver's first answer, and others do not" awaits_slow_driver
+    check "health and doctor name a missing /dev/nvidia-uvm, and its cure" names_missing_uvm
     check "an outdated spec is named, and tasks without an image run" outlives_old_spec
     check "tasks find nvcc, NCCL's settings and RDMA, and PyTorch gets a hint" is_like_the_host
     check "a rootless task has its user's groups" keeps_groups

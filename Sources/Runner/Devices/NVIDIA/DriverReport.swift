@@ -29,6 +29,8 @@ package struct DriverReport: Equatable, Sendable {
     var lost: [String] = []
     /// Why there is no answer.
     var failure: String?
+    /// Whether that is because the libraries have another version than the kernel module.
+    var isMismatch = false
 
     /// The exit code that goes with "No devices were found".
     private static let notFoundCode: Int32 = 6
@@ -66,6 +68,7 @@ package struct DriverReport: Equatable, Sendable {
             }
         }
         guard cards.isEmpty, code != Self.notFoundCode else { return }
+        isMismatch = lines.contains { $0.contains("Driver/library version mismatch") }
         failure =
             lines.first.flatMap { $0.hasPrefix("<") ? nil : $0 }
             ?? "nvidia-smi names no device node (exit code \(code))"

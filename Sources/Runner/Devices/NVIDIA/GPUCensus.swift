@@ -23,6 +23,8 @@ package struct GPUCensus: Sendable {
     private var answer: DriverReport?
     /// Why there has been none since.
     private var failure: String?
+    /// Whether one of those failures was a mismatch of versions, which no other failure ends.
+    private var isMismatch = false
     /// Whether the driver has been asked, and has neither answered nor failed yet.
     package var isWaiting = false
 
@@ -39,6 +41,7 @@ package struct GPUCensus: Sendable {
     /// Takes in an answer, or its absence.
     package mutating func read(_ report: DriverReport) {
         (failure, isWaiting) = (report.failure, false)
+        isMismatch = failure != nil && (isMismatch || report.isMismatch)
         guard failure == nil else { return }
         answer = report
         for card in report.cards {
@@ -93,8 +96,8 @@ package struct GPUCensus: Sendable {
         return roll
     }
 
-    /// What is wrong with the cards or their driver.
-    package var faults: [MachineFault] {
+    /// What is wrong with the cards or their driver, on a node that offers these devices.
+    package func faults(offering inventory: DeviceInventory) -> [MachineFault] {
         let gone = known.indices.filter { isLost(known[$0].uuid) }
         let missed = gone.filter { index in
             !excluded.contains { Self.names($0, index, known[index].uuid) }
@@ -102,12 +105,10 @@ package struct GPUCensus: Sendable {
         let lost =
             gone.isEmpty
             ? (answer?.lost ?? []).map { "the GPU at \($0)" } : missed.map { "GPU \($0)" }
-        // WSL has a driver, and no device node for a card.
-        let silence = failure.flatMap {
-            !known.isEmpty || GPUDriver.hasCard ? MachineFault(.gpuDriverFailing, $0) : nil
-        }
-        return [lost.isEmpty ? nil : MachineFault(.gpuLost, lost.joined(separator: ", ")), silence]
-            .compactMap { $0 }
+        return [
+            lost.isEmpty ? nil : MachineFault(.gpuLost, lost.joined(separator: ", ")),
+            driverFault(offering: inventory),
+        ].compactMap { $0 }
     }
 
     /// The label for the model of the offered GPUs, if they are alike.
@@ -140,10 +141,15 @@ package struct GPUCensus: Sendable {
             guard let card = card(of: entry) else { return nil }
             var reading = GPUReading(entry.device, model: card.model)
             reading.memoryBytes = card.memoryBytes
-            guard failure == nil else { return reading }
-            (reading.usedBytes, reading.percent) = (card.usedBytes, card.percent)
+            var processes = card.processes
+            if failure == nil {
+                (reading.usedBytes, reading.percent) = (card.usedBytes, card.percent)
+            } else {
+                // Those of the last answer keep their card for as long as they live.
+                processes.removeAll { !Files.exists("/proc/\($0.id)") }
+            }
             // A process that cannot be seen from here may be the holder's.
-            let outsiders = card.processes.filter { process in
+            let outsiders = processes.filter { process in
                 tasks[entry.device].map {
                     !$0.contains(process.id) && Files.exists("/proc/\(process.id)")
                 } ?? true
@@ -161,6 +167,20 @@ package struct GPUCensus: Sendable {
     /// The whole card that a device is.
     func card(of entry: DeviceCatalog.Entry) -> DriverReport.Card? {
         known.last { $0.minor == entry.minor && !$0.isSliced }
+    }
+
+    private func driverFault(offering inventory: DeviceInventory) -> MachineFault? {
+        let gpus = inventory.offered.filter { $0.spec.resource == ResourceCounts.gpu }
+        let offersCard = gpus.contains { $0.minor != nil }
+        // Another vendor's GPUs do not need this driver.
+        let needsDriver = offersCard || gpus.isEmpty
+        if isWaiting { return needsDriver ? MachineFault(.gpuDriverAwaited) : nil }
+        // WSL has a driver, and no device node for a card.
+        if let failure, !known.isEmpty || GPUDriver.hasCard {
+            return isMismatch && needsDriver
+                ? MachineFault(.gpuDriverMismatch) : MachineFault(.gpuDriverFailing, failure)
+        }
+        return offersCard && !GPUDriver.hasUVMNode ? MachineFault(.gpuUVMMissing) : nil
     }
 
     private static func names(_ word: String, _ index: Int, _ uuid: String) -> Bool {

@@ -54,6 +54,9 @@ package final class GPUDriver: Sendable {
             }
     }
 
+    /// Whether the device node of unified memory exists, which every CUDA program opens.
+    static var hasUVMNode: Bool { Files.exists("/dev/nvidia-uvm") }
+
     /// Makes the device nodes that CUDA would make on its first use, which it cannot in a task.
     ///
     /// The helper is setuid, so call this before entering a user namespace.
@@ -64,7 +67,7 @@ package final class GPUDriver: Sendable {
             _ = try? Programs.run(
                 helper, (0..<count).map { "-c\($0)" } + ["-c255"], within: .seconds(5))
         }
-        if !minors.isEmpty, !Files.exists("/dev/nvidia-uvm") {
+        if !minors.isEmpty, !hasUVMNode {
             _ = try? Programs.run(helper, ["-u", "-c0"], within: .seconds(5))
         }
     }
