@@ -275,4 +275,28 @@ struct SameAnswerTests {
             #expect(left.cure(for: output, since: 0) == nil, "the task has made it")
         }
     }
+
+    @Test(arguments: [
+        ("tac: command not found in the container", true), ("sh: 1: tac: not found", true),
+        ("job.sh: line 2: /usr/bin/tac: command not found", true),
+        ("/usr/bin/env: ‘tac’: No such file or directory", true),
+        ("make[1]: tac: No such file or directory", true),
+        ("in _execute_child\nFileNotFoundError: [Errno 2] No such file or directory: 'tac'", true),
+        ("FileNotFoundError: [Errno 2] No such file or directory: 'tac'", false),
+        ("cat: tac: No such file or directory", false), ("error: tac: not found", false),
+        ("sh: 1: no-such-program: not found", false), ("sh: 1: usr/bin/tac: not found", false),
+    ])
+    func `a missed program of this machine's system is named`(output: String, isNamed: Bool)
+        async throws
+    {
+        var spec = try await home.run("true").spec
+        func advice() -> String? {
+            SystemProgram(missedIn: output, by: spec, shell: ["PATH": "/usr/bin"])?
+                .advice(node: "n1", typed: nil).first
+        }
+        let start = "this machine has /usr/bin/tac, but node n1 does not"
+        #expect(advice()?.hasPrefix(start) == (isNamed ? true : nil))
+        spec.image = "app"
+        #expect(advice() == nil)
+    }
 }

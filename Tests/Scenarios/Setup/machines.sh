@@ -145,6 +145,22 @@ shows_software() {
         client run --without-env --constraint @node=gpu1 sh -c "other \$OTHER" </dev/null'
 }
 
+# Runs the example in $said.
+paste_example() { laptop sh -c "$(grep -oP 'for example: \K.*' <<<"$said")" </dev/null; }
+
+names_laptop_programs() {
+    local file
+    for file in /usr/bin/jq $(ldd /usr/bin/jq | grep -oP '/lib/\S*lib(jq|onig)\S*'); do
+        cp "$file" "$lab/laptop/usr${file#/usr}"
+    done
+    says 127 'this machine has /usr/bin/jq, but node gpu[1-3] does not' client run sh -c 'jq -n 1+2'
+    laptop sh -c "$(grep -oP 'to make that, run: \K.*' <<<"$said")"
+    prints 3 paste_example
+    for file in laptop "${three[@]}"; do on "$file" install -D /usr/bin/echo /usr/games/say; done
+    says 127 "the task's PATH lacks that folder" laptop sh -c 'PATH=$PATH:/usr/games client run say hello </dev/null'
+    prints hello paste_example
+}
+
 waits_for_mount() {
     on gpu1 umount /nfs
     await_problem 'node gpu1 has not mounted /nfs'
@@ -224,6 +240,7 @@ yields_to_people() {
 case_hosts() {
     check "up names hidden software, another Python, the cost of an outage and free IDs" warns_of_software
     check "the hint's one setting shows /opt and its modules" shows_software
+    check "a program that only the laptop has is named, and the cures work" names_laptop_programs
     check "a missing mount is a problem, and its tasks wait for it" waits_for_mount
     check "a later mount appears below a volume, and nowhere writable below a read-only one" sees_later_mounts
     check "a user of a directory service has their name" names_directory_user

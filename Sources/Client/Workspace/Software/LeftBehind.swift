@@ -28,13 +28,16 @@ package struct LeftBehind: Sendable {
     ]
 
     /// Prints the hint if it applies to a task that has ended, or to an array's first failed member.
-    package func show(for task: TaskView, _ connection: Connection) async {
+    package func show(for task: TaskView, sentAs spec: SpecView, _ connection: Connection) async {
         guard task.state == .failed, !task.outOfMemory,
             hasFiles || plan.omittedEnvironment != nil || task.exitCode == Self.notFoundCode
         else { return }
         let output = "\(await OutputTail.of(task, connection) ?? "")\n\(task.reason)"
         let start = TreeDownload.nanoseconds(of: task.id) ?? .max
         guard let (text, option) = cure(for: output, since: start) else {
+            if let program = SystemProgram(missedIn: output, by: spec, shell: variables) {
+                program.advice(node: task.node, typed: .current).forEach(Output.notice)
+            }
             return Output.notice(
                 exported?.text { name, cause in
                     [.secret, .path, .proxy, .unusable].contains(cause)

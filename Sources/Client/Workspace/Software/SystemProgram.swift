@@ -1,0 +1,126 @@
+import Console
+import ControlAPI
+import Model
+import OperatingSystem
+
+/// A program in this machine's `/usr` that a task has missed.
+///
+/// Nothing in there is sent, because a task without an image has its node's.
+struct SystemProgram {
+    /// The name or path by which the task has called it.
+    private let word: String
+    /// Where it is here, and the same without links.
+    private let path, real: String
+    /// The task's variables, as `KEY=VALUE`.
+    private let environment: [String]
+    private let home: String?
+
+    /// The libraries that every node has, and that must be its own.
+    private static let baseLibraries: Set = [
+        "libc", "libdl", "libm", "libmvec", "libpthread", "libresolv", "librt", "libutil",
+    ]
+    /// A program with more other libraries is better installed than copied.
+    private static let librariesMax = 8
+
+    /// Finds the last such program in a task's output; `shell` has the variables of this machine.
+    init?(missedIn output: String, by spec: SpecView, shell: [String: String]) {
+        guard spec.image == nil, spec.rootfs == nil else { return nil }
+        let folders = (shell["PATH"] ?? "").fields(separatedBy: ":").filter(\.isAbsolutePath)
+        let layout = SoftwareLayout(project: nil)
+        for line in output.split(whereSeparator: \.isNewline).reversed() {
+            guard let word = Self.missedWord(in: line, of: output),
+                word.isAbsolutePath || !word.contains("/"),
+                let path = LocalCommand.find(word, in: "/", searchPath: folders),
+                let real = LocalPath(path).resolved, layout.isSystem(path), layout.isSystem(real)
+            else { continue }
+            (self.word, self.path, self.real) = (word, path, real)
+            (environment, home) = (spec.environment ?? [], shell["HOME"])
+            return
+        }
+        return nil
+    }
+
+    /// The lines for the user; blocks.
+    func advice(node: String?, typed: TypedCommand?) -> [String] {
+        let (shown, folder) = (Shell.quoted(path), LocalPath(path).parent.path)
+        let searchPath = value(of: "PATH") ?? Programs.usualPath
+        guard
+            LocalCommand.find(word, in: "/", searchPath: searchPath.fields(separatedBy: ":")) != nil
+        else {
+            let option = "--env \(Shell.quoted("PATH=\(searchPath):\(folder)"))"
+            return [
+                "this machine has \(shown), but the task's PATH lacks that folder; if the nodes have it too, add: \(option)",
+                typed?.example(adding: [option]),
+            ].compactMap { $0 }
+        }
+        let command = debianPackage.map {
+            "; on Debian or Ubuntu, run there: sudo apt-get install \($0)"
+        }
+        var lines = [
+            "this machine has \(shown), but \(node.map { "node \($0)" } ?? "the task's node") does not, and tasks use their node's /usr",
+            "install it on the nodes, or use an --image that has it\(command ?? "")",
+        ]
+        if let (copy, options) = copying {
+            lines.append(
+                "if it needs no other files, you can send a copy with \(options); to make that, run: \(copy)"
+            )
+            lines += [typed?.example(adding: [options])].compactMap { $0 }
+        }
+        return lines
+    }
+
+    /// The program that a node, a shell, `env`, `make` or Python's `subprocess` says it has not found.
+    private static func missedWord(in line: Substring, of output: String) -> String? {
+        let parts = line.split(separator: ": ").map {
+            String($0.filter { !"'‘’".contains($0) })
+        }
+        if let index = parts.dropFirst().firstIndex(where: { $0.hasPrefix("command not found") }) {
+            return parts[index - 1]
+        }
+        guard parts.count >= 3 else { return nil }
+        if parts[0] == "FileNotFoundError" {
+            return output.contains("in _execute_child") ? parts[2] : nil
+        }
+        // A shell gives the number of the line.
+        let isOfShell =
+            parts.last == "not found" && parts.dropLast(2).contains { $0.last?.isNumber == true }
+        let isOfStarter =
+            parts.last == "No such file or directory"
+            && ["env", "/usr/bin/env", "make"].contains(parts[0].prefix { $0 != "[" })
+        return isOfShell || isOfStarter ? parts[parts.count - 2] : nil
+    }
+
+    private func value(of name: String) -> String? {
+        environment.compactMap(\.keyAndValue).last { $0.key == name }?.value
+    }
+
+    /// The Debian package that has installed it.
+    private var debianPackage: String? {
+        // A package may still name /bin for what is in /usr/bin.
+        let paths = [path, real].flatMap { [$0, String($0.trimmingPrefix("/usr"))] }
+        let run = try? ProgramResult(
+            running: ["/usr/bin/dpkg-query", "--search"] + paths, environment: [:])
+        // "jq: /usr/bin/jq"; a diversion has spaces before its colon.
+        return String(decoding: run?.output ?? [], as: UTF8.self).split(separator: "\n")
+            .map { String($0.prefix { $0 != ":" }) }.first { !$0.contains(" ") }
+    }
+
+    /// The command that copies it and its libraries to a folder, and the options that send that.
+    private var copying: (command: String, options: String)? {
+        guard let home, home.isAbsolutePath, !word.isAbsolutePath,
+            !UploadPlan.interpreters.contains(String(word.prefix(while: \.isLetter)))
+        else { return nil }
+        let libraries = SharedLibraries.of([real], variables: [:]).filter {
+            !Self.baseLibraries.contains(String((LocalPath($0).name ?? "").prefix { $0 != "." }))
+        }
+        guard libraries.count <= Self.librariesMax else { return nil }
+        let folder = "\(home)/.local/opt/\(word)"
+        let libraryPath = ([folder] + [value(of: "LD_LIBRARY_PATH")].compactMap { $0 })
+            .joined(separator: ":")
+        let setting = libraries.isEmpty ? [] : ["--env", "LD_LIBRARY_PATH=\(libraryPath)"]
+        return (
+            Shell.line(["install", "-D", "-t", folder, path] + libraries),
+            (["--with", folder] + setting).map(Shell.quoted).joined(separator: " ")
+        )
+    }
+}
