@@ -216,6 +216,7 @@ function liveStats(task) {
  */
 function use(task) {
   const cpu = (/** @type {number} */ seconds) => `${duration(seconds * 1000)} of CPU time`;
+  if (task.usage?.memory_peak === 0) return cpu(task.usage.cpu_seconds);
   if (task.usage) return `${cpu(task.usage.cpu_seconds)}, ${bytes(task.usage.memory_peak)} at peak`;
   const stats = liveStats(task);
   return stats && `${cpu(stats.usage.cpu_seconds)}, ${bytes(stats.memory)} now`;

@@ -91,7 +91,9 @@ package final class ContainerRunner: @unchecked Sendable {
         devices = DeviceClaims(runtime: runtime) { life($0).isOver }
         let tasks = TaskPool(configuration, cgroups: processes.cgroups)
         let watch = ResourceWatch(configuration, processes, tasks, unpacked)
-        resources = ContainerResources(runtime: runtime, tasks: tasks, quota: quota, watch: watch)
+        resources = ContainerResources(
+            runtime: runtime, tasks: tasks, quota: quota, watch: watch,
+            peaks: PeakWatch(processes.cgroups))
         janitor = ContainerJanitor(runtime: runtime, quota: quota, work: work)
         maker = ContainerMaker(
             planner: ContainerPlanner(
@@ -193,7 +195,7 @@ package final class ContainerRunner: @unchecked Sendable {
     package func shutdown() {
         for timer in timers { timer.cancel() }
         watcher.stop()
-        resources.watch?.stop()
+        resources.stop()
         sessions.endAll()
         checkpoints.endAll()
         workers.forgetAll()
@@ -299,8 +301,7 @@ package final class ContainerRunner: @unchecked Sendable {
             let paths = paths(id)
             // The log first: it may explain why the files do not fit.
             let log = logs.store(paths)
-            let kills = runtime.processes.memoryKillCount(paths)
-            var outputs = work.store(files, paths, memoryKillCount: kills)
+            var outputs = work.store(files, paths, limits: runtime.processes.limitEvents(of: paths))
             outputs.log = log
             outputs.isLogUnstored = log == nil && LogReader(directory: paths.log).sizeBytes > 0
             handler(outputs)
@@ -395,7 +396,7 @@ package final class ContainerRunner: @unchecked Sendable {
             try Files.write([], to: paths.startedMark)
             meter.begin(id, at: .now)
             handle(.starting, id)
-            resources.watch?.begin(paths)
+            resources.begin(paths)
             rotator.reserve(id)
             if let failure = try runtime.start(paths) {
                 runtime.destroy(paths)

@@ -445,6 +445,7 @@ struct FaultTests {
             #expect(end == .exited(row.status))
             let usage = try #require(bench.usage(of: id))
             #expect(usage.memoryPeakBytes <= 32 << 20)
+            if row.status.wasOutOfMemory { #expect(usage.memoryPeakBytes > 30 << 20) }
             try await bench.leavesNothing(id)
             #expect(try await bench.end(of: neighbour) == .exited(ExitStatus(code: 5)))
         }

@@ -170,6 +170,61 @@ struct LimitTests {
         }
     }
 
+    @Test(
+        arguments: [
+            ("head -c 60M /dev/zero >/file", 0..<20),
+            ("head -c 60M /dev/zero >/dev/shm/file", 55..<80),
+            ("dd if=/dev/zero of=/file bs=30M count=3", 25..<50),
+        ] as [(String, Range<UInt64>)])
+    func `the peak has what a short task holds, and no cache`(
+        script: String, mebibytes: Range<UInt64>
+    ) async throws {
+        try await RunnerBench.run { bench in
+            var spec = TaskSpec(command: ["sh", "-c", script])
+            spec.resources = Resources(cpuMillis: 1_000, memoryBytes: 256 << 20)
+            let id = bench.newID()
+            #expect(try await bench.finish(id, spec) == .exited(ExitStatus(code: 0)))
+            let usage = try #require(bench.usage(of: id))
+            #expect(mebibytes.contains(usage.memoryPeakBytes >> 20))
+        }
+    }
+
+    @Test func `a peak that cache hides later is kept, also for the next runner`() async throws {
+        try await RunnerBench.run { bench in
+            let script =
+                "trap 'rm /dev/shm/a; head -c 60M /dev/zero >/file; exit' USR1; "
+                + "head -c 30M /dev/zero >/dev/shm/a; echo ready; sleep 1000 & wait"
+            var spec = TaskSpec(command: ["sh", "-c", script])
+            (spec.resources.memoryBytes, spec.grace) = (256 << 20, .zero)
+            let id = bench.newID()
+            try await bench.start(id, spec)
+            try await bench.wrote(id)
+            let paths = bench.paths(id)
+            try await eventually("it was read") { MemoryPeak(of: paths).bytes >= 29 << 20 }
+            bench.runner.shutdown()
+            kill(try #require(paths.program), SIGUSR1)
+            try await eventually("it has ended") { Files.exists(paths.exitFile) }
+            try bench.restart()
+            let usage = try #require(bench.runner.recover().first { $0.id == id }?.usage)
+            #expect((29..<50).contains(usage.memoryPeakBytes >> 20))
+        }
+    }
+
+    @Test(arguments: [(2, false), (20, true)])
+    func `a process that the limit has refused is remarked on`(count: Int, isRefused: Bool)
+        async throws
+    {
+        try await RunnerBench.run { bench in
+            let script = "fork // last or exit for 1..\(count); 1 while wait > 0"
+            var spec = TaskSpec(command: ["perl", "-e", script])
+            spec.pidsMax = 8
+            let id = bench.newID()
+            #expect(try await bench.finish(id, spec) == .exited(ExitStatus(code: 0)))
+            let remarks = try await bench.storeOutputs(id, nil).remarks
+            #expect(remarks == (isRefused ? [OutputRemark(.processLimit)] : []))
+        }
+    }
+
     @Test func `a running task can be measured, one that has ended can't`() async throws {
         try await RunnerBench.run { bench in
             let id = bench.newID()

@@ -10,6 +10,11 @@ package enum UsageText {
             + "\(bytes(usage.read)), wrote \(bytes(usage.written))"
     }
 
+    /// Peak memory for a table; `-` if it is unknown.
+    package static func peak(_ usage: UsageView?) -> String {
+        usage.flatMap { $0.memoryPeak > 0 ? bytes($0.memoryPeak) : nil } ?? "-"
+    }
+
     /// CPU time, such as `1.25 s`.
     package static func seconds(_ seconds: Double) -> String {
         String(format: seconds < 10 ? "%.2f s" : "%.0f s", seconds)

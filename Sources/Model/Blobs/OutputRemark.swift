@@ -14,6 +14,8 @@ package struct OutputRemark: Hashable, Sendable {
         case deletedInputs = "deleted_inputs"
         /// The node lacks the locale of the submitter's shell.
         case missingLocale = "missing_locale"
+        /// The kernel refused to start a process or thread, because of the task's limit.
+        case processLimit = "process_limit"
 
         /// How it is stored.
         var letter: Character {
@@ -24,6 +26,7 @@ package struct OutputRemark: Hashable, Sendable {
             case .noResult: "n"
             case .deletedInputs: "d"
             case .missingLocale: "l"
+            case .processLimit: "p"
             }
         }
     }
@@ -59,6 +62,9 @@ package struct OutputRemark: Hashable, Sendable {
         case .missingLocale:
             "the node lacks your locale\(paths); the task had C.UTF-8, which sorts and formats "
                 + "differently; generate yours on the nodes, or add --env LC_ALL=C.UTF-8"
+        case .processLimit:
+            "a process or thread could not start, because the task had reached its limit; raise "
+                + "--pids (the default is \(UnnamedLimits.pidsLimit)), or start fewer"
         }
     }
 }

@@ -2,7 +2,7 @@
 package struct ResourceUsage: Hashable, Sendable {
     /// Time on processors, in microseconds.
     package var cpuMicroseconds: UInt64
-    /// The most memory that they had at a time, in bytes; 0 where the kernel does not tell.
+    /// The most memory that they had at a time, without cache, in bytes; 0 if that is unknown.
     package var memoryPeakBytes: UInt64
     /// Bytes that they read from disks.
     package var readBytes: UInt64
@@ -41,7 +41,7 @@ extension ResourceUsage: WireCodable {
 package struct UsageSample: Hashable, Sendable {
     /// What they have used so far.
     package var usage: ResourceUsage
-    /// The memory that they have now, in bytes.
+    /// The memory that they have now, without cache, in bytes.
     package var memoryBytes: UInt64
     /// How many processes and threads there are.
     package var processCount: UInt32

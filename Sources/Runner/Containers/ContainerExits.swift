@@ -31,9 +31,10 @@ struct ContainerExits {
         let isOutOfMemory =
             verdict?.cause.isLackOfMemory ?? processes.ranOutOfMemory(paths, code: code)
         if var usage = processes.usage(of: paths) {
-            // The task waits for this much; the kernel's peak includes cache.
-            if verdict?.cause == .displaced, let bytes = verdict?.memoryBytes {
-                usage.memoryPeakBytes = bytes
+            // A task that gave way waits for this much.
+            if let bytes = verdict?.memoryBytes {
+                usage.memoryPeakBytes =
+                    verdict?.cause == .displaced ? bytes : max(bytes, usage.memoryPeakBytes)
             }
             tell.yield((paths.id, .used(usage)))
         }

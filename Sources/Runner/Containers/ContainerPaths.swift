@@ -67,6 +67,8 @@ struct ContainerPaths: Sendable {
     var missingLocaleFile: String { "\(bundle)/missing-locale" }
     /// The exit code of a program whose exit a stop holds back.
     var heldExitFile: String { "\(bundle)/held-exit" }
+    /// The container's `MemoryPeak` so far.
+    var memoryPeakFile: String { "\(bundle)/memory-peak" }
     var failureMark: String { "\(bundle)/failure" }
     /// Says why the node was about to end the container, if it was: an `EndCause`.
     var endCauseFile: String { "\(bundle)/end-cause" }

@@ -2,6 +2,14 @@ import Foundation
 import Glibc
 import Model
 
+/// How often a container has run into its limits.
+struct LimitEvents {
+    /// The processes that were killed for lack of memory.
+    var memoryKillCount: UInt64 = 0
+    /// The processes and threads that could not start.
+    var refusedForkCount: UInt64 = 0
+}
+
 /// Finds, measures and ends the processes of containers: by cgroup, or without one by namespace.
 struct ContainerProcesses {
     let cgroups: Cgroups
@@ -40,7 +48,7 @@ struct ContainerProcesses {
     func sample(of paths: ContainerPaths) -> UsageSample? {
         let parent = paths.parent
         guard !cgroups.hold(paths) else {
-            var sample = cgroups.sample(of: paths.group)
+            var sample = sampleOfGroup(paths, hasEnded: false)
             if parent != nil, sample?.processCount ?? 0 > 1 { sample?.processCount -= 1 }
             return sample
         }
@@ -57,7 +65,28 @@ struct ContainerProcesses {
 
     /// What an ended container has used; `nil` when nobody has counted.
     func usage(of paths: ContainerPaths) -> ResourceUsage? {
-        cgroups.isUsable ? cgroups.sample(of: paths.group)?.usage : nil
+        cgroups.isUsable ? sampleOfGroup(paths, hasEnded: true)?.usage : nil
+    }
+
+    private func sampleOfGroup(_ paths: ContainerPaths, hasEnded: Bool) -> UsageSample? {
+        let group = paths.group
+        guard var usage = cgroups.usage(of: group) else { return nil }
+        var peak = MemoryPeak(of: paths)
+        let reading = cgroups.memoryReading(of: group)
+        // What an ended container has left tells nothing of its peak.
+        if let reading, !hasEnded || reading.chargedPeakBytes != nil { peak.add(reading) }
+        usage.memoryPeakBytes = peak.bytes
+        // The kernel kills only when there is no cache left to drop, which may be between two readings.
+        if group == paths.ownGroup, cgroups.outOfMemoryKills(in: group) > 0,
+            let limit = cgroups.memoryLimit(of: group)
+        {
+            usage.memoryPeakBytes = min(limit, reading?.chargedPeakBytes ?? limit)
+        } else if !hasEnded {
+            usage.memoryPeakBytes = max(peak.bytes, reading?.usedBytes ?? 0)
+        }
+        return UsageSample(
+            usage: usage, memoryBytes: reading?.usedBytes ?? 0,
+            processCount: UInt32(clamping: cgroups.processCount(of: group) ?? 0))
     }
 
     /// Whether a failure goes with a kill for lack of memory.
@@ -72,9 +101,12 @@ struct ContainerProcesses {
         return cgroups.outOfMemoryKills(in: paths.group) > 0
     }
 
-    /// How many of a container's processes the kernel has killed for lack of memory.
-    func memoryKillCount(_ paths: ContainerPaths) -> Int {
-        cgroups.isUsable ? Int(clamping: cgroups.outOfMemoryKills(in: paths.group)) : 0
+    /// What the kernel has done to keep a container within its limits.
+    func limitEvents(of paths: ContainerPaths) -> LimitEvents {
+        guard cgroups.isUsable else { return LimitEvents() }
+        return LimitEvents(
+            memoryKillCount: cgroups.outOfMemoryKills(in: paths.group),
+            refusedForkCount: cgroups.refusedForks(in: paths.group))
     }
 
     // MARK: Ending

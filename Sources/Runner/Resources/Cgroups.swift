@@ -93,17 +93,36 @@ struct Cgroups: Sendable {
 
     // MARK: What a group has used
 
-    /// What the processes of a group use and have used; `nil` when there is no such group.
-    func sample(of group: String) -> UsageSample? {
+    /// What the processes of a group have used, without their memory; `nil` when there is no such group.
+    func usage(of group: String) -> ResourceUsage? {
         guard let cpu = cpuMicroseconds(of: group) else { return nil }
-        let peak = number(group, "memory", v1: "memory.max_usage_in_bytes", v2: "memory.peak")
         let (read, written) = bytesMoved(by: group)
-        let usage = ResourceUsage(
-            cpuMicroseconds: cpu, memoryPeakBytes: peak ?? 0,
-            readBytes: read, writtenBytes: written)
-        return UsageSample(
-            usage: usage, memoryBytes: chargedMemory(of: group) ?? 0,
-            processCount: UInt32(clamping: processCount(of: group) ?? 0))
+        return ResourceUsage(
+            cpuMicroseconds: cpu, memoryPeakBytes: 0, readBytes: read, writtenBytes: written)
+    }
+
+    /// The most memory that a group has had, cache included; `nil` with cgroup v2 before Linux 5.19.
+    func chargedPeak(of group: String) -> UInt64? {
+        number(group, "memory", v1: "memory.max_usage_in_bytes", v2: "memory.peak")
+    }
+
+    /// A group's memory at this moment; `nil` when it is not counted.
+    func memoryReading(of group: String) -> MemoryReading? {
+        let peak = chargedPeak(of: group)
+        guard let charged = chargedMemory(of: group),
+            let lines = text(group, "memory", v1: "memory.stat", v2: "memory.stat")
+        else { return nil }
+        // Version 1 does not tell the kernel's caches from the rest of its memory.
+        let kernel =
+            isUnified ? nil : number(group, "memory", v1: "memory.kmem.usage_in_bytes", v2: "")
+        return MemoryReading(
+            stat: lines, isUnified: isUnified, charged: charged, peak: peak, kernel: kernel)
+    }
+
+    /// How often a process or thread of a group could not start for a limit on their number.
+    func refusedForks(in group: String) -> UInt64 {
+        let lines = text(group, "pids", v1: "pids.events", v2: "pids.events")
+        return Cgroups.number("max", in: lines ?? "") ?? 0
     }
 
     /// How many processes of a group the kernel has killed for lack of memory.

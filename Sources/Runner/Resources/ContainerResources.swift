@@ -8,6 +8,7 @@ struct ContainerResources {
     let tasks: TaskPool
     let quota: DiskQuota
     let watch: ResourceWatch?
+    let peaks: PeakWatch
 
     private var cgroups: Cgroups { runtime.processes.cgroups }
 
@@ -21,16 +22,30 @@ struct ContainerResources {
             ))
     }
 
+    /// Watches a container whose program is about to start.
+    func begin(_ paths: ContainerPaths) {
+        watch?.begin(paths)
+        peaks.begin(paths)
+    }
+
     /// Counts and watches a container of an earlier daemon.
     func adopt(_ paths: ContainerPaths) {
         tasks.adopt(paths)
         watch?.begin(paths, isAdopted: true)
+        peaks.begin(paths)
     }
 
     /// Gives back what a container had; repeating it is harmless.
     func release(_ id: ContainerID) {
         watch?.end(id)
+        peaks.end(id)
         tasks.release(id)
+    }
+
+    /// Ends all watching.
+    func stop() {
+        watch?.stop()
+        peaks.stop()
     }
 
     /// Refuses a container whose limits don't hold, or says so when its task takes that.

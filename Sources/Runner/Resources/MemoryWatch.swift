@@ -69,8 +69,8 @@ final class MemoryWatch: Sendable {
     func bystander(_ paths: ContainerPaths, beside others: [ContainerPaths]) -> Victim? {
         let rest = others.reduce(0) { $0 + (cgroups.workingMemory(of: $1.sharedGroup) ?? 0) }
         let atStart = known.withLock { $0[paths.id]?.othersAtStart } ?? rest
-        guard let used = cgroups.sample(of: paths.sharedGroup)?.usage.memoryPeakBytes,
-            used > 0,
+        let used = cgroups.chargedPeak(of: paths.sharedGroup) ?? MemoryPeak(of: paths).bytes
+        guard used > 0,
             Self.isCrowdedOut(using: used, others: rest, atStart: atStart, capacity: capacityBytes)
         else { return nil }
         return Victim(id: paths.id, cause: .displaced, usedBytes: used)

@@ -40,12 +40,12 @@ final class Patrol<Subject: Sendable>: Sendable {
     /// All that are checked.
     var all: [ContainerID: Subject] { subjects.withLock { $0 } }
 
-    /// Checks a container from now on.
-    func add(_ id: ContainerID, _ subject: Subject) {
+    /// Checks a container from now on; with `atOnce`, the wait that the others allow is cut short.
+    func add(_ id: ContainerID, _ subject: Subject, atOnce: Bool = false) {
         let isFirst = subjects.withLock {
             $0.updateValue(subject, forKey: id) == nil && $0.count == 1
         }
-        if isFirst { wake.signal() }
+        if isFirst || atOnce { wake.signal() }
     }
 
     /// Checks it no more; returns whether it was checked.

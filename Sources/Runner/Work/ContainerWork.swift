@@ -66,7 +66,7 @@ struct ContainerWork {
     }
 
     /// Stores an ended container's files, and reads its members' results; blocks.
-    func store(_ files: TaskFiles?, _ paths: ContainerPaths, memoryKillCount: Int) -> AttemptOutputs
+    func store(_ files: TaskFiles?, _ paths: ContainerPaths, limits: LimitEvents) -> AttemptOutputs
     {
         let results = ChunkResults(paths: paths)
         var stored = AttemptOutputs()
@@ -76,8 +76,7 @@ struct ContainerWork {
             stored.inputNotice = paths.work.inputNotice
         }
         stored.failedMembers = results.failedMembers()
-        stored.remarks = OutputRemarks(paths: paths)
-            .all(beside: stored.remarks, memoryKillCount: memoryKillCount)
+        stored.remarks = OutputRemarks(paths: paths).all(beside: stored.remarks, limits: limits)
         return stored
     }
 

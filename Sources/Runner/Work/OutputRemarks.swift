@@ -15,17 +15,18 @@ struct OutputRemarks {
     ]
 
     /// All remarks, given those that the store has made about `/work`; blocks.
-    func all(beside stored: [OutputRemark], memoryKillCount: Int) -> [OutputRemark] {
+    func all(beside stored: [OutputRemark], limits: LimitEvents) -> [OutputRemark] {
         let (isHere, code) = (Files.exists(paths.hereMark), paths.exitCode)
         // A program that has failed or was stopped has its reason for leaving nothing.
         let isSuccess = code == 0 && paths.endCause == nil
         var remarks: [OutputRemark] = []
-        if memoryKillCount > 0,
+        if limits.memoryKillCount > 0,
             code == 0
                 || paths.memberCount != nil && ChunkResults(paths: paths).outOfMemoryCount() == 0
         {
             remarks.append(OutputRemark(.memoryKill))
         }
+        if limits.refusedForkCount > 0 { remarks.append(OutputRemark(.processLimit)) }
         let notes = LeftoverNotes(of: paths)
         if let members = notes.membersWithoutResult, !stored.contains(OutputRemark(.noResult)) {
             remarks.append(OutputRemark(.noResult, detail: members))

@@ -138,7 +138,7 @@ struct SlowStart: Sendable {
             guard let started = task.started else { return }
             let time = task.ended.map { $0 - started } ?? now - entry.since
             let isShort = entry.stage == .unmeasured
-            // The kernel's peak includes cache, of which a long task may have any amount.
+            // A longer task counts with what it was measured to use.
             let total = isShort && time < Self.silenceMax ? task.usage?.memoryPeakBytes : nil
             let peak = max(entry.peakBytes ?? 0, total ?? 0)
             if task.spec.chunk != nil { group.memberBytes = max(peak, group.memberBytes / 8 * 7) }

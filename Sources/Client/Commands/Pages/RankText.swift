@@ -16,7 +16,7 @@ enum RankText {
             table.rows.append([
                 "\(rank.rank)", rank.state.name, rank.exitCode.map { "\($0)" } ?? "-",
                 rank.node ?? "-", rank.usage.map { UsageText.seconds($0.cpuSeconds) } ?? "-",
-                rank.usage.map { UsageText.bytes($0.memoryPeak) } ?? "-",
+                UsageText.peak(rank.usage),
                 rank.reason.isEmpty ? "-" : rank.reason,
             ])
         }

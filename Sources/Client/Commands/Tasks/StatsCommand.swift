@@ -138,7 +138,7 @@ struct StatsCommand: AsyncParsableCommand {
                     task.id, task.node ?? "-", UsageText.seconds(task.usage.cpuSeconds),
                     StatsCommand.share(of: task, &marks), UsageText.bytes(task.memory),
                     isShared ? "shared" : UsageText.bytes(task.memoryLimit),
-                    UsageText.bytes(task.usage.memoryPeak),
+                    UsageText.peak(task.usage),
                     UsageText.bytes(task.usage.read), UsageText.bytes(task.usage.written),
                     "\(task.pids)",
                 ])

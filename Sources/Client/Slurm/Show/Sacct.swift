@@ -61,7 +61,7 @@ struct Sacct: SlurmProgram {
         Field("JobName", 10) { $0.isScript ? "batch" : $0.job.name },
         Field("MaxDiskRead", 12) { kibibytes($0, \.read) },
         Field("MaxDiskWrite", 12) { kibibytes($0, \.written) },
-        Field("MaxRSS", 10) { kibibytes($0, \.memoryPeak) },
+        Field("MaxRSS", 10) { $0.usage?.memoryPeak == 0 ? "" : kibibytes($0, \.memoryPeak) },
         Field("MaxVMSize", 10) { _ in "" },
         Field("NCPUS", 10) { "\($0.job.cpus)" },
         Field("NNodes", 8) { "\($0.job.nodeCount)" },

@@ -72,7 +72,7 @@ extension RemarkView {
         switch OutputRemark.Cause(rawValue: cause) {
         case .deletedInputs: false
         case .noResult: hasFiles
-        case .memoryKill, .killedWriter, .strayFiles, .missingLocale, nil: true
+        case .memoryKill, .killedWriter, .strayFiles, .missingLocale, .processLimit, nil: true
         }
     }
 }

@@ -1,0 +1,41 @@
+import Testing
+
+@testable import Runner
+
+/// What a node makes of the kernel's figures under cgroup v2.
+@Suite struct MemoryPeakTests {
+    /// Each reading has anonymous memory, shared memory and cache, and then perhaps the kernel's peak.
+    @Test(
+        arguments: [
+            // Without `memory.peak`, as in Linux 5.15.
+            ([[1, 0, 0], [50, 30, 200], [2, 0, 400]], 80),
+            ([[1, 0, 0, 1], [1, 0, 200, 201]], 1),
+            // A spike between two readings.
+            ([[1, 0, 200, 201], [1, 0, 200, 290]], 90),
+            // Cache that was dropped, before and after the kernel's peak was seen.
+            ([[1, 0, 200, 201], [1, 0, 0, 201], [1, 0, 0, 201]], 1),
+            ([[1, 0, 190, 191], [1, 0, 0, 201]], 11),
+            // At the limit, where the kernel's peak stands still.
+            ([[10, 0, 90, 100], [70, 0, 30, 100]], 70),
+        ] as [([[UInt64]], UInt64)])
+    func `the peak is without cache`(readings: [[UInt64]], bytes: UInt64) {
+        var peak = MemoryPeak()
+        for figures in readings {
+            let (own, shared, cache) = (figures[0], figures[1], figures[2])
+            let stat = """
+                anon \(own)
+                file \(shared + cache)
+                shmem \(shared)
+                inactive_file \(cache / 2)
+                active_file \(cache * 3 / 10)
+                slab_reclaimable \(cache / 5)
+                """
+            let reading = MemoryReading(
+                stat: stat, isUnified: true, charged: own + shared + cache,
+                peak: figures.dropFirst(3).first)
+            #expect(reading.usedBytes == own + shared)
+            peak.add(reading)
+        }
+        #expect(peak.bytes == bytes)
+    }
+}
