@@ -12,6 +12,24 @@ import Testing
 
     deinit { Files.remove(folder) }
 
+    @Test(
+        arguments: [
+            ("2min", "", .local, []), ("infinity", "", .local, []), ("1min 45s", "", .local, []),
+            ("5s", "", .local, ["shutdowns"]), ("1min 44.500s", "", .local, ["shutdowns"]),
+            ("2min", "systemd-user-sessions.service", .remote, []),
+            ("2min", "basic.target", .remote, ["reboots"]),
+            ("5s", "systemd-user-sessions.service", .automounted, ["shutdowns", "reboots"]),
+            ("2min", "basic.target autofs.service", .automounted, []),
+        ] as [(String, String, UserManager.HomeKind, [String])])
+    func `a user's systemd that stops too soon or starts too early gets a drop-in`(
+        time: String, after: String, home: UserManager.HomeKind, subjects: [String]
+    ) {
+        let shown = "TimeoutStopUSec=\(time)\nAfter=\(after)\nLoadState=loaded"
+        let findings = UserManager(unit: "user@7.service", shown: shown, home: home).findings
+        #expect(findings.map(\.subject) == subjects)
+        #expect(findings.allSatisfy { $0.message.contains("/user@7.service.d/zz-magpie-") })
+    }
+
     @Test func `changing options keeps the rest of the file, and can be rolled back`() throws {
         let stored = StoredOptions(path: "\(folder)/options")
         let kept = "# MAGPIE_CPUS=9\nhttps_proxy=p\nMAGPIE_NAME=a\n"

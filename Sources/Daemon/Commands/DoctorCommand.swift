@@ -62,6 +62,7 @@ struct DoctorCommand: AsyncParsableCommand {
         var findings = Doctor.examineHost(
             HostSoftware(try DaemonOptionTable.all.softwareFolders.read(options)))
         findings += Doctor.examine(Doctor.machine(for: directory))
+        findings += UserManager.own?.findings ?? []
         findings += Doctor.examineImageTools()
         let devices = try Self.devices(options)
         findings += devices.findings

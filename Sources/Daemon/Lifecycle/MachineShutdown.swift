@@ -14,6 +14,8 @@ struct MachineShutdown {
     private static let saveTimeMax: Duration = .seconds(100)
     /// How long the lock has to confirm that; the whole cluster may be shutting down.
     private static let confirmationTimeMax: Duration = .seconds(5)
+    /// How long systemd must let the daemon live.
+    static let timeMax = saveTimeMax + confirmationTimeMax
     private static let lookInterval: Duration = .milliseconds(100)
 
     /// Returns at once if only the daemon stops.
