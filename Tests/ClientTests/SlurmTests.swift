@@ -65,6 +65,22 @@ import Testing
         #expect(ExportList(text).items.map { "\($0.name)=\($0.value ?? "")" } == expected)
     }
 
+    @Test(
+        arguments: [
+            ([], true, "client cluster up --set shared-dir+=/usr/lib"),
+            (["/home"], true, "run submitit in /home"), (["/usr"], false, "submit on a node"),
+        ] as [([String], Bool, String)])
+    func `a tool that waits for files is refused without a shared folder`(
+        shared: [String], isOnNode: Bool, cure: String
+    ) throws {
+        let call = "srun python -u -m submitit.core._submit logs"
+        #expect(SharedFolderNeed(of: try JobScript(wrapping: "# \(call)")) == nil)
+        let need = try #require(SharedFolderNeed(of: try JobScript(wrapping: call)))
+        let folder = try JobFolder("/usr/lib", shared: [])
+        let said = failure { try need.refuse(in: folder, shared: shared, isOnNode: isOnNode) }
+        #expect(said.replacing("'", with: "").contains(cure), "\(said)")
+    }
+
     @Test func `a job in a shared folder mounts it, and names no user`() throws {
         let spec = try spec("-t 1-2:3:4 -n2 -c 3 --mem-per-cpu=1GB -p short --nice=5 --no-requeue")
         #expect(spec.volumes == ["/usr:/usr"] && spec.workdir == "/usr/lib" && spec.files == nil)

@@ -27,6 +27,11 @@ struct JobSubmission {
             throw ClientFailure(
                 "a job gets a copy of its folder, which cannot be /; use cd or --chdir")
         }
+        if case .script(let script, _, _) = work, !folder.isShared, !arguments.has("wait") {
+            try SharedFolderNeed(of: script)?.refuse(
+                in: folder, shared: origin.access.sharedDirs ?? [],
+                isOnNode: connection.isOnThisMachine)
+        }
         plan = try JobPlan(arguments, work, name: arguments["job-name"] ?? name, from: origin)
         arguments.warn(as: tool)
         if arguments.has("licenses") {
