@@ -12,6 +12,8 @@ struct SSHTests {
             try await checkRun(lab)
             try await checkStalledForward(lab)
             try await checkTerminal(lab)
+            try await checkUnattendedLogins(lab)
+            try await checkJumpHostPrompts(lab)
             for (host, words) in [
                 ("bare@one", "Magpie is not installed there"),
                 ("stranger@one", "Permission denied"),
@@ -80,6 +82,56 @@ struct SSHTests {
             #expect(try await terminal.line(from: "code") == "code 7")
             #expect(terminal.screen.contains("caught") && !terminal.screen.contains("Welcome"))
         }
+    }
+
+    /// Where nobody can give a password, none is sent, and a jump host is not tried for each node.
+    private func checkUnattendedLogins(_ lab: TestSSH) async throws {
+        for command in [
+            "client -N ssh://one-far,ssh://two-far list", "client -N ssh://one-piped list",
+            "client cluster status one-far two-far",
+            "DISPLAY=:99 SSH_ASKPASS=/bin/false client -N ssh://one-far list",
+        ] {
+            let before = try lab.count("closed by authenticating", at: "gate")
+            let result = try await lab.run("\(command) 2>&1")
+            #expect(result.code == 1 && result.output.contains("could not ask"), "\(result.output)")
+            try await eventually("the jump host has seen one login") {
+                try lab.count("closed by authenticating", at: "gate") == before + 1
+            }
+        }
+        #expect(try await lab.run("client -N ssh://one-new list").code == 1)
+        try await lab.output(
+            """
+            printf '%s\\n' '#!/bin/sh' 'echo \(lab.password)' > tell; chmod +x tell
+            SSH_ASKPASS=$PWD/tell SSH_ASKPASS_REQUIRE=force client -N ssh://one-far,ssh://two-far list
+            """)
+        #expect(try lab.count("Failed", at: "gate") + lab.count("Failed", at: "one") == 0)
+    }
+
+    /// Each command asks once; only what the user types can fail.
+    private func checkJumpHostPrompts(_ lab: TestSSH) async throws {
+        let (list, right) = ("client -N ssh://one-far,ssh://two-far list", "\(lab.password)\n")
+        let logins = try lab.count("Accepted", at: "two")
+        for (command, answers, code) in [
+            (list, [right], 0), (list, ["\u{3}"], 130), (list, ["a\n", "b\n", "c\n"], 1),
+            // These hosts have no `sh` on their PATH.
+            ("client cluster status one-far two-far", [right], 1),
+        ] {
+            let script = "trap : INT; \(command) && echo code 0 || echo code $?; exec cat"
+            try await TestTerminal.run(lab.words(script)) { terminal in
+                let promptCount: @Sendable () -> Int = {
+                    terminal.screen.ranges(of: "'s password:").count
+                }
+                for (index, answer) in answers.enumerated() {
+                    try await eventually("a prompt") { promptCount() > index }
+                    try terminal.type(answer)
+                }
+                #expect(try await terminal.line(from: "code ") == "code \(code)")
+                #expect(promptCount() == answers.count, "\(terminal.screen)")
+                try await lab.awaitEndOfSSH()
+            }
+        }
+        #expect(try lab.count("Failed", at: "gate") == 3)
+        #expect(try lab.count("Accepted", at: "two") > logins)
     }
 
     @Test func `commands go on through another node, and lose or repeat nothing`() async throws {

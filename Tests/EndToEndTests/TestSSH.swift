@@ -7,6 +7,9 @@ import Testing
 ///
 /// The servers allow one session and no forwarding. Their user `alice` has tcsh and a login script that
 /// prints; she exists only in their mount namespaces. `bare` is a user without Magpie.
+///
+/// `one-far` and `two-far` are behind the jump host `gate`, which wants a password; `one-piped` too, through
+/// a `ProxyCommand` that says nothing. Each server logs to `$LAB/NAME.log`.
 struct TestSSH: Sendable {
     let cluster: TestCluster
     let password = UUID().uuidString
@@ -36,6 +39,7 @@ struct TestSSH: Sendable {
                 for (host, socket) in zip(["one", "two"], sockets) {
                     try await lab.serve(host, socket)
                 }
+                try await lab.serve("gate", "none")
                 try await body(lab)
             } catch {
                 try? await Task { try await lab.stop() }.value
@@ -74,6 +78,11 @@ struct TestSSH: Sendable {
         return result.output.trimmingCharacters(in: .newlines)
     }
 
+    /// How many lines of a server's log have these words.
+    func count(_ words: String, at host: String) throws -> Int {
+        try String(contentsOfFile: "\(folder)/\(host).log", encoding: .utf8).ranges(of: words).count
+    }
+
     private func makeUsers(_ id: UInt32) async throws {
         mkdir("\(folder)/laptop", 0o755)
         try await output(
@@ -92,6 +101,9 @@ struct TestSSH: Sendable {
                 'exec /usr/bin/ssh -F "$LAB/config" "$@"' > bin/ssh
             chmod +x bin/ssh
             printf '%s\n' 'Host *-new' 'PubkeyAuthentication no' 'HostKeyAlias new' \
+                'Host *-far' 'ProxyJump gate' 'ControlPath ~/none' 'ControlPersist 1' \
+                'Host *-piped' 'ProxyCommand ssh -q -W %h:%p gate 2>/dev/null' \
+                'Host gate' 'PubkeyAuthentication no' \
                 'Host dead' 'ProxyCommand sh -c "cat 3>&1 >/dev/null"' \
                 'Host *' 'User alice' "IdentityFile $LAB/key" "UserKnownHostsFile $LAB/known" \
                 'HostKeyAlias lab' 'KexAlgorithms curve25519-sha256' 'RequestTTY force' > config
@@ -104,15 +116,16 @@ struct TestSSH: Sendable {
             #"""
             cd "$LAB"
             at=\#(address)
-            printf '%s\n' 'Host \#(host) \#(host)-new' "HostName ${at%:*}" "Port ${at#*:}" >> config
+            printf '%s\n' 'Host \#(host) \#(host)-*' "HostName ${at%:*}" "Port ${at#*:}" >> config
             printf '%s\n' "ListenAddress $at" "HostKey $LAB/host" "PidFile $LAB/\#(host).pid" \
                 "AuthorizedKeysFile $LAB/key.pub" 'StrictModes no' 'PermitRootLogin no' \
-                'AllowTcpForwarding no' 'AllowStreamLocalForwarding no' 'MaxSessions 1' \
+                'AllowTcpForwarding \#(host == "gate" ? "local" : "no")' \
+                'AllowStreamLocalForwarding no' 'MaxSessions 1' \
                 'SetEnv MAGPIE_NODE=unix:\#(socket) PATH=/nonexistent' > \#(host).conf
             unshare --mount --propagation private sh -ec '
                 mount --bind passwd /etc/passwd; mount -t tmpfs -o mode=755 run /run; mkdir /run/sshd
                 if test -d /opt/magpie; then mount -t tmpfs none /opt/magpie; fi
-                /usr/sbin/sshd -f "$LAB/\#(host).conf"'
+                /usr/sbin/sshd -f "$LAB/\#(host).conf" -E "$LAB/\#(host).log"'
             await test -s \#(host).pid
             """#)
     }
@@ -120,6 +133,10 @@ struct TestSSH: Sendable {
     /// Ends the servers; every ssh must end by itself.
     private func stop() async throws {
         try await output(#"kill $(cat "$LAB"/*.pid)"#)
+        try await awaitEndOfSSH()
+    }
+
+    func awaitEndOfSSH() async throws {
         try await eventually("no ssh is left") {
             !Leftovers.find(mentioning: folder, groups: []).contains { $0.contains("bin/ssh") }
         }

@@ -27,6 +27,10 @@ _FRESH_SECONDS = 4.0
 # With more waiting tasks than this, one is taken to wait for room without asking.
 _ASKED_TASKS_MAX = 8
 _WAITS_FOR_ROOM = ("no_room", "kept_room", "ranks", "user_limit")
+# What the client says when ssh is refused. Hosts ban whoever fails often; fail2ban, at five times
+# in ten minutes.
+_REFUSED_LOGIN = "ssh can ask for a password"
+_REFUSED_PAUSE_SECONDS = 180
 
 # The members that each address has last reported, and when. Any other address may be mistyped.
 _reached: dict[str | None, tuple[float, list[dict[str, Any]]]] = {}
@@ -49,6 +53,7 @@ class Cluster:
         self._is_away = False
         self._looking = threading.Lock()
         self._others_wait = (-_FRESH_SECONDS, False)
+        self._refusal = (0.0, "")
 
     def run(self, *words: str, wanted: Wanted = lambda: True, **options: Any) -> str:
         """Runs a command of `client` once, shows its notices, and returns its output."""
@@ -59,6 +64,8 @@ class Cluster:
 
     def capture(self, *words: str, wanted: Wanted, **options: Any) -> tuple[str, list[str]]:
         """Returns a command's output, and those of its notices that have not been shown."""
+        if time.monotonic() < self._refusal[0]:
+            raise ClientError(self._refusal[1])
         with spawn(self.client.command_line(*words), **options) as process:
             while True:
                 with contextlib.suppress(subprocess.TimeoutExpired):
@@ -69,6 +76,10 @@ class Cluster:
                     raise Abandoned
         notices = (errors or b"").decode(errors="replace").strip()
         if process.returncode:
+            # Only a node that has answered before is asked again and again.
+            if _REFUSED_LOGIN in notices and self._address in _reached:
+                notices += f"; the next try is in {_REFUSED_PAUSE_SECONDS} s"
+                self._refusal = (time.monotonic() + _REFUSED_PAUSE_SECONDS, notices)
             raise ClientError(notices or f"client {words[0]} exited with {process.returncode}")
         unsaid = [line for line in notices.splitlines() if line not in self._said]
         return output.decode(errors="replace"), unsaid

@@ -134,6 +134,12 @@ class WorkerTask:
 
     def _address(self) -> tuple[str, int]:
         if not self._forward or self._forward.poll() is not None:
+            if self._forward:
+                # Unlike a new `forward`, this does not repeat a login that ssh was refused.
+                try:
+                    self.peek()
+                except ClientError as error:
+                    raise ConnectionRefusedError from error
             words = self._cluster.client.command_line("forward", self.id, f"0:{self._port}")
             with (self.folder / "forward").open("ab") as errors:
                 self._forward = spawn(words, stderr=errors)

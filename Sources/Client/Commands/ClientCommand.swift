@@ -51,6 +51,7 @@ struct ClientCommand: AsyncParsableCommand {
         signal(SIGPIPE, SIG_IGN)
         // A parent may have left it ignored, and the kernel would then drop children's exit codes.
         signal(SIGCHLD, SIG_DFL)
+        if let code = Askpass.run(CommandLine.arguments) { Glibc.exit(code) }
         if let code = JobProgram.run(CommandLine.arguments) { Glibc.exit(code) }
         if CommandLine.arguments.dropFirst() == [SSHBridge.argument] {
             Glibc.exit((try? await SSHBridge.run()) == nil ? 1 : 0)

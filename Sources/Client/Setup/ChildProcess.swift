@@ -18,16 +18,16 @@ final class ChildProcess {
     private static let errorSizeBytesMax = 8 << 10
     private static let errorLinesShown = 2
 
-    init(_ words: [String]) throws {
-        name = words[0]
-        var program = Invocation(searching: words)
+    init(_ program: Invocation) throws {
+        var program = program
+        name = program.name
         do throws(SystemError) {
             input = try program.pipe(\.input)
             output = try program.pipe(\.output)
             errors = try program.pipe(\.errors)
             child = try program.start()
         } catch {
-            throw ClientFailure(errno: error.code, to: "run \(words[0])")
+            throw ClientFailure(errno: error.code, to: "run \(program.name)")
         }
         input.setNonBlocking()
     }
@@ -39,20 +39,30 @@ final class ChildProcess {
     func send(bytes: [UInt8]) throws {
         var rest = bytes[...]
         while !rest.isEmpty {
-            try wait(for: input, within: Self.silenceMax)
+            guard isReady(input, until: .now + Self.silenceMax) else {
+                throw abandon(after: Self.silenceMax)
+            }
             let count = rest.withUnsafeBytes { write(input.number, $0.baseAddress, $0.count) }
             guard count >= 0 || errno == EAGAIN || errno == EINTR else { throw failure() }
             rest = rest.dropFirst(max(count, 0))
         }
     }
 
-    func line(within time: Duration = silenceMax) throws -> String {
+    func line() throws -> String {
+        guard let line = try line(until: .now + Self.silenceMax) else {
+            throw abandon(after: Self.silenceMax)
+        }
+        return line
+    }
+
+    /// `nil` if the time is up first.
+    func line(until deadline: ContinuousClock.Instant) throws -> String? {
         while true {
             if let end = unread.firstIndex(of: UInt8(ascii: "\n")) {
                 defer { unread.removeFirst(end + 1) }
                 return String(decoding: unread[..<end], as: UTF8.self)
             }
-            try wait(for: output, within: time)
+            guard isReady(output, until: deadline) else { return nil }
             guard unread.count < Self.lineSizeBytesMax, let part = output.read() else {
                 throw failure()
             }
@@ -60,26 +70,34 @@ final class ChildProcess {
         }
     }
 
+    /// Ends a program that has been silent for too long.
+    func abandon(after time: Duration, waitingFor subject: String? = nil) -> ClientFailure {
+        kill(child.id, SIGTERM)
+        let detail = subject.map { ", while waiting for \($0)" } ?? ""
+        return ClientFailure("no answer for \(time.components.seconds) s\(detail)")
+    }
+
+    /// The end of its standard error.
+    var said: String { String(decoding: errorBytes, as: UTF8.self) }
+
     /// Explains its end by its last words.
     private func failure() -> ClientFailure {
         let deadline = ContinuousClock.now + .seconds(1)
         while .now < deadline, errors?.awaitInput(until: deadline) == true { readErrors() }
-        let lines = String(decoding: errorBytes, as: UTF8.self).split(whereSeparator: \.isNewline)
+        let lines = said.split(whereSeparator: \.isNewline)
         let words = lines.suffix(Self.errorLinesShown).joined(separator: " ")
         return ClientFailure(words.isEmpty ? "\(name) has ended without an answer" : words)
     }
 
-    private func wait(for end: Descriptor, within time: Duration) throws {
-        let deadline = ContinuousClock.now + time
+    private func isReady(_ end: Descriptor, until deadline: ContinuousClock.Instant) -> Bool {
         while ContinuousClock.now < deadline {
             let ready = Descriptor.ready(
                 reading: [errors, end === output ? end : nil],
                 writing: end === input ? [end] : [], until: deadline)
             if let errors, ready.contains(errors.number) { readErrors() }
-            if ready.contains(end.number) { return }
+            if ready.contains(end.number) { return true }
         }
-        kill(child.id, SIGTERM)
-        throw ClientFailure("no answer for \(time.components.seconds) s")
+        return false
     }
 
     private func readErrors() {

@@ -31,7 +31,7 @@ struct ClusterDownCommand: ParsableCommand {
         let spec = try target.spec()
         if deleteData, !force, target.hosts.isEmpty { try Self.confirm(spec.hosts) }
         let hosts = try target.access(spec).open(spec.hosts, installs: false)
-        hosts.inspectInstalled(locks: true)
+        hosts.inspectInstalled(locks: true, checksFitness: false)
         let silentCount = hosts.count { $0.failure != nil }
         let going = hosts.compactMap(\.report)
         let leavers = hosts.filter {

@@ -10,12 +10,9 @@ struct HostAccess {
     /// The password for sudo that came on standard input.
     private let givenPassword: String?
     private let hasTerminal = isatty(0) != 0
+    private let logins = HostLogins()
 
-    /// By default a jump host's sshd drops connections from the tenth that has not logged in yet.
-    private static let loginsMax = 8
     private static let passwordTriesMax = 3
-    /// What ssh says where it would have asked a question.
-    private static let questions = ["Host key verification failed", "Permission denied"]
 
     init(wantsRootless: Bool, readsPassword: Bool) throws {
         self.wantsRootless = wantsRootless
@@ -28,7 +25,7 @@ struct HostAccess {
         _ hosts: [SSHHost], installs: Bool, onlyLooks: Bool = false, beside known: HostGroup = []
     ) throws -> HostGroup {
         var group = hosts.map(HostSession.init)
-        connect(group)
+        logins.connect(group)
         for session in group where session.facts?.hasOwnNode == true {
             let twin = known.first { $0.facts?.machine == session.facts?.machine }
             guard let twin, twin.facts?.user != session.facts?.user, twin.report?.cluster == nil
@@ -49,11 +46,12 @@ struct HostAccess {
         }
         // `--rootless` must not hide root's nodes on the hosts that were not named.
         let wantsRootless = wantsRootless && known.isEmpty
+        let mayObserve = onlyLooks && givenPassword == nil
         group.each { session in
             guard let facts = session.facts else { return }
             try session.take(
                 facts.rights(wantsRootless: wantsRootless, isForNewNode: installs),
-                mayObserve: onlyLooks && givenPassword == nil)
+                mayObserve: mayObserve)
         }
         try givePasswords(group)
         try Self.checkNames(known + group)
@@ -68,19 +66,6 @@ struct HostAccess {
         guard let twins = places.values.first(where: { $0.count > 1 }) else { return }
         throw ClientFailure(
             "\(twins.names) have the same host name and home folder; give each its own host name")
-    }
-
-    /// All try without questions first; then those that have one ask it in turn.
-    private func connect(_ group: HostGroup) {
-        group.each(width: Self.loginsMax) { try $0.connect(asks: false) }
-        for session in group {
-            guard let said = session.failure, Self.questions.contains(where: said.contains) else {
-                continue
-            }
-            let canAsk = hasTerminal || getenv("SSH_ASKPASS") != nil
-            session.failure = canAsk ? nil : "\(said) Make 'ssh \(session.host.node)' work first"
-            [session].each { try $0.connect(asks: true) }
-        }
     }
 
     private func givePasswords(_ group: HostGroup) throws {

@@ -46,8 +46,8 @@ extension HostGroup {
     }
 
     /// The same without copying a build.
-    func inspectInstalled(locks: Bool) {
-        each { try $0.startInstalledAgent() }
+    func inspectInstalled(locks: Bool, checksFitness: Bool = true) {
+        each { try $0.startInstalledAgent(checksFitness: checksFitness) }
         inspect(locks: locks)
     }
 

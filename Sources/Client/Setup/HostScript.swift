@@ -106,8 +106,10 @@ enum HostScript {
             rmdir "$base/builds" "$base"
         """#
 
-    static func agent(_ facts: HostFacts) -> String {
-        let words = [facts.user, facts.address].map { "'\($0.replacing("'", with: #"'\''"#))'" }
+    /// Agents before 0.6.0 ignore the third word.
+    static func agent(_ facts: HostFacts, checksFitness: Bool) -> String {
+        let words = ([facts.user, facts.address] + (checksFitness ? [] : ["no-doctor"]))
+            .map { "'\($0.replacing("'", with: #"'\''"#))'" }
         return #""$build/daemon" host agent -- "# + words.joined(separator: " ")
     }
 

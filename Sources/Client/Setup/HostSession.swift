@@ -14,6 +14,10 @@ final class HostSession: @unchecked Sendable {
     private(set) var report: HostReport?
     /// Why nothing more is done to this host.
     var failure: String?
+    /// Why the latest login was refused, while a prompt may still help.
+    var refusal: SSHRefusal?
+    /// `nil` too where it was not looked up.
+    var gateway: Gateway?
     private var connection: HostShell?
     /// Whether it is certain, without a report, that the host has no node.
     private var isEmpty = false
@@ -34,8 +38,14 @@ final class HostSession: @unchecked Sendable {
 
     // MARK: Logging in
 
-    func connect(asks: Bool) throws {
-        connection = try HostShell(host, asks: asks)
+    func connect(_ prompts: SSHPrompts, settings: [String]) throws {
+        refusal = nil
+        do {
+            connection = try HostShell(host, prompts, settings: settings)
+        } catch {
+            refusal = error as? SSHRefusal
+            throw error
+        }
         facts = HostFacts(try shell.run(HostScript.facts).lines)
         isEmpty = facts?.mayHaveNode == false
     }
@@ -45,7 +55,7 @@ final class HostSession: @unchecked Sendable {
         guard case .sudo(let isRequired) = rights else {
             return try settle(isRoot: rights == .root)
         }
-        let sudo = try shell.run(HostScript.sudoState)
+        let sudo = try shell.run(HostScript.sudoState, awaiting: "sudo")
         if sudo.succeeded {
             try shell.becomeRoot(password: nil)
             return try settle(isRoot: true)
@@ -94,10 +104,14 @@ final class HostSession: @unchecked Sendable {
         say("copying the build \(build.stamp)\(keeps ? "" : ", only for the checks")")
         for (index, archive) in try build.archives().enumerated() {
             let script = HostScript.unpack(sizeBytes: archive.count, isCompressed: index > 0)
-            try shell.run(script, input: archive).required(to: "unpack the programs")
+            try shell.run(script, input: archive, awaiting: "the programs to be unpacked")
+                .required(to: "unpack the programs")
         }
-        try shell.run(keeps ? HostScript.publish : HostScript.chooseUnpacked)
-            .required(to: "store the programs")
+        try shell.run(
+            keeps ? HostScript.publish : HostScript.chooseUnpacked,
+            awaiting: "the programs to reach the disk"
+        )
+        .required(to: "store the programs")
     }
 
     /// Removes a build that was not to be kept.
@@ -109,22 +123,25 @@ final class HostSession: @unchecked Sendable {
 
     func uninstall() throws {
         if hasAgent { try shell.endAgent() }
-        try shell.run(HostScript.uninstall).required(to: "remove the programs")
+        try shell.run(HostScript.uninstall, awaiting: "the programs to be removed")
+            .required(to: "remove the programs")
     }
 
     // MARK: The agent
 
-    /// Starts the agent of the chosen build.
-    func startAgent() throws {
+    /// Starts the agent of the chosen build; without `checksFitness`, it does not run `daemon doctor`.
+    func startAgent(checksFitness: Bool = true) throws {
         guard let facts else { return }
-        try shell.begin(HostScript.agent(facts))
+        try shell.begin(HostScript.agent(facts, checksFitness: checksFitness))
         // The agent may find a node where the shell has not looked.
         (hasAgent, isEmpty) = (true, false)
     }
 
     /// The same with a build that is there already, if there is one.
-    func startInstalledAgent() throws {
-        if try shell.run(HostScript.chooseAny).succeeded { return try startAgent() }
+    func startInstalledAgent(checksFitness: Bool) throws {
+        if try shell.run(HostScript.chooseAny).succeeded {
+            return try startAgent(checksFitness: checksFitness)
+        }
         guard try shell.run(HostScript.hasNode).succeeded else { return isEmpty = true }
         throw ClientFailure("its node was set up by hand; adopt it with 'client cluster up' first")
     }

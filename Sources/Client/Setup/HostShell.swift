@@ -17,6 +17,7 @@ struct HostShell {
         }
     }
 
+    private let host: SSHHost
     private let ssh: ChildProcess
 
     private static let end = "magpie-end:"
@@ -27,20 +28,32 @@ struct HostShell {
     private static let loginTimeMax: Duration = .seconds(60)
     private static let linesMax = 1_000
 
-    /// Logs in; with `asks`, ssh may ask about a new host key, or for a password.
-    init(_ host: SSHHost, asks: Bool) throws {
-        let options = (Self.options + (asks ? [] : ["BatchMode=yes"])).flatMap { ["-o", $0] }
+    /// Logs in; `settings` of ssh take the place of the usual ones.
+    ///
+    /// - Throws: `SSHRefusal` where a prompt might have helped.
+    init(_ host: SSHHost, _ prompts: SSHPrompts, settings: [String]) throws {
+        self.host = host
         ssh = try ChildProcess(
-            host.arguments(running: "exec \(HostScript.shell)", options: options))
-        // Also skips what the login's start-up files print.
-        try begin(":")
-        _ = try outcome(within: asks ? ChildProcess.silenceMax : Self.loginTimeMax)
+            prompts.ssh(
+                to: host, running: "exec \(HostScript.shell)", settings: settings + Self.options))
+        do {
+            // Also skips what the login's start-up files print.
+            try begin(":")
+            _ =
+                try prompts == .allowed
+                ? outcome(awaiting: nil) : outcome(awaiting: "the login", within: Self.loginTimeMax)
+        } catch {
+            throw SSHRefusal(said: ssh.said) ?? error
+        }
     }
 
-    func run(_ script: String, input: [UInt8] = []) throws -> Outcome {
+    /// `subject` is what the user is told that a slow script waits for.
+    func run(_ script: String, input: [UInt8] = [], awaiting subject: String = "its shell") throws
+        -> Outcome
+    {
         try begin("{ \(script); } 2>&1")
         try ssh.send(bytes: input)
-        return try outcome()
+        return try outcome(awaiting: subject)
     }
 
     /// Replaces the shell with root's.
@@ -57,8 +70,10 @@ struct HostShell {
 
     func ask(_ request: HostRequest) throws -> HostReply {
         try ssh.send(HostLine.encode(request))
+        var notice: WaitNotice? = WaitNotice(for: request.subject)
         while true {
-            let line = try ssh.line()
+            let line = try line(&notice)
+            if let step: String = HostLine.decode(line) { notice = WaitNotice(for: step) }
             if let reply: HostReply = HostLine.decode(line) { return reply }
             // The agent has died. The shell follows it, and the next read throws their last words.
             if line.hasPrefix(Self.end) { try ssh.send("\(HostScript.tag) exit") }
@@ -67,17 +82,52 @@ struct HostShell {
 
     func endAgent() throws {
         try ssh.send("")
-        _ = try outcome()
+        _ = try outcome(awaiting: "its agent to end")
     }
 
-    private func outcome(within time: Duration = ChildProcess.silenceMax) throws -> Outcome {
-        var lines: [String] = []
+    /// The next line; meanwhile the user is told what takes so long.
+    private func line(_ notice: inout WaitNotice?, within time: Duration = ChildProcess.silenceMax)
+        throws -> String
+    {
+        let deadline = ContinuousClock.now + time
         while true {
-            let line = try ssh.line(within: time)
+            if let line = try ssh.line(until: min(deadline, notice?.due ?? deadline)) {
+                return line
+            }
+            guard .now < deadline else {
+                throw ssh.abandon(after: time, waitingFor: notice?.subject)
+            }
+            if let text = notice?.line() { Output.error("\(host): \(text)") }
+        }
+    }
+
+    /// Without a subject nothing is shown, since ssh may be asking.
+    private func outcome(awaiting subject: String?, within time: Duration = ChildProcess.silenceMax)
+        throws -> Outcome
+    {
+        var (lines, notice) = ([String](), subject.map { WaitNotice(for: $0) })
+        while true {
+            let line = try line(&notice, within: time)
             if line.hasPrefix(Self.end) {
                 return Outcome(succeeded: line == Self.end + "0", lines: lines)
             }
             if !line.isEmpty, lines.count < Self.linesMax { lines.append(line) }
+        }
+    }
+}
+
+extension HostRequest {
+    /// What its answer waits for, until the agent names a step.
+    fileprivate var subject: String {
+        switch self {
+        case .lock: "another 'client cluster' to end there"
+        case .inspect, .observe: "the checks of the host and its daemon"
+        case .start: "the node to start and become healthy"
+        case .stop(leaves: true, _): "the node to hand over its files and votes, and to stop"
+        case .stop: "the node to stop"
+        case .delete: "its data to be deleted"
+        case .dial: "connections to the other hosts"
+        case .check, .invite, .revokeInvitation, .evictPredecessors: "its daemon"
         }
     }
 }

@@ -38,7 +38,7 @@ final class ShippedBuild: Sendable {
     /// Has this build's daemon check the options.
     func check(_ spec: ClusterSpec) throws {
         guard !spec.settings.isEmpty || !spec.additions.isEmpty else { return }
-        let agent = try ChildProcess(["\(folder)/daemon", "host", "agent"])
+        let agent = try ChildProcess(Invocation(["\(folder)/daemon", "host", "agent"]))
         try spec.check {
             try agent.send(HostLine.encode(HostRequest.check(option: $0.option, values: $0.values)))
             let line = try agent.line()

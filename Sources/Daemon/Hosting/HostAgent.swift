@@ -9,8 +9,9 @@ import Secrets
 struct HostAgent {
     private let layout: HostLayout
     private let login: HostLogin
+    private let checksFitness: Bool
     /// What the first `inspect` has found.
-    private var inspection: (choices: NodeChoices, fitness: HostFitness)?
+    private var inspection: (choices: NodeChoices, fitness: HostFitness?)?
     /// The name of the join token that was made.
     private var invitation: String?
 
@@ -18,7 +19,9 @@ struct HostAgent {
     private static let lockTimeMax: Duration = .seconds(150)
     private static let tokenLifetime = "15m"
 
-    init(layout: HostLayout, login: HostLogin) { (self.layout, self.login) = (layout, login) }
+    init(layout: HostLayout, login: HostLogin, checksFitness: Bool) {
+        (self.layout, self.login, self.checksFitness) = (layout, login, checksFitness)
+    }
 
     static func cause(_ error: any Error) -> String {
         (error as? StartFailure)?.message ?? "\(error)"
@@ -32,9 +35,12 @@ struct HostAgent {
             case .lock: reply.notes = try await lock()
             case .inspect(let changes):
                 let choices = try NodeChoices(changes, layout: layout, login: login)
-                let fitness =
-                    inspection?.fitness
-                    ?? HostFitness(choices.wanted, directory: choices.node.directory)
+                var fitness = inspection?.fitness
+                if fitness == nil, checksFitness {
+                    announce("'daemon doctor' to try a container")
+                    fitness = HostFitness(choices.wanted, directory: choices.node.directory)
+                    announce("its daemon to answer")
+                }
                 inspection = (choices, fitness)
                 reply.report = try await report()
             case .invite(let count): reply.entry = try await invite(count)
@@ -66,6 +72,12 @@ struct HostAgent {
     private var group: UserGroup { UserGroup(layout: layout, user: login.user) }
     private var daemon: String { "\(DataMarks.programFolder)/daemon" }
 
+    /// Names what the answer now waits for; clients before 0.6.0 skip the line.
+    private func announce(_ step: String) {
+        if let line = try? HostLine.encode(step) { print(line) }
+        try? StandardOutput.flush()
+    }
+
     private func lock() async throws -> [String] {
         try Files.makeDirectory(layout.own, mode: 0o755)
         let descriptor = open("\(layout.own)/lock", O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
@@ -88,7 +100,7 @@ struct HostAgent {
         let process = choices.node.process
         var report = HostReport()
         try await choices.node.describe(in: &report)
-        inspection?.fitness.describe(in: &report, options: choices.wanted)
+        inspection?.fitness?.describe(in: &report, options: choices.wanted)
         report.hostName = layout.host.name
         report.otherNodes = choices.otherNodes(layout)
         report.isManaged = Files.exists(layout.build)
@@ -160,6 +172,7 @@ struct HostAgent {
 
     private func stop(leaves: Bool, losesTasks: Bool) async throws -> [String] {
         let node = try choices.node
+        announce("its daemon to list its tasks")
         let lost = try await node.lastAttempts()
         guard lost.isEmpty || losesTasks else {
             throw StartFailure(
@@ -168,11 +181,17 @@ struct HostAgent {
         }
         // A daemon that was started by hand takes its flags with it.
         if node.process != nil { try StoredOptions(path: layout.optionsFile).write(choices.former) }
-        if leaves { try await node.api.leave() }
+        if leaves {
+            announce("the other nodes to take over its tasks, files and votes")
+            try await node.api.leave()
+        }
+        announce("systemd or cron to disable the node")
         try layout.service.disable()
         var change = NodeChange(layout: layout, choices: try choices)
+        announce("its daemon to stop")
         try change.stopDaemon()
         if Files.exists("\(node.directory)/layers"), node.hasState {
+            announce("its containers and unpacked inputs to be removed")
             try HostTool.run([daemon, "purge", "--data-dir=\(node.directory)"])
         }
         return lost.isEmpty
@@ -189,6 +208,7 @@ struct HostAgent {
         if let other = Files.names(in: directory).min() {
             notes.append("kept \(directory) for what is not the node's, such as \(other)")
         }
+        announce("its service to be removed")
         layout.service.remove()
         try group.remove()
         if layout.hasMade(.linger) {

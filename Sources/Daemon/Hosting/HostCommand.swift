@@ -19,7 +19,8 @@ struct HostCommand: AsyncParsableCommand {
     }
 
     @Argument(help: .private) var role: Role
-    /// For `agent`, what `HostLogin` holds; for `erase`, the directory and the paths to spare.
+    /// For `agent`, what `HostLogin` holds, and perhaps `no-doctor`; for `erase`, the directory and the
+    /// paths to spare.
     @Argument(help: .private) var words: [String] = []
 
     func run() async throws {
@@ -39,7 +40,8 @@ struct HostCommand: AsyncParsableCommand {
         _ = StoredOptions.clearEnvironment()
         var agent = HostAgent(
             layout: HostLayout(),
-            login: HostLogin(user: words.first ?? "", address: words.dropFirst().first ?? ""))
+            login: HostLogin(user: words.first ?? "", address: words.dropFirst().first ?? ""),
+            checksFitness: words.dropFirst(2).first != "no-doctor")
         while let line = readLine(), !line.isEmpty {
             guard let request: HostRequest = HostLine.decode(line) else {
                 throw StartFailure("this build does not know the request; run 'client cluster up'")

@@ -29,8 +29,6 @@ final class NodeRoute: Sendable {
     private static let catchUpTimeMax: Duration = .seconds(10)
     /// The pause between two logins to a host.
     private static let loginPause: Duration = .seconds(2)
-    /// The same after it has refused one; hosts ban whoever fails often.
-    private static let deniedLoginPause: Duration = .seconds(25)
 
     private init(_ endpoints: [Endpoint], _ environment: [String: String]) {
         self.endpoints = endpoints
@@ -115,8 +113,8 @@ final class NodeRoute: Sendable {
     private func record(_ failures: [String: Unreachable]) {
         for endpoint in endpoints {
             guard let failure = failures[endpoint.name] else { continue }
-            let pause = failure.needsPrompt ? Self.deniedLoginPause : Self.loginPause
-            let retry = ContinuousClock.now + (endpoint.tunnel?.isOpen == false ? pause : .zero)
+            let pause = endpoint.tunnel?.isOpen == false ? Self.loginPause : .zero
+            let retry = ContinuousClock.now + pause
             state.withLock { $0.failures[endpoint.name] = (failure, retry) }
         }
     }

@@ -37,7 +37,7 @@ struct NodeSearch {
             if untried.count > 1 || earlier != nil, let found = await race() { return found }
             guard !untried.isEmpty else { break }
             let endpoint = untried.removeFirst()
-            switch await Self.probe(endpoint, after: earlier, mayPrompt: true) {
+            switch await Self.probe(endpoint, after: earlier, prompts: .allowed) {
             case .success(let found): return found
             case .failure(let failure): failures[endpoint.name] = failure
             }
@@ -65,7 +65,8 @@ struct NodeSearch {
                     if newest == endpoint.name { newest = nil }
                 case .tried(let endpoint, .failure(let failure)):
                     untried.removeAll { $0.name == endpoint.name }
-                    if failure.needsPrompt, earlier == nil, SSHProcess.hasTerminal {
+                    let canAsk = SSHPrompts.hasTerminal || SSHPrompts.hasProgram
+                    if failure.needsPrompt, earlier == nil, canAsk {
                         untried.insert(endpoint, at: 0)
                         return nil
                     }
@@ -80,8 +81,9 @@ struct NodeSearch {
     }
 
     private func start(_ endpoint: Endpoint, in group: inout TaskGroup<Event>) {
+        let prompts: SSHPrompts = earlier == nil ? .never : .offTerminal
         group.addTask { [earlier] in
-            .tried(endpoint, await Self.probe(endpoint, after: earlier, mayPrompt: false))
+            .tried(endpoint, await Self.probe(endpoint, after: earlier, prompts: prompts))
         }
         // A dead daemon on this machine fails at once, and a busy one must not lose to another cluster.
         guard earlier != nil || !endpoint.isOnThisMachine else { return }
@@ -92,11 +94,12 @@ struct NodeSearch {
         }
     }
 
-    private static func probe(_ endpoint: Endpoint, after earlier: Found?, mayPrompt: Bool) async
+    private static func probe(_ endpoint: Endpoint, after earlier: Found?, prompts: SSHPrompts)
+        async
         -> Result<Found, Unreachable>
     {
         do {
-            try await endpoint.tunnel?.open(mayPrompt: mayPrompt)
+            try await endpoint.tunnel?.open(prompts: prompts)
             let identity = try await NodeIdentity(of: Connection(to: endpoint))
             guard let earlier, let difference = identity.difference(from: earlier.identity) else {
                 return .success(Found(endpoint: endpoint, identity: identity))

@@ -10,14 +10,27 @@ struct SSHFailure: Error {
     let code: Int32
     /// The end of what ssh and the host have printed.
     let said: String
+    /// Whether it took so long at a terminal that the user may have typed a password.
+    var mayHaveAsked = false
 
     static let notStartedCode: Int32 = 98
     private static let ownCode: Int32 = 255
     private static let usageCode: Int32 = 64
     private static let linesShownMax = 3
+    /// How often a login is repeated that a busy sshd has turned away.
+    private static let busyRetriesMax = 5
+    /// The same where a silent proxy may just as well have been refused.
+    private static let doubtfulRetriesMax = 2
 
-    /// Whether sshd has hung up at once, as it does when many log in together (`MaxStartups`).
-    var isTurnedAway: Bool { code == Self.ownCode && said.contains("_exchange_identification") }
+    var refusal: SSHRefusal? { code == Self.ownCode ? SSHRefusal(said: said) : nil }
+
+    /// How often to repeat the login: sshd hangs up at once when many log in together (`MaxStartups`).
+    var retriesMax: Int {
+        let hangUpCount = said.ranges(of: "_exchange_identification").count
+        guard code == Self.ownCode, hangUpCount > 0, refusal == nil, !mayHaveAsked else { return 0 }
+        let isDoubtful = hangUpCount == 1 && said.contains("UNKNOWN port 65535")
+        return isDoubtful ? Self.doubtfulRetriesMax : Self.busyRetriesMax
+    }
 
     /// The failure in words, with what to do.
     var unreachable: Unreachable {
@@ -39,13 +52,12 @@ struct SSHFailure: Error {
             failure.cause = "the client there is older than 0.4.0"
             failure.remedy = "Upgrade it with: client cluster up \(host)"
         case 128 + SIGALRM: failure.cause = "the login did not finish"
-        case Self.ownCode
-        where said.contains("Permission denied") || said.contains("Host key verification failed"):
-            failure.needsPrompt = true
+        default:
+            guard let refusal else { break }
+            (failure.cause, failure.needsPrompt) = (refusal.message, true)
             failure.remedy +=
                 ". ssh can ask for a password or about a host key only at a terminal, when a "
                 + "command starts"
-        default: break
         }
         return failure
     }

@@ -53,9 +53,12 @@ package struct SSHHost: Hashable, Sendable, CustomStringConvertible {
     /// keys alone. `options` are further arguments of `ssh`.
     package func arguments(running command: String, options: [String] = []) -> [String] {
         var words = ["ssh", "-T", "-x", "-a"] + options
-        for option in ["ClearAllForwardings=yes", "RemoteCommand=none", "PermitLocalCommand=no"] {
-            words += ["-o", option]
-        }
+        // With `ControlPersist`, ssh would discard a jump host's errors.
+        let settings = [
+            "ClearAllForwardings=yes", "RemoteCommand=none", "PermitLocalCommand=no",
+            "ControlPersist=no",
+        ]
+        words += settings.flatMap { ["-o", $0] }
         if let user { words += ["-l", user] }
         if let port { words += ["-p", String(port)] }
         return words + ["--", host, command]

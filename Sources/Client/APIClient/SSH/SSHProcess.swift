@@ -15,13 +15,15 @@ final class SSHProcess: Sendable {
     }
 
     private let host: SSHHost
-    private let mayPrompt: Bool
+    private let prompts: SSHPrompts
     private let state = Mutex(State.new)
 
     /// How long a login may take for which nobody is asked anything.
     private static let loginTimeMax: Duration = .seconds(30)
     /// After how long a person sees what ssh says: it may wait for a touch, or a visit to a page.
     private static let quietTime: Duration = .seconds(3)
+    /// How often a login looks at the time, and at what ssh has started.
+    private static let lookInterval: Duration = .milliseconds(20)
     /// How long ssh may take to exit after the end of its output.
     private static let exitTimeMax: Duration = .seconds(2)
     /// How long the client's exit waits for that of ssh.
@@ -37,10 +39,7 @@ final class SSHProcess: Sendable {
         return Mutex([])
     }()
 
-    /// Whether ssh has a terminal on which it can ask.
-    static let hasTerminal = Descriptor(path: "/dev/tty") != nil
-
-    init(_ host: SSHHost, mayPrompt: Bool) { (self.host, self.mayPrompt) = (host, mayPrompt) }
+    init(_ host: SSHHost, prompts: SSHPrompts) { (self.host, self.prompts) = (host, prompts) }
 
     /// Logs in, and returns the socket that leads to the bridge.
     ///
@@ -81,7 +80,11 @@ final class SSHProcess: Sendable {
         Self.unreaped.withLock { $0.append(self) }
         defer { Self.unreaped.withLock { $0.removeAll { $0 === self } } }
         var (printed, said) = ([UInt8](), [UInt8]())
-        let isReady = awaitGreeting(link, errors, &printed, &said)
+        // Without a terminal, `stop` reaches all of them.
+        let (proxies, begin) = (prompts.usesTerminal ? ProxyWatcher(of: ssh) : nil, WakingClock.now)
+        let isReady = awaitGreeting(link, errors, &printed, &said) { proxies?.look() }
+        let mayHaveAsked = prompts.usesTerminal && WakingClock.now - begin > Self.quietTime
+        proxies?.finish(isLoggedIn: isReady)
         if isReady { ready(link) }
         let deadline = isReady ? nil : ContinuousClock.now + Self.exitTimeMax
         while deadline.map({ .now < $0 }) ?? true {
@@ -95,21 +98,20 @@ final class SSHProcess: Sendable {
         let code = ssh.wait().code
         guard !isReady else { return }
         let words = said.isEmpty ? printed.suffix(Self.tailSizeBytesMax) : said
-        throw SSHFailure(host: host, code: code, said: String(decoding: words, as: UTF8.self))
+        throw SSHFailure(
+            host: host, code: code, said: String(decoding: words, as: UTF8.self),
+            mayHaveAsked: mayHaveAsked)
     }
 
     private func spawn() throws -> (ssh: Child, link: Descriptor, errors: Descriptor) {
-        let isAttended = mayPrompt && Self.hasTerminal
+        let isAttended = prompts.usesTerminal
         // Never a master, whose end would cut off others. The timeout includes a jump host's prompts.
-        let settings =
-            [
-                "ControlMaster=no", "ServerAliveInterval=5", "ServerAliveCountMax=3",
-                "ConnectTimeout=\(isAttended ? 30 : 10)",
-            ] + (mayPrompt ? [] : ["BatchMode=yes"])
-        let words = host.arguments(
-            running: SSHBridge.remoteCommand, options: settings.flatMap { ["-o", $0] })
+        let settings = [
+            "ControlMaster=no", "ServerAliveInterval=5", "ServerAliveCountMax=3",
+            "ConnectTimeout=\(isAttended ? 30 : 10)",
+        ]
         let ((near, far), errors) = (try Descriptor.socketPair(), try Descriptor.makePipe())
-        var ssh = Invocation(searching: words)
+        var ssh = prompts.ssh(to: host, running: SSHBridge.remoteCommand, settings: settings)
         (ssh.input, ssh.output, ssh.errors) = (far, far, errors.writer)
         ssh.group = isAttended ? .callers : .ownSession
         ssh.ignoredSignals = isAttended ? .terminating : .nothing
@@ -130,17 +132,19 @@ final class SSHProcess: Sendable {
 
     /// Skips what login scripts print, and reads nothing beyond the greeting.
     private func awaitGreeting(
-        _ link: Descriptor, _ errors: Descriptor, _ printed: inout [UInt8], _ said: inout [UInt8]
+        _ link: Descriptor, _ errors: Descriptor, _ printed: inout [UInt8], _ said: inout [UInt8],
+        whileIdle: () -> Void
     ) -> Bool {
         let (begin, greeting) = (WakingClock.now, Array(SSHBridge.greeting.utf8))
         var (sources, unshown) = ([link, errors], [UInt8]())
         while !printed.reversed().starts(with: greeting.reversed()) {
             let waited = WakingClock.now - begin
             guard printed.count < Self.chatterSizeBytesMax,
-                waited < Self.loginTimeMax || mayPrompt && Self.hasTerminal,
+                waited < Self.loginTimeMax || prompts.usesTerminal,
                 case .running = state.withLock({ $0 })
             else { return false }
-            let ready = Descriptor.ready(reading: sources, until: .now + .milliseconds(250))
+            let ready = Descriptor.ready(reading: sources, until: .now + Self.lookInterval)
+            if ready.isEmpty { whileIdle() }
             if ready.contains(link.number) {
                 guard let byte = link.read(atMost: 1) else { return false }
                 printed += byte
@@ -149,7 +153,7 @@ final class SSHProcess: Sendable {
                 if part.isEmpty { sources = [link] }
                 said = (said + part).suffix(Self.tailSizeBytesMax)
                 unshown = (unshown + part).suffix(Self.tailSizeBytesMax)
-            } else if Self.hasTerminal, waited > Self.quietTime {
+            } else if SSHPrompts.hasTerminal, waited > Self.quietTime {
                 let text = String(decoding: unshown, as: UTF8.self)
                 for line in text.split(whereSeparator: \.isNewline) { Output.error(String(line)) }
                 unshown = []

@@ -24,8 +24,7 @@ final class SSHTunnel: Sendable {
     private let loop = MultiThreadedEventLoopGroup.singleton.next()
     private let state = Mutex(State())
 
-    /// How often a login is repeated that a busy sshd has turned away, each time after a longer pause.
-    private static let loginRetriesMax = 5
+    private static let refused = Mutex(RefusedLogins())
 
     init(to host: SSHHost) { self.host = host }
 
@@ -38,17 +37,21 @@ final class SSHTunnel: Sendable {
     var refusal: Unreachable? { state.withLock { $0.refusal } }
 
     /// Logs in, unless the session is still there; one call at a time.
-    func open(mayPrompt: Bool) async throws {
+    func open(prompts: SSHPrompts) async throws {
         guard !isOpen else { return }
         state.withLock { $0.refusal = nil }
         if state.withLock({ $0.entrance == nil }) { try await listen() }
+        let mayAsk = prompts == .allowed
+        if let known = Self.refused.withLock({ $0.obstacle(to: host, mayAsk: mayAsk, at: .now) }) {
+            throw known.unreachable
+        }
         for retry in 0... {
             do {
-                return try await logIn(SSHProcess(host, mayPrompt: mayPrompt))
+                try await logIn(SSHProcess(host, prompts: prompts))
+                return Self.refused.withLock { $0.noteLogin(to: host) }
             } catch let failure as SSHFailure {
-                guard failure.isTurnedAway, retry < Self.loginRetriesMax else {
-                    throw failure.unreachable
-                }
+                Self.refused.withLock { $0.note(failure, couldAsk: mayAsk, at: .now) }
+                guard retry < failure.retriesMax else { throw failure.unreachable }
                 try await Task.sleep(for: .milliseconds(Int.random(in: 100...300) << retry))
             }
         }

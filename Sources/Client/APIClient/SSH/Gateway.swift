@@ -1,0 +1,33 @@
+import Foundation
+import OperatingSystem
+
+/// The way that ssh's configuration prescribes to a host; hosts with equal ones share a jump host.
+package enum Gateway: Hashable, Sendable {
+    /// The value of `ProxyJump`.
+    case jump(String)
+    /// The value of `ProxyCommand`.
+    case command(String)
+
+    /// The configuration may run commands and look names up.
+    private static let lookupTimeMax: Duration = .seconds(10)
+    private static let settingsSizeBytesMax = 1 << 20
+
+    /// `nil` for a host that ssh connects to itself.
+    package init?(of host: SSHHost) {
+        let settings = Self.settings(of: host)
+        let found =
+            settings["proxyjump"].map(Self.jump) ?? settings["proxycommand"].map(Self.command)
+        guard let found else { return nil }
+        self = found
+    }
+
+    /// What `ssh -G` prints for a host, by the settings' names in lower case.
+    package static func settings(of host: SSHHost) -> [String: String] {
+        let result = try? ProgramResult(
+            of: SSHPrompts.never.ssh(to: host, running: "true", flags: ["-G"]),
+            within: lookupTimeMax, sizeBytesMax: settingsSizeBytesMax)
+        let pairs = String(decoding: result?.output ?? [], as: UTF8.self).split(separator: "\n")
+            .map { $0.split(separator: " ", maxSplits: 1).map(String.init) }
+        return Dictionary(pairs.filter { $0.count == 2 }.map { ($0[0], $0[1]) }) { $1 }
+    }
+}

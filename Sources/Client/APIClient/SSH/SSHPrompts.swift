@@ -1,0 +1,30 @@
+import Foundation
+package import OperatingSystem
+
+/// Where `ssh`, and the `ssh` that it starts for a jump host, may ask the user.
+package enum SSHPrompts: Sendable {
+    /// Nowhere.
+    case never
+    /// Only for a jump host, and only through the user's own `SSH_ASKPASS` program.
+    case offTerminal
+    /// At the terminal, or without one through that program.
+    case allowed
+
+    /// Whether ssh has a terminal on which it can ask.
+    package static let hasTerminal = Descriptor(path: "/dev/tty") != nil
+    /// Whether the user has a program through which ssh can ask.
+    package static let hasProgram = Askpass.usersProgram != nil
+
+    var usesTerminal: Bool { self == .allowed && Self.hasTerminal }
+
+    /// The `ssh` that gives `command` to a host's login shell; each setting is one of `ssh -o`.
+    package func ssh(
+        to host: SSHHost, running command: String, settings: [String] = [], flags: [String] = []
+    ) -> Invocation {
+        let mayAsk = self == .allowed && (Self.hasTerminal || Self.hasProgram)
+        let options = (settings + (mayAsk ? [] : ["BatchMode=yes"])).flatMap { ["-o", $0] }
+        var ssh = Invocation(searching: host.arguments(running: command, options: flags + options))
+        if !usesTerminal { Askpass.install(in: &ssh, passesOn: self != .never) }
+        return ssh
+    }
+}

@@ -1,0 +1,32 @@
+import Console
+import Foundation
+
+/// A login has failed for want of a password, a key, or trust in a host's key.
+package struct SSHRefusal: WordedError {
+    /// The last things that ssh has said about it.
+    package let message: String
+    /// Whether it was the login to a jump host.
+    package let isByGateway: Bool
+
+    /// Not "Permission denied, please try again", which a right password may follow.
+    private static let signs = [
+        Askpass.mark, "Permission denied (", "Host key verification failed",
+        "Too many authentication failures",
+    ]
+    /// What ssh says when a proxy ends before the host has answered.
+    private static let hangUps = ["_exchange_identification", "closed by UNKNOWN port 65535"]
+    private static let linesShownMax = 2
+
+    /// `nil` if what ssh has said is about another failure.
+    package init?(said: String) {
+        guard Self.signs.contains(where: said.contains) else { return nil }
+        isByGateway = Self.hangUps.contains(where: said.contains)
+        let lines = said.split(whereSeparator: \.isNewline).filter { line in
+            !Self.hangUps.contains { line.contains($0) }
+        }
+        message =
+            (isByGateway ? "at its jump host, " : "")
+            + lines.suffix(Self.linesShownMax).joined(separator: " ")
+            .trimmingCharacters(in: .whitespaces)
+    }
+}

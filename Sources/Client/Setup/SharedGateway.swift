@@ -1,0 +1,55 @@
+import APIClient
+import Console
+import Foundation
+import OperatingSystem
+
+/// One login to a jump host, which carries the connections to all hosts behind it.
+///
+/// It is a control master of ssh, and ends soon after the last of them.
+final class SharedGateway {
+    private let folder: String
+
+    /// How long the master stays without a connection; other hosts may be asking meanwhile.
+    private static let idleSecondsMax = 60
+
+    /// Logs in, with prompts; `nil` for a `ProxyCommand`, and where the user has a master of their own.
+    init?(_ gateway: Gateway) throws {
+        guard case .jump(let route) = gateway else { return nil }
+        let names = route.split(separator: ",").map(String.init)
+        let hops = names.compactMap { try? SSHHost($0) }
+        guard hops.count == names.count, let last = hops.last,
+            Gateway.settings(of: last)["controlpath"] == nil,
+            let folder = Files.makeUniqueDirectory("/tmp/magpie-")
+        else { return nil }
+        self.folder = folder
+        let before = names.dropLast().joined(separator: ",")
+        var ssh = SSHPrompts.allowed.ssh(
+            to: last, running: "",
+            settings: [
+                "ControlMaster=yes", "ControlPersist=\(Self.idleSecondsMax)",
+                "ServerAliveInterval=20",
+            ],
+            flags: ["-f", "-N", "-S", socket] + (before.isEmpty ? [] : ["-J", before]))
+        // A second factor comes with instructions.
+        ssh.errors = .errors
+        guard try ssh.start().wait().code == 0 else {
+            throw ClientFailure("the login to its jump host \(last) has failed.")
+        }
+    }
+
+    deinit {
+        // The master takes no more connections, and ends with the last one.
+        _ = try? ProgramResult(
+            of: Invocation(searching: ["ssh", "-S", socket, "-O", "stop", "jump"]))
+        Files.remove(folder)
+    }
+
+    /// What makes a host's ssh use it; if the master is gone, nothing logs in again.
+    var settings: [String] {
+        [
+            "ProxyCommand=ssh -S \(socket) -o ControlMaster=no -o ProxyCommand=false -W '[%h]:%p' jump"
+        ]
+    }
+
+    private var socket: String { "\(folder)/jump" }
+}
