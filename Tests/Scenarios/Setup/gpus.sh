@@ -92,11 +92,11 @@ names_driver_faults() {
 
 awaits_slow_driver() {
     local minor
-    cluster down gpu1
+    cluster down root@gpu1
     for minor in 1 2 3; do driver_says gpu1 $minor '1|C|/usr/bin/python3|80000 MiB'; done
     driver_says gpu1 state hang
     task=$(client run -d --gpus 1 --constraint @node=gpu1 test -e /dev/nvidia0)
-    cluster up gpu1 --set exclude-gpu=
+    cluster up root@gpu1 --set exclude-gpu=
     await "the task waits" says 0 'gpu1 is waiting for nvidia-smi' client status "$task"
     client run --constraint @node=gpu1 true
     prints queued jq -r .state <(client status -o json "$task")
