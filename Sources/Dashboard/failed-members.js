@@ -47,7 +47,8 @@ function indexList(text) {
  */
 function readTails(ids) {
   for (const [id, stream] of tails) if (!ids.includes(id)) stream.pause();
-  tails = new Map(ids.map((id) => [id, tails.get(id) ?? new LogStream(id, redraw, { tail: LINES_MAX, brief: "true" })]));
+  tails = new Map(ids.map((id) =>
+    [id, tails.get(id) ?? new LogStream(id, redraw, { tail: LINES_MAX, brief: "true" })]));
   const unread = [...tails.values()].filter(({ hasEnded, error }) => !hasEnded && (!error || error.isUnreachable));
   for (const stream of unread.slice(0, READS_MAX)) {
     if (isStale() || document.hidden) stream.pause();

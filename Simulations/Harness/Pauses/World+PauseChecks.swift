@@ -1,4 +1,5 @@
 import Cluster
+import Gossip
 import Lock
 import Model
 import NodeInspection
