@@ -108,8 +108,8 @@ struct BusyNodeTests {
             let daemon = "/proc/\(try #require(await node.processID))"
             let threads = try await Program.run(
                 "/bin/sh", ["-c", "sed 's/.*) //' \(daemon)/task/*/stat | cut -d' ' -f17"])
-            // The event loop, and the watchers of memory, disk and process IDs.
-            #expect(threads.output.split(separator: "\n").count { $0 == "-10" } == 4)
+            // The event loop, and the watchers of memory, its peaks, disk and process IDs.
+            #expect(threads.output.split(separator: "\n").count { $0 == "-10" } == 5)
             let memory = try String(contentsOfFile: daemon + "/smaps_rollup", encoding: .utf8)
             #expect(memory.contains(/Locked: +[1-9]/), "\(memory)")
         }

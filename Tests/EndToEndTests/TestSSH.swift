@@ -133,12 +133,14 @@ struct TestSSH: Sendable {
     /// Ends the servers; every ssh must end by itself.
     private func stop() async throws {
         try await output(#"kill $(cat "$LAB"/*.pid)"#)
-        try await awaitEndOfSSH()
+        try await awaitEndOfSSH(withServers: true)
     }
 
-    func awaitEndOfSSH() async throws {
+    func awaitEndOfSSH(withServers: Bool = false) async throws {
         try await eventually("no ssh is left") {
-            !Leftovers.find(mentioning: folder, groups: []).contains { $0.contains("bin/ssh") }
+            !Leftovers.find(mentioning: folder, groups: []).contains {
+                $0.contains("bin/ssh") && (withServers || !$0.contains("sshd"))
+            }
         }
     }
 }
