@@ -29,7 +29,12 @@ import Testing
         Row("schedules", { $0.hasTimedWork = true }, isUsed: { !$0.time.isEmpty }),
         Row("checkpoints", { ($0.checkpointChance, $0.checkpointShare) = (1, 0.6) }),
         Row("devices", { $0.deviceChance = 1 }, isUsed: { $0.deviceAssignments > 0 }),
-        Row("bad machines", { ($0.hasBadMachines, $0.deviceChance) = (true, 1) }),
+        // Its sweeps are arrays, which the checks follow only in a run with a share of those.
+        Row(
+            "bad machines",
+            {
+                ($0.hasBadMachines, $0.deviceChance, $0.arrayShare) = (true, 1, 0.2)
+            }),
         Row("limits", { $0.limitChance = 1 }, isUsed: { $0.limitedClaims > 0 }),
         Row("drains", { $0.drainChance = 1 }, isUsed: { $0.drains > 0 }),
         Row("preemption", { $0.preemptionChance = 1 }),
