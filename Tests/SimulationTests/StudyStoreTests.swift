@@ -1,12 +1,13 @@
 import Foundation
 import Glibc
 import SimulationHarness
+import TestSupport
 import Testing
 
 @testable import Simulate
 
 /// The results file: what is in it after whatever may happen to it.
-@Suite(.timeLimit(.minutes(60))) final class StudyStoreTests {
+@Suite(.slow, .timeLimit(.minutes(60))) final class StudyStoreTests {
     private let path: String
     private let record: StudyRecord
 
