@@ -5,7 +5,7 @@ import OperatingSystem
 /// This program as `SSH_ASKPASS`: it ends an ssh that wants a password which nobody can give.
 ///
 /// `BatchMode` does not reach a jump host's ssh, but variables do. An ssh that gets no answer sends an
-/// empty password three times, and hosts ban whoever fails often.
+/// empty password three times, and hosts ban users who fail often.
 package enum Askpass {
     /// Precedes the question on ssh's standard error.
     static let mark = "ssh could not ask:"

@@ -1,4 +1,4 @@
-/// Keeps a command from repeating a login that was refused, since hosts ban whoever fails often.
+/// Keeps a command from repeating a login that was refused, since hosts ban users who fail often.
 ///
 /// A jump host's refusal holds for all hosts behind it.
 struct RefusedLogins {
