@@ -49,6 +49,13 @@ import Testing
         #expect(try notice("a.sh", "V=${V:-2}", isSet: true) == nil)
     }
 
+    @Test(arguments: [("g=0-3", true), ("g=0", false), ("other=0-3", false)])
+    func `the values of a grid count`(grid: String, isNamed: Bool) {
+        var spec = SpecView(command: ["env", "\(Self.name)={g}", "true"])
+        spec.grid = [grid]
+        #expect((GPUSelection(count: 1).notice(for: spec)?.contains("=1,") == true) == isNamed)
+    }
+
     @Test func `options, the command, a job's script and what those start are searched`() throws {
         let folder = try ScratchFolder()
         try folder.write("sh job.sh\npython -m pkg.train", to: "job.sh")

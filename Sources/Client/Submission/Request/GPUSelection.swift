@@ -1,6 +1,7 @@
 import Console
 import ControlAPI
 import Glibc
+import Model
 
 /// Finds a `CUDA_VISIBLE_DEVICES` that hides a task's GPUs, which are numbered from 0 on any node.
 ///
@@ -19,6 +20,8 @@ struct GPUSelection {
     private static let wordCountMax = 2_000
     private static let scriptCountMax = 16
     private static let scriptSizeBytesMax = 256 << 10
+    /// How many members of a grid are tried.
+    private static let memberCountMax = 1_000
 
     /// The line about the first such value; `script` is a job's.
     func notice(for spec: SpecView, script: String? = nil) -> String? {
@@ -30,12 +33,24 @@ struct GPUSelection {
             ("--env", setting), ("the command", spec.command.joined(separator: "\n")),
         ]
         for case (let source, let text?) in given {
-            if let line = search.notice(in: text, { _ in source }) { return line }
+            for text in Self.variants(of: text, grid: spec.grid ?? []) {
+                if let line = search.notice(in: text, { _ in source }) { return line }
+            }
         }
         if let script, let line = search.notice(in: script, { "line \($0) of the script" }) {
             return line
         }
         return search.notice(inScriptsOf: spec.command + [script ?? ""])
+    }
+
+    /// A text as each member of a grid gets it.
+    private static func variants(of text: String, grid settings: [String]) -> [String] {
+        guard strstr(text, name) != nil, let grid = try? Grid(settings) else { return [text] }
+        return (1...min(grid.count, memberCountMax)).map { index in
+            zip(grid.names, grid.values(of: UInt32(index))).reduce(text) {
+                $0.replacing("{\($1.0)}", with: $1.1)
+            }
+        }
     }
 
     /// Reads the scripts that some texts name, and those that the shell scripts among them name.
