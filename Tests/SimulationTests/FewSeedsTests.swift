@@ -14,36 +14,49 @@ import Testing
 
         init(
             _ name: String, _ adjust: @escaping @Sendable (inout Scenario) -> Void,
-            isUsed: @escaping @Sendable (Counts) -> Bool = { $0.starts > 0 }
+            isUsed: @escaping @Sendable (Counts) -> Bool
         ) {
             (self.name, self.adjust, self.isUsed) = (name, adjust, isUsed)
         }
     }
 
+    private static func has(_ activity: FileActivity) -> @Sendable (Counts) -> Bool {
+        { $0.files[activity] != nil }
+    }
+
     private static let workloads: [Row] = [
         Row("files", { $0.fileScale = 6 }, isUsed: { !$0.files.isEmpty }),
-        Row("small disks", { ($0.fileScale, $0.hasSmallDisks) = (6, true) }),
-        Row("software", { $0.softwareChance = 1 }),
+        Row(
+            "small disks", { ($0.fileScale, $0.hasSmallDisks) = (6, true) },
+            isUsed: has(.resultReleased)),
+        Row("software", { $0.softwareChance = 1 }, isUsed: has(.softwareRun)),
         Row("arrays", { $0.arrayShare = 1 }, isUsed: { !$0.arrays.isEmpty }),
-        Row("members", { ($0.arrayShare, $0.memberChance, $0.hasRetries) = (1, 1, true) }),
+        Row(
+            "members", { ($0.arrayShare, $0.memberChance, $0.hasRetries) = (1, 1, true) },
+            isUsed: { !$0.members.isEmpty }),
         Row("schedules", { $0.hasTimedWork = true }, isUsed: { !$0.time.isEmpty }),
-        Row("checkpoints", { ($0.checkpointChance, $0.checkpointShare) = (1, 0.6) }),
+        Row(
+            "checkpoints", { ($0.checkpointChance, $0.checkpointShare) = (1, 0.6) },
+            isUsed: has(.checkpointRecorded)),
         Row("devices", { $0.deviceChance = 1 }, isUsed: { $0.deviceAssignments > 0 }),
         // Its sweeps are arrays, which the checks follow only in a run with a share of those.
         Row(
             "bad machines",
             {
                 ($0.hasBadMachines, $0.deviceChance, $0.arrayShare) = (true, 1, 0.2)
-            }),
+            }, isUsed: { $0.deviceAssignments > 0 }),
         Row("limits", { $0.limitChance = 1 }, isUsed: { $0.limitedClaims > 0 }),
         Row("drains", { $0.drainChance = 1 }, isUsed: { $0.drains > 0 }),
-        Row("preemption", { $0.preemptionChance = 1 }),
+        Row("preemption", { $0.preemptionChance = 1 }, isUsed: { !$0.sharing.isEmpty }),
         Row("ranks", { $0.rankChance = 1 }, isUsed: { !$0.ranks.isEmpty }),
         Row(
             "pauses", { ($0.pauseChance, $0.longTaskShare) = (1, 1) },
             isUsed: { !$0.pauses.isEmpty }),
-        Row("slow start", { ($0.namesNoLimits, $0.hasLeftovers) = (true, true) }),
-        Row("an upgrade", { $0.isRollingUpgrade = true }),
+        Row(
+            "slow start", { ($0.namesNoLimits, $0.hasLeftovers) = (true, true) },
+            isUsed: { $0.useReadings > 0 }),
+        Row(
+            "an upgrade", { $0.isRollingUpgrade = true }, isUsed: { $0.incidents[.upgrade] != nil }),
     ]
 
     @Test(arguments: workloads.indices)
