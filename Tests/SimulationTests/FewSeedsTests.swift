@@ -54,9 +54,9 @@ import Testing
             isUsed: { !$0.pauses.isEmpty }),
         Row(
             "slow start", { ($0.namesNoLimits, $0.hasLeftovers) = (true, true) },
-            isUsed: { $0.useReadings > 0 }),
+            isUsed: { $0.idleMeasurements > 0 }),
         Row(
-            "an upgrade", { $0.isRollingUpgrade = true }, isUsed: { $0.incidents[.upgrade] != nil }),
+            "an upgrade", { $0.isRollingUpgrade = true }, isUsed: { $0.upgrades > 0 }),
     ]
 
     @Test(arguments: workloads.indices)

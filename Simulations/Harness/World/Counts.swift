@@ -46,6 +46,10 @@ package struct Counts: Sendable {
     package var useReadings = 0
     /// Samples of other nodes' histories of use that were checked.
     package var useSamples = 0
+    /// Programs that a node has measured as idle.
+    package var idleMeasurements = 0
+    /// Daemons that were started with another version.
+    package var upgrades = 0
     /// Leases that ended before they were renewed.
     package var lapses = 0
     /// Minorities that stayed away while the rest had to go on.

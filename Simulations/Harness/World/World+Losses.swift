@@ -94,6 +94,7 @@ extension World {
         guard machine.pausedUntil <= now, mayBeAbsent(machine) else { return false }
         crash(machine)
         if machine.isOlder { machine.isOlder = false } else { machine.isNewer.toggle() }
+        counts.upgrades += 1
         trace.note("\(machine.name) has version \(version(of: machine))", at: now)
         restart(machine, after: span(.milliseconds(20), .seconds(2)))
         return true
@@ -107,6 +108,7 @@ extension World {
         }
         crash(machine)
         machine.isOlder = false
+        counts.upgrades += 1
         trace.note("\(machine.name) has version \(version(of: machine))", at: now)
         restart(machine, after: 0)
     }

@@ -46,6 +46,7 @@ extension World {
         let uses = (busy + idle).map {
             MeasuredUse(container: $0, resources: busy.contains($0) ? use : .zero)
         }
+        counts.idleMeasurements += idle.count
         tell(machine, .containersMeasured(uses))
         displaceOne(of: busy, using: use.memoryBytes, on: machine)
     }
