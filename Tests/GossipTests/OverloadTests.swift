@@ -1,4 +1,5 @@
 import Model
+import TestSupport
 import Testing
 
 @testable import Gossip
@@ -34,7 +35,7 @@ import Testing
     }
 
     /// Each cost is twice what real daemons were measured to need on two slow cores.
-    @Test func `two hundred nodes on two cores do the same`() throws {
+    @Test(.slow) func `two hundred nodes on two cores do the same`() throws {
         let network = VirtualNetwork(seed: 1, count: 200)
         try network.startFormed()
         network.processors = Processors(

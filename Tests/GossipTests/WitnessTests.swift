@@ -1,5 +1,6 @@
 import ProtocolInspection
 import Model
+import TestSupport
 import Testing
 
 @testable import Gossip
@@ -37,7 +38,15 @@ import Testing
 
     // MARK: Cost
 
-    @Test(arguments: [40, 1_000])
+    @Test(.slow) func `the costs of a failure and of a false suspicion hold for a thousand nodes`()
+        throws
+    {
+        try `a failure is probed by the same few, and gossiped a bounded number of times`(
+            size: 1_000)
+        try `a false suspicion costs a few dozen packets in all, and no refutation`(size: 1_000)
+    }
+
+    @Test(arguments: [40])
     func `a false suspicion costs a few dozen packets in all, and no refutation`(size: Int) throws {
         let network = try quietNetwork(of: size)
         network.isOpen = { _, to, _ in to != 1 }
@@ -51,7 +60,7 @@ import Testing
         #expect((10...30).contains(network.recorded?.count ?? 0))
     }
 
-    @Test(arguments: [40, 1_000])
+    @Test(arguments: [40])
     func `a failure is probed by the same few, and gossiped a bounded number of times`(size: Int)
         throws
     {

@@ -116,6 +116,7 @@ import Testing
 
     /// The others take a schedule of their own: see `RuleScheduleTests`.
     @Test(
+        .slow,
         arguments: [
             .repeatsToken, .expiresAtOnce, .grantsHeldTasks, .holdsTooLong,
         ] as [LockMutation])

@@ -1,4 +1,5 @@
 import Model
+import TestSupport
 import Testing
 
 @testable import Lock
@@ -57,7 +58,7 @@ import Testing
         return bench
     }
 
-    @Test func `no random schedule expires a lease that its holder or guard still trusts`() {
+    @Test(.slow) func `no random schedule expires a lease that its holder or guard still trusts`() {
         let benches = (Array(0..<12) + [88, 132]).map { Self.grow(seed: $0) }
         #expect(benches.flatMap(\.record.violations) == [])
         #expect(benches.count { $0.record.shortenings > 0 } >= 6)

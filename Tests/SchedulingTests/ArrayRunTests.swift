@@ -1,5 +1,6 @@
 import Model
 import NodeInspection
+import TestSupport
 import Testing
 
 @testable import Administration
@@ -203,7 +204,9 @@ import Testing
         #expect(status.array?.counts[.complete] == 120 - lostCount)
     }
 
-    @Test func `canceling a million members ends those that run, and costs 4096 rows`() throws {
+    @Test(.slow) func `canceling a million members ends those that run, and costs 4096 rows`()
+        throws
+    {
         let cluster = try FileCluster(2)
         let programs = try submit(.array(of: 1_000_000), to: cluster)
         let running = programs.running

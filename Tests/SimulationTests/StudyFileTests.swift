@@ -1,6 +1,7 @@
 import Foundation
 @testable import Simulate
 import SimulationHarness
+import TestSupport
 import Testing
 
 /// Study files: what is taken, and what is refused with which words.
@@ -65,7 +66,8 @@ import Testing
         #expect(same.key(behaviour: 1) == trials[0].key(behaviour: 1))
     }
 
-    @Test func `a probe has the scheduler of its run, and more nodes than hear everything first`()
+    @Test(.slow)
+    func `a probe has the scheduler of its run, and more nodes than hear everything first`()
         throws
     {
         var trial = try #require(try read(StudyFileTests.example).trials().first)

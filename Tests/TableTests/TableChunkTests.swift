@@ -1,5 +1,6 @@
 import CRDT
 import Model
+import TestSupport
 import Testing
 
 @testable import Administration
@@ -217,7 +218,7 @@ import Testing
         return most
     }
 
-    @Test func `chunks are collected while every peer lags behind a steady load`() {
+    @Test(.slow) func `chunks are collected while every peer lags behind a steady load`() {
         var bench = bench(count: 3, chunks: 1_800)
         #expect(load(&bench, ticks: 600, chunksEach: 3) < 400)
         bench.settle(rounds: 2)
