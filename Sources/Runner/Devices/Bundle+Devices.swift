@@ -96,8 +96,10 @@ extension BundleWriter {
             let mount = Programs.locate("mount", in: ["/usr/bin", "/bin"])
         {
             document.root.readonly = false
-            let arguments = ["mount", "-n", "-o", "remount,bind,ro", document.root.path]
-            hooks["createContainer"]?.append(.init(path: mount, args: arguments, env: []))
+            // Before 1.17, crun fails a hook that ends before its input is written.
+            let script = #"read -r _; exec "$0" -n -o remount,bind,ro "$1""#
+            let arguments = ["sh", "-c", script, mount, document.root.path]
+            hooks["createContainer"]?.append(.init(path: "/bin/sh", args: arguments, env: []))
         }
         guard !hooks.isEmpty else { return }
         // Under runc a hook without variables inherits the task's, such as LD_PRELOAD (CVE-2025-23266).
