@@ -105,7 +105,7 @@ struct Preemptor: Sendable {
     /// The task to ask for; none below `priorityMin`, since a task of that priority has room.
     mutating func look(
         _ rules: PreemptionRules, priorityMin: Int32, overdueAfter: Duration, hold: RankPlan.Hold?,
-        _ arrays: TaskArrays, _ membership: Membership, at now: Instant
+        _ arrays: TaskArrays, _ failures: QuickFailures, _ membership: Membership, at now: Instant
     ) -> StealQueue.Candidate? {
         let (queue, shares) = (rules.stealer.queue, rules.holders.shares)
         let lowest = max(rules.running.map(\.key.priority).min() ?? .max, priorityMin)
@@ -129,6 +129,16 @@ struct Preemptor: Sendable {
                     arrays.candidate(request.waiter.task, rules.table)
                         .map { !hold.yields(to: $0, since: request.waiter.since) } ?? true
                 }
+            }
+            // No task is stopped for a member that is likely to fail here at once.
+            let waiterCount = waiters.count
+            waiters.removeAll { request in
+                arrays.candidate(request.waiter.task, rules.table)
+                    .flatMap { failures.allowance(for: $0.spec, rules.table, membership, at: now) }
+                    .map { $0.memberCount < .max || !$0.avoidedGPUs.isEmpty } ?? false
+            }
+            if waiters.count < waiterCount {
+                nextDeadline.bringForward(to: now + QuickFailures.lookInterval)
             }
             if let found = first(of: waiters, rules, arrays, membership, at: now) {
                 request = found

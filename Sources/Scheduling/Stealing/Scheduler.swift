@@ -275,7 +275,7 @@ package struct Scheduler: Sendable {
             supervisor.preemptible, stealer, holders, table, at: clock.time(at: now))
         let waiter = preemptor.look(
             rules, priorityMin: pass.topPriority ?? .min, overdueAfter: pass.overdueAfter,
-            hold: rankTurn.plan.hold, arrays, membership, at: now)
+            hold: rankTurn.plan.hold, arrays, failures, membership, at: now)
         if let waiter, let record = arrays.candidate(waiter.task, table) {
             round.batch = [ask(for: Stealer.Choice(waiter), record, at: now)]
             round.isComplete = true
