@@ -66,6 +66,16 @@ import Testing
         #expect([40, 25, 95, 25].map { sweep.end(on: [0], seconds: $0) } == [0, 1, 0, 1])
     }
 
+    @Test func `a failing node preempts no task for a member`() throws {
+        let sweep = try Sweep(nodes: 2)
+        try #require(streak.contains(sweep.end(on: [0], seconds: 10)))
+        var spec = FileCluster.plain(on: 0)
+        (spec.resources.cpuMillis, spec.priority, spec.isPreemptible) = (1_000, -1, true)
+        let victim = try sweep.cluster.launch(spec, as: FileCluster.task(2))
+        sweep.cluster.pass(15)
+        #expect(!sweep.cluster.wasStopped(victim))
+    }
+
     @Test func `a failing GPU is avoided while the node's other one goes on`() throws {
         let sweep = try Sweep(nodes: 1, gpus: 2)
         let failed = sweep.end(on: [0], gpu: "0", seconds: 15)
