@@ -59,8 +59,9 @@ export function lineChart(traces, bands, { since, until, left, width }) {
   const titlesHeight = traces.some(({ title }) => title) ? TITLE_HEIGHT : 0;
   const height = bands.reduce((sum, band) => sum + band.height + BAND_GAP, titlesHeight - BAND_GAP);
   const timeText = until - since > DAY_MS ? dateTime : clock;
-  const targets = traces.flatMap(({ samples, title }) => samples.map((sample) => ({
-    id: `${title} ${sample.time_ms}`, x: x(sample.time_ms), y: 0, width: 0, height,
+  // The first trace gets its title only when a second one comes, and a chosen sample must stay chosen then.
+  const targets = traces.flatMap(({ samples, title }, position) => samples.map((sample) => ({
+    id: `${position} ${sample.time_ms}`, x: x(sample.time_ms), y: 0, width: 0, height,
     describe: () =>
       [timeText(sample.time_ms), ...bands.map((band) => band.describe(band.value(sample))), ...(title ? [title] : [])],
   })));

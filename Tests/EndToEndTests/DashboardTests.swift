@@ -25,7 +25,7 @@ struct DashboardTests {
             let views = try await Program.run(
                 DashboardPage.node, [Checkout.path("Tests/Scenarios/Dashboard/page.test.mjs")],
                 environment: node.environment.merging(settings) { $1 })
-            try #require(views.code == 0, "\(views.output)\n\(views.errors)")
+            try #require(views.code == 0, "\(views.errors)\n\(views.output)")
 
             try await DashboardPage.open(on: node) { page in
                 try await loseNodes(of: cluster, seenOn: page)

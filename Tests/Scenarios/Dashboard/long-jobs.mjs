@@ -27,9 +27,12 @@ async function showsAttempts(page, ids, { api, submit, reaches }) {
     await page.go(`tasks/${ids.train}`);
     await page.shows(USE, /Last: [\d.]+ cores?, (19|[2-6]\d)[\d.]* MiB/);
     const first = (await api(`/v1/tasks/${ids.train}`)).token;
+    await page.shows(".log", `token ${first}`);
+    // The chosen sample stays chosen when the chart gains an attempt.
+    await page.tabTo(`${USE} canvas`);
+    await page.shows("canvas:focus + .tip", /cores? .*B$/);
     await api(`/v1/tasks/${ids.train}/signal`, { signal: 9 });
     await page.shows("[aria-label=Log] header", "Attempt 2 of 2");
-    await page.tabTo(`${USE} canvas`);
     await page.shows("canvas:focus + .tip", /cores? .*B Attempt 1 on node2/);
     await page.until("the second attempt is measured", () => {
       document.activeElement.dispatchEvent(new KeyboardEvent("keydown", { key: "End" }));
