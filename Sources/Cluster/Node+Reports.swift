@@ -23,6 +23,11 @@ extension Node {
         return ClusterHealth(checks)
     }
 
+    /// The results that nobody has fetched, whose copies are yet to be counted.
+    package var resultCensus: ResultCensus {
+        ResultCensus(table, content.trees.index.awaitedFiles, membership)
+    }
+
     /// Why a node should get no requests from a load balancer; `nil` when it is ready.
     ///
     /// It names no node, since anybody may ask.

@@ -126,6 +126,9 @@ package struct Node: Sendable {
                 lock, replica.table, membership, dispatcher.arrays, content.features, at: now)
             perform(closes)
         }
+        while content.folders.hasWork, isRunning, !isSuspended {
+            perform(content.reviewFolders(replica.table, at: now))
+        }
         // Claims end in many ways; only here are all of them accounted for.
         if lifecycle.isHandingOver { continueLeaving() }
         if lifecycle.drain.hasWork, !isSuspended { continueDraining() }
@@ -233,6 +236,7 @@ package struct Node: Sendable {
             executor.supervisor, replica.table, membership, clock.wall, at: now)
         perform(returns)
         perform(executor.keepHouse())
+        if isRunning { perform(content.keepHouse(replica.table, at: now)) }
         sendFutureMessages()
     }
 

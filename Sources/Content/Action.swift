@@ -24,6 +24,8 @@ package enum Action: TargetAction {
     case checkpointCopied(ContainerID, copies: Int)
     /// Note in the table what has become of some results.
     indirect case markResults(ResultMarking)
+    /// Note in the table that this node keeps an attempt's folder, or has ceased to.
+    indirect case noteFolder(TaskID, KeptFolders.Entry)
     /// Tell a client which members store a tree.
     case replyHolders(RequestID, [NodeID])
 }

@@ -11,6 +11,8 @@ package struct ContentService: Sendable {
     package var trees: TreeService
     /// Requests for the files of running tasks.
     package var snapshots: Snapshots
+    /// The folders that ended attempts have left here.
+    package var folders: FolderKeeper
     /// Questions about the members' stores.
     package var survey = StoreSurvey()
     /// What every member understands.
@@ -26,6 +28,17 @@ package struct ContentService: Sendable {
         trees = TreeService(
             node: table.node, timing: timing, mutation: mutation, table, counter: counter)
         snapshots = Snapshots(node: table.node, timing: timing)
+        folders = FolderKeeper(timing: timing, mutation: mutation)
+    }
+
+    /// Decides about the kept folders that have changed, or whose tasks have.
+    package mutating func reviewFolders(_ table: TaskTable, at now: Instant) -> [Action] {
+        folders.review(trees, table, at: now)
+    }
+
+    /// Removes kept folders if the disk needs the room; call it every few seconds.
+    package mutating func keepHouse(_ table: TaskTable, at now: Instant) -> [Action] {
+        folders.keepHouse(trees.stored.room, table, at: now)
     }
 
     /// Acts on a deadline, if it still matters.
@@ -67,9 +80,24 @@ package struct ContentService: Sendable {
     package func locate(_ tree: BlobDigest, for owner: TreeSearches.Owner) throws(Refusal)
         -> TreeService.Command
     {
+        try checkSearchCount()
+        return .locate(tree, for: owner)
+    }
+
+    /// The command that counts the copies of trees, if there is room for it.
+    package func count(_ digests: [BlobDigest], for request: RequestID) throws(Refusal)
+        -> TreeService.Command
+    {
+        guard (1...BlobMessage.treesMax).contains(digests.count) else {
+            throw Refusal(.invalid, "one search is for 1 to \(BlobMessage.treesMax) trees")
+        }
+        try checkSearchCount()
+        return .count(digests, for: request)
+    }
+
+    private func checkSearchCount() throws(Refusal) {
         guard trees.searches.count < TreeSearches.countMax else {
             throw Refusal(.overloaded, "too many files are being looked for; try again later")
         }
-        return .locate(tree, for: owner)
     }
 }

@@ -96,7 +96,7 @@ extension TreeCopyRequest: KnownFields {
 
 extension SnapshotRequest: KnownFields {
     /// The names of its fields.
-    package static var fieldNames: Set<String> { ["path"] }
+    package static var fieldNames: Set<String> { ["path", "attempt"] }
 }
 
 extension PullRequest: KnownFields {

@@ -54,9 +54,14 @@ async function save(path, name) {
  * @param {Rank} [rank] The rank whose files are shown.
  */
 export function filesPanel(task, { query: { path = "", after } }, rank) {
-  const { files, error, lost } = (rank ?? task).outputs ?? {};
+  const { files, error, lost, kept } = (rank ?? task).outputs ?? {};
   const title = rank ? `Files of rank ${rank.rank}` : "Files";
-  if (error) return panel(title, null, callout("bad", `The files could not be stored: ${error}`));
+  const rescue = kept && (kept.state === "kept"
+    ? empty(`Node ${kept.node} keeps ${bytes(kept.size_bytes)} of ${error ? "" : "partial "}files. To copy them:`,
+      `client cp --attempt ${kept.attempt} ${shortID(task.id)}: out/`)
+    : empty(`The files that node ${kept.node} kept were ${kept.state}.`));
+  if (error) return panel(title, null, callout("bad", `The files could not be stored: ${error}`), rescue);
+  if (rescue) return panel(title, null, rescue);
   if (lost) return panel(title, null, callout("warn", "No reachable node has this task's files."));
   if (!files?.digest) {
     const copy = `client cp ${shortID(task.id)}: out/`;

@@ -148,15 +148,15 @@ function checkpointsPanel(task) {
 }
 
 /**
- * What an attempt before the task's last one has stored; only the checkpoint folders have passed on.
+ * What an attempt before the task's last one has stored, or its node keeps; only the checkpoint folders have passed on.
  * @param {Task} task
  * @param {Attempt} attempt
  */
 function leftFiles(task, { attempt, outputs = [] }) {
-  const trees = outputs.flatMap(({ files }) => files ?? []);
+  const trees = outputs.flatMap(({ files, kept }) => (kept?.state === "kept" ? kept : task.checkpoint && files) || []);
   const size = trees.reduce((sum, { size_bytes: own }) => sum + own, 0);
   const isLast = hasEnded(task) && attempt === task.attempts.at(-1)?.attempt;
-  return task.checkpoint && trees.length > 0 && !isLast && h("div.muted", `left ${bytes(size)} of files: `,
+  return trees.length > 0 && !isLast && h("div.muted", `left ${bytes(size)} of files: `,
     h("span.mono", `client cp --attempt ${attempt} ${shortID(task.id)}: attempt-${attempt}/`));
 }
 

@@ -73,7 +73,10 @@ type Task = {
   exit_code: number | null; out_of_memory: boolean; cancel_requested: boolean; unconfirmed: boolean;
   attempts: Attempt[]; spec: Spec | null; usage: { cpu_seconds: number; memory_peak: number } | null;
   waits_for: string | null; waiting?: { reason: string; remedy?: string | null; seconds_left?: number | null };
-  outputs?: { files?: { digest?: string; size_bytes: number; entries: number }; error?: string; lost?: boolean };
+  outputs?: {
+    files?: { digest?: string; size_bytes: number; entries: number }; error?: string; lost?: boolean;
+    kept?: { attempt: number; node: string; state: string; size_bytes: number };
+  };
   checkpoint?: Checkpoint; previous_checkpoint?: Checkpoint; set_aside?: Checkpoint[];
   checkpoint_warning?: { message: string }; checkpoint_remark?: { message: string };
   array?: {

@@ -124,6 +124,18 @@ package enum NodeMutation: String, MutationSwitch {
     case trustsThawingContainers
     /// Gives a paused attempt up as soon as its node's session has expired.
     case hasNoPatience
+    /// Gives a paused attempt up although no other node has room for its task.
+    case dropsInVain
+    /// Deletes the files of an attempt that was lost, dropped or stopped for another task.
+    case deletesPartialFiles
+    /// Deletes the files that an attempt could not store.
+    case deletesUnstoredFiles
+    /// Deletes a folder whose tree was stored, although no task names that tree.
+    case trustsUnnamedTrees
+    /// Deletes a member's folder with the row of its chunk.
+    case deletesFoldersWithChunks
+    /// Deletes a folder for room without a word in its task.
+    case removesFoldersSilently
     /// Takes a failure right after a pause for the program's own.
     case blamesPausedTasks
     /// Evicts results that nobody has fetched like those that somebody has.

@@ -13,7 +13,7 @@ package final class ContainerRunner: @unchecked Sendable {
     /// The images of this node.
     package let images: ImageStore
 
-    /// How often ended logs and kept folders are looked after, in seconds.
+    /// How often ended logs and unpacked trees are looked after, in seconds.
     private static let expiryIntervalSeconds = 10.0
     /// How often a container whose processes survive their kill is looked at again.
     private static let removalRetrySeconds = 2.0
@@ -219,10 +219,9 @@ package final class ContainerRunner: @unchecked Sendable {
         janitor.purge()
     }
 
-    /// Deletes the raw logs and kept folders that are due at this time.
+    /// Deletes the raw logs and unpacked trees that are due at this time.
     func expire(at now: WallTime) {
         for id in logs.expire(at: now) { handle(.logDeleted, id) }
-        work.expireKept()
         unpacked.tidy()
     }
 
@@ -321,14 +320,20 @@ package final class ContainerRunner: @unchecked Sendable {
 
     /// Stores files of a container's `/work` as they are at the moment; returns at once.
     ///
-    /// With a path: all at or below it. Without: the outputs so far. It also works for a removed
-    /// container whose outputs could not be stored.
+    /// With a path: all at or below it. Without: the outputs so far. It also works for a kept
+    /// folder, which `isLending` puts among the `lentTrees` instead.
     package func snapshot(
-        of id: ContainerID, _ files: TaskFiles, path: String?,
+        of id: ContainerID, _ files: TaskFiles, path: String?, isLending: Bool = false,
         _ handler: @escaping @Sendable (Result<FileTree, SnapshotFailure>) -> Void
     ) {
-        work.snapshot(of: id, files, path: path, handler)
+        work.snapshot(of: id, files, path: path, isLending: isLending, handler)
     }
+
+    /// The folders that ended attempts have left.
+    package var keptWork: KeptWork { work.kept }
+
+    /// The trees through which clients read those.
+    package var lentTrees: LentTrees { work.lent }
 
     // MARK: A container's life
 
@@ -357,7 +362,6 @@ package final class ContainerRunner: @unchecked Sendable {
         case .perform(.removeLayer): work.emptyLayer(paths)
         case .perform(.removeLog):
             for earlier in logs.remove(id) { perform(earlier, .removeLog) }
-            work.discardKept(upTo: id)
             handle(.logDeleted, id)
         case .collectExit(let made):
             if let event = exits.collect(paths, made) { end(paths, event) }

@@ -85,6 +85,8 @@ package struct TableReplica: Sendable {
             table.mutate(id, at: now) { $0.boxedCheckpoints = Box(register) }
         case .writeCheckpointExtras(let id, let extras):
             table.mutate(id, at: now) { $0.boxedExtras = Box(extras) }
+        case .writeKeptFolder(let id, let entry):
+            table.mutate(id, at: now) { $0.boxedFolders = Box(KeptFolders([entry])) }
         case .writeRoster(let id, let roster): table.write(roster, of: id, at: now)
         case .markResults(let marking, let wall): table.mark(marking, wall: wall, at: now)
         case .fold(let array): table.fold(array, at: now)

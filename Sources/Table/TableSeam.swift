@@ -24,6 +24,8 @@ package enum TableEvent: Sendable {
     indirect case writeCheckpointExtras(TaskID, CheckpointExtras)
     /// Join a roster into a task's record, and give its ranks their records.
     indirect case writeRoster(TaskID, Roster)
+    /// Note that this node keeps an attempt's folder, or has ceased to.
+    indirect case writeKeptFolder(TaskID, KeptFolders.Entry)
     /// Note what has become of some results.
     indirect case markResults(ResultMarking, wall: WallTime)
     /// Add the results of an array's closed chunks to its summary and pages.

@@ -154,7 +154,7 @@ import Testing
         var searches = TreeSearches()
         let (peers, now) = ((0..<100).map(ImageBench.id), Instant(nanoseconds: 0))
         var actions = searches.start(
-            1, for: .fetch, [(inputs.digest, [peers[0]])], peers: peers, at: now)
+            1, for: .fetch(tried: []), [(inputs.digest, [peers[0]])], peers: peers, at: now)
         var asked: [NodeID] = []
         var found: [NodeID]?
         while !actions.isEmpty {
@@ -181,7 +181,8 @@ import Testing
             .keep(3, BlobMessage.KeepRequest(tree: inputs.digest, diskBytes: 9, isUrgent: true)),
             .kept(4, .interrupted, receivedBytes: 5), .forgotten(ImageBench.id(1), incarnation: 7),
             .snapshotQuery(SnapshotID(5), container, path: "a"),
-            .snapshotAnswer(SnapshotID(6), nil), .storeQuery(9),
+            .lendQuery(SnapshotID(5), container, path: nil), .snapshotAnswer(SnapshotID(6), nil),
+            .storeQuery(9),
             .storeAnswer(
                 9, StoreUse(usedBytes: 1, unfetchedBytes: 2, budgetBytes: 3, freeBytes: 4)),
             .snapshotAnswer(SnapshotID(7), .success(inputs)),

@@ -59,6 +59,9 @@ import Testing
         let amount = ResultsView.Amount(count: 1, checkpoints: 0, sizeBytes: 1, entries: 1)
         let removal = ResultsView.Removal(count: 1, time: "t", node: "n", cause: "c")
         task.results = ResultsView(state: "s", total: amount, unfetched: amount, removal: removal)
+        task.results?.kept = KeptFilesView(
+            name: "d", attempt: 1, node: "n", state: "kept", sizeBytes: 1, entries: 1)
+        task.results?.completeAttempt = 1
         (task.keptUntil, task.causes) = ("t", [])
         var usage = GPUUsage(names: ["0"])
         (usage.meanPercent, usage.peakMebibytes) = (1, 1)
@@ -200,7 +203,8 @@ import Testing
                 submitter: "s", limits: amounts, own: [], used: amounts),
             "Health": health,
             "HealthFinding": HealthFindingView(
-                isFailure: true, code: "c", message: "m", remedy: "r", nodes: [], option: "o"),
+                isFailure: true, code: "c", message: "m", remedy: "r", nodes: [], option: "o",
+                tasks: []),
             "AddSchedule": add, "Schedule": schedule, "ScheduleRun": run,
             "ScheduleAdded": AddScheduleReply(schedule: schedule, copies: 1, notice: "n"),
             "ArraySpec": ArrayView(

@@ -157,9 +157,12 @@ import TreeFixtures
         let tree = TreeView(digest: "d", sizeBytes: 1, entries: 1)
         var outputs = OutputsView(files: tree, log: tree, error: "e", lost: true, notices: [])
         (outputs.marks, outputs.remarks) = (tree, [])
+        let kept = KeptFilesView(
+            name: "d", attempt: 1, node: "n", state: "kept", sizeBytes: 1, entries: 1)
+        outputs.kept = kept
         let values: [String: any Encodable] = [
-            "Tree": tree, "BlobList": BlobList(digests: [], software: true),
-            "Snapshot": SnapshotRequest(path: "p"),
+            "KeptFiles": kept, "Tree": tree, "BlobList": BlobList(digests: [], software: true),
+            "Snapshot": SnapshotRequest(path: "p", attempt: 1),
             "Outputs": outputs,
             "TreeCopy": TreeCopyRequest(ack: "2"),
             "TreeCopyProgress": TreeCopyProgress(bytes: 1, copies: 1, error: "e"),

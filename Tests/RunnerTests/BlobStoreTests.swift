@@ -96,10 +96,29 @@ import TreeFixtures
         if isDeleted { unlink(path) } else { try Files.write([0], to: path) }
         #expect(await !fixture.isWhole(one))
         #expect(await fixture.lost() == [one.digest, sharing.digest])
-        #expect(await fixture.blobs(in: "sha256") == Set(other.blobs.digests))
-        #expect(await fixture.usedBytes() == other.diskBytes)
-        try await fixture.upload(one)
-        #expect(await fixture.isWhole(one))
+        let all = Set([one, sharing, other].flatMap(\.blobs.digests))
+        #expect(await fixture.blobs(in: "sha256") == all.subtracting([one.dataBlobs[0]]))
+
+        let restarted = try await BlobStoreFixture(in: folder.path)
+        var damaged: [BlobDigest: StoredTree] = [:]
+        for case .damaged(let tree) in restarted.events { damaged[tree.digest] = tree }
+        #expect(Set(damaged.keys) == [one.digest, sharing.digest])
+        try await restarted.upload(one)
+        // The core has asked for these before the first one was whole again.
+        restarted.store.drop(Array(damaged.values))
+        #expect(await restarted.isWhole(one))
+        #expect(
+            await restarted.blobs(in: "sha256") == Set(one.blobs.digests + other.blobs.digests))
+    }
+
+    @Test func `a new result does not rest on a damaged blob`() async throws {
+        let content = try SampleTree.random(100_000)
+        let (old, new) = (try SampleTree(["a": content]), try SampleTree(["b": content]))
+        let fixture = try await BlobStoreFixture(in: folder.path)
+        try await fixture.storeOutputs(old)
+        try Files.write([0], to: "\(folder.path)/blobs/sha256/\(old.dataBlobs[0].hex)")
+        try await fixture.storeOutputs(new)
+        #expect(await fixture.isWhole(new))
     }
 
     @Test func `the budget refuses transfers that cannot fit, and never outputs`() async throws {

@@ -41,7 +41,7 @@ struct WorkOutputTests {
             #expect(try await bench.storeOutputs(id, spec.files) == first)
             for id in [id, unstored] { bench.settle(id, .removeLayer) }
             #expect(try await bench.storeOutputs(id, spec.files) == first)
-            #expect(try await bench.storeOutputs(unstored, spec.files).failure != nil)
+            #expect(try bench.listing(await bench.snapshot(unstored, "n")) == ["n=n"])
             let unknown = bench.newID()
             #expect(try await bench.storeOutputs(unknown, spec.files).isEmpty)
             #expect(bench.table.life(of: unknown).isForgotten)
@@ -58,21 +58,26 @@ struct WorkOutputTests {
             _ = bench.runner.recover()
             #expect(try bench.listing(await bench.snapshot(id, "result")) == ["result=r"])
             bench.settle(id, .removeLog)
-            #expect(Files.names(in: WorkFolders.keptDirectory(in: bench.folder)).isEmpty)
+            let kept = WorkFolders.keptDirectory(in: bench.folder)
+            #expect(Files.names(in: kept) == ["\(id)"])
+            bench.runner.keptWork.drop(id)
+            bench.runner.keptWork.waitUntilIdle()
+            #expect(Files.names(in: kept).isEmpty)
         }
     }
 
-    @Test func `outputs that fill the disk give way when the node needs the space`() async throws {
+    @Test func `outputs that fill the disk stay until the core drops them`() async throws {
         try await RunnerBench.onDisk(with: "size=66m") { disk in
             try await RunnerBench.run(in: disk) { bench in
                 let spec = bench.task("head -c 3M /dev/urandom >a; fallocate -l 61M b")
                 let (id, _, outputs) = try await bench.complete(spec)
                 #expect(outputs.files == nil && outputs.failure != nil)
                 bench.settle(id, .remove)
-                bench.part(ContainerWork.self).expireKept()
-                #expect(DiskSpace(of: disk)?.isFull == true)
                 bench.settle(bench.newID(), .removeLayer)
-                #expect(Files.names(in: WorkFolders.keptDirectory(in: bench.folder)).isEmpty)
+                #expect(DiskSpace(of: disk)?.isFull == true)
+                bench.runner.keptWork.drop(id)
+                bench.runner.keptWork.waitUntilIdle()
+                #expect(DiskSpace(of: disk)?.isFull == false)
             }
         }
     }

@@ -39,6 +39,40 @@ import Testing
         expectMove(of: try cluster.work(spec, for: work), in: cluster, after: wait)
     }
 
+    /// Fills three nodes with a task each, and cuts the first one's node off for longer than its patience.
+    private func outlastPatience(in cluster: FileCluster) throws -> [FileCluster.Attempt] {
+        var spec = FileCluster.pausing(patience: .seconds(5))
+        spec.resources = Resources(cpuMillis: 1_000, memoryBytes: 1 << 20)
+        let attempts = try (1...3).map { try cluster.work(spec, as: $0, for: 2) }
+        cluster.cut(attempts[0].node)
+        cluster.pass(40)
+        return attempts
+    }
+
+    @Test(arguments: [nil, NodeMutation.dropsInVain])
+    func `an attempt goes on if no other node had room for its task`(mutation: NodeMutation?) throws
+    {
+        let cluster = try FileCluster(3, mutation: mutation, isReadable: true)
+        let attempts = try outlastPatience(in: cluster)
+        cluster.mend()
+        #expect(cluster.goesOn(attempts[0]) == (mutation == nil))
+    }
+
+    @Test(arguments: [false, true])
+    func `it is given up once room appears, even if another task takes that`(isTaken: Bool) throws {
+        let cluster = try FileCluster(3, isReadable: true)
+        let attempts = try outlastPatience(in: cluster)
+        let other = attempts[1].node
+        var next = FileCluster.spec(on: other)
+        next.resources = Resources(cpuMillis: 1_000, memoryBytes: 1 << 20)
+        if isTaken { cluster.submit(4, next, at: other) }
+        cluster.pass(3)
+        #expect(try cluster.wait(of: Self.first, at: other)?.kind == .paused)
+        try cluster.finish(attempts[1].id.task)
+        cluster.pass(10)
+        #expect(try cluster.status(Self.first, at: other).attempts.first?.phase == .lost)
+    }
+
     @Test func `a checkpoint lowers the stake`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         var spec = FileCluster.checkpointing()

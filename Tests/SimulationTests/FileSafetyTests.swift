@@ -70,6 +70,22 @@ import Testing
         #expect(violations.first { _ in true }?.contains(message) == true)
     }
 
+    @Test(arguments: [
+        NodeMutation.deletesPartialFiles, .deletesUnstoredFiles, .trustsUnnamedTrees,
+        .deletesFoldersWithChunks, .removesFoldersSilently,
+    ])
+    func `each other way of deleting an attempt's files is noticed`(mutation: NodeMutation) {
+        let violations = (1...50 as ClosedRange<UInt64>).lazy.compactMap { seed in
+            var scenario = Self.scenario(
+                seed, nodes: 3, tasks: 60, faults: [.reboot, .partition, .freeze], seconds: 60)
+            (scenario.mutation, scenario.retention) = (.node(mutation), .seconds(3_600))
+            scenario.hasSmallDisks = mutation == .removesFoldersSilently
+            scenario.arrayShare = mutation == .deletesFoldersWithChunks ? 1 : 0
+            return World.run(scenario).violation?.message
+        }
+        #expect(violations.first { _ in true }?.contains("deleted the unstored files") == true)
+    }
+
     @Test func `programs that leave processes behind keep their results, and their marks`() {
         func run(_ seed: UInt64, _ mutation: NodeMutation?) -> Violation? {
             var scenario = Self.scenario(seed, nodes: 3, tasks: 60, faults: [.crash], seconds: 15)
@@ -97,7 +113,7 @@ import Testing
             paths: [
                 .inputsAcknowledged, .treeFetched, .imageFetched, .fetchFailed, .outputsConfirmed,
                 .outputsClosedBySuccessor, .treeLocated, .snapshotTaken, .storedLogRead,
-                .treeAudited,
+                .treeAudited, .folderKept,
             ]),
         Exercise(
             testDescription: "trees are damaged", faults: [.damage], seed: 2, paths: [.inputsLost]),
@@ -110,12 +126,18 @@ import Testing
         },
         Exercise(
             testDescription: "disks are small", faults: [.crash, .partition], seconds: 60,
-            paths: [.resultReleased, .spareCopyDropped, .resultRemoved]
+            paths: [
+                .resultReleased, .spareCopyDropped, .resultRemoved, .folderDiscarded,
+                .folderRemoved,
+            ]
         ) { $0.hasSmallDisks = true },
         Exercise(
             testDescription: "nobody fetches from schedules", seconds: 60, paths: [.resultOutdated]
         ) { ($0.hasSmallDisks, $0.hasTimedWork) = (true, true) },
-        Exercise(testDescription: "nobody fetches in time", seconds: 60, paths: [.resultExpired]) {
+        Exercise(
+            testDescription: "nobody fetches in time", seconds: 60,
+            paths: [.resultExpired, .folderExpired]
+        ) {
             $0.retention = .seconds(15)
         },
         Exercise(

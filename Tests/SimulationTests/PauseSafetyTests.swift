@@ -39,6 +39,14 @@ import Testing
         #expect(messages.contains { $0.contains("within its patience") })
     }
 
+    @Test func `a leader that drops an attempt in vain is noticed`() {
+        let messages = findings {
+            ($0.mutation, $0.nodeCount, $0.arrayShare) = (.node(.dropsInVain), 3, 0)
+            ($0.rankChance, $0.preemptionChance, $0.hasTimedWork) = (0, 0, false)
+        }
+        #expect(messages.contains { $0.contains("no other node has room") })
+    }
+
     @Test func `a dropped attempt that runs on is noticed`() {
         let messages = findings {
             ($0.hasGuard, $0.faultKinds, $0.taskCount) = (false, [.crash], 90)

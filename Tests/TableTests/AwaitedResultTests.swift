@@ -118,4 +118,33 @@ import Testing
             #expect(try ResultMarks(decoding: joined.encoded) == joined)
         }
     }
+
+    @Test
+    func `a join of kept folders has the bytes that an older node would keep, or larger ones`()
+        throws
+    {
+        var random = SeededGenerator(seed: 2)
+        func draw() -> KeptFolders {
+            let token = FencingToken(
+                generation: UInt32(random.next() % 2), index: random.next() % 300)
+            let folder = KeptFolder(
+                id: ContainerID(task: FileCluster.task(1), token: token),
+                sizeBytes: random.next() % 300, entryCount: 1)
+            return KeptFolders([
+                .init(folder, [.kept, .removed, .discarded][Int(random.next() % 3)])
+            ])
+        }
+        var (one, other) = (KeptFolders(), KeptFolders())
+        for _ in 0..<200 {
+            one.join(draw())
+            other.join(draw())
+            var (joined, reversed) = (one, other)
+            joined.join(other)
+            reversed.join(one)
+            #expect(joined == reversed && joined.encoded.count <= UnknownFields.sizeBytesMax)
+            #expect(
+                ![one, other].contains { joined.encoded.lexicographicallyPrecedes($0.encoded) })
+            #expect(try KeptFolders(decoding: joined.encoded) == joined)
+        }
+    }
 }

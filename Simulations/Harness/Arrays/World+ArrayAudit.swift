@@ -107,6 +107,20 @@ extension World {
         }
     }
 
+    /// Whether an attempt of a chunk has started and stored no files, so that its node may keep a folder.
+    private func mayKeepFolder(_ chunk: TaskID) -> Bool {
+        machines.contains { machine in
+            guard machine.disk[.task, chunk.value.bytes] != nil,
+                let row = machine.node?.task(chunk),
+                row.spec.files != nil
+            else { return false }
+            return row.outputs.failure != nil || row.attempts.contains { $0.folder != nil }
+                || row.attempts.contains {
+                    $0.started != nil && $0.phase <= .lost && $0.outputs.files == nil
+                }
+        }
+    }
+
     /// Something that a node or the lock still keeps of an ended array, and must not.
     private func leftover(of job: Job) -> String? {
         guard let ledger = arrayChecker.ledgers[job.id] else { return nil }
@@ -117,7 +131,8 @@ extension World {
         let staying = ledger.closes.filter { number, outcome in
             !isCollected
                 && ([.failed, .lost].contains(outcome.kind)
-                    || keepsEarlierFiles(parts.id(ofChunk: number)))
+                    || keepsEarlierFiles(parts.id(ofChunk: number))
+                    || mayKeepFolder(parts.id(ofChunk: number)))
         }.map(\.key)
         let going = ledger.closes.keys.filter { !staying.contains($0) }.sorted()
         let pages = isCollected ? Set(going.map { $0 / ResultPage.chunkCount }).sorted() : []

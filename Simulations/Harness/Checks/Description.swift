@@ -108,6 +108,8 @@ enum Description {
         case .disk(let disk): "has \(disk.freeBytes) B free, and a floor of \(disk.floorBytes)"
         case .outputsStored(let id, let outputs):
             "stored outputs of \(id): \(names(outputs.trees.map(\.digest))) \(outputs.failure ?? "")"
+        case .damaged(let tree): "keeps the sound blobs of \(tree.digest.short)"
+        case .folderKept(let folder): "keeps the folder of \(folder.id), \(folder.sizeBytes) B"
         case .snapshotTaken(let id, let result):
             "took snapshot \(id.value): \(result.map(\.digest.short))"
         case .checkpointStored(let id, let request, .stored(let tree)):
@@ -128,6 +130,8 @@ enum Description {
         case .storeOutputs(let id, _): "store outputs of \(id)"
         case .storeCheckpoint(let id, let request): "store checkpoint of \(id), \(request.occasion)"
         case .snapshot(let id, let container, _, _): "snapshot \(id.value) of \(container)"
+        case .lend(let id, let container, _, _): "lend \(id.value) of \(container)"
+        case .dropFolder(let id): "drop the folder of \(id)"
         case .readLog(let id, _, let tree, _): "read log \(id.value) from \(tree.short)"
         }
     }
@@ -203,7 +207,7 @@ enum Description {
         case .useHistory(let series): "history of \(series.samples.count) samples"
         case .refused(let refusal): "refused (\(refusal.code)): \(refusal.message)"
         case .accepted, .log, .usage, .call, .joined, .evicted, .imageCopies, .treeCopies,
-            .treeHolders, .stores, .snapshot, .canceled, .drain:
+            .treeHolders, .copyCounts, .stores, .snapshot, .canceled, .drain:
             "\(reply)"
         }
     }

@@ -186,6 +186,8 @@ package struct Trace {
         case .usage(let usedBytes, _): usedBytes << 8 | 87
         case .disk(let disk): disk.freeBytes << 8 | 91
         case .outputsStored(let id, _): id.token.index << 8 | 88
+        case .damaged(let tree): tree.serial << 8 | 104
+        case .folderKept(let folder): folder.id.token.index << 8 | 101
         case .snapshotTaken(let id, _): id.value << 8 | 89
         case .checkpointStored(let id, _, _): id.token.index << 8 | 90
         }
@@ -199,7 +201,8 @@ package struct Trace {
         case .drop(let trees): trees.reduce(91) { Digest.mix($0, $1.serial) }
         case .exempt(let bytes), .clearCaches(let bytes): bytes << 8 | 96
         case .storeOutputs(let id, _): id.token.index << 8 | 92
-        case .snapshot(let id, _, _, _): id.value << 8 | 93
+        case .snapshot(let id, _, _, _), .lend(let id, _, _, _): id.value << 8 | 93
+        case .dropFolder(let id): id.token.index << 8 | 102
         case .readLog(let id, _, _, _): id.value << 8 | 94
         case .storeCheckpoint(let id, _): id.token.index << 8 | 95
         }
@@ -220,6 +223,7 @@ package struct Trace {
         case .imageCopies(let copies): UInt64(copies) << 8 | 49
         case .treeCopies(let copies): UInt64(copies) << 8 | 95
         case .treeHolders(let holders): UInt64(holders.count) << 8 | 96
+        case .copyCounts(let counts): UInt64(counts.count) << 8 | 103
         case .stores(let uses): UInt64(uses.count) << 8 | 100
         case .snapshot: 97
         case .canceled(let tasks): UInt64(tasks.count) << 8 | 98

@@ -66,6 +66,14 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case checkpointLost
     /// A container got its parent's checkpoint.
     case checkpointImported
+    /// A node kept files that an attempt had not stored.
+    case folderKept
+    /// It deleted them because their owner had given them up.
+    case folderDiscarded
+    /// It deleted them with their task.
+    case folderExpired
+    /// It deleted them for room.
+    case folderRemoved
     /// A task was collected before its retention had passed, because enough others had ended.
     case taskCutFromHistory
 }

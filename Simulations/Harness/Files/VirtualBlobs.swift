@@ -14,6 +14,11 @@ package struct VirtualBlobs: Sendable {
     /// What other programs take of a small disk.
     var foreignBytes: UInt64 = 0
 
+    /// The `/work` of each attempt that has started here, until it is deleted.
+    var folders: [ContainerID: KeptFolder] = [:]
+    /// The created containers that have a `/work`.
+    var preparedFolders: Set<ContainerID> = []
+
     /// Makes an empty store.
     package init() {}
 

@@ -11,6 +11,8 @@ enum BlobStep {
     case transfer(BlobTransfer)
     /// The runner deletes a log whose tree is stored.
     case expireLog(ContainerID)
+    /// The runner reports the folder of a container that it has removed.
+    case keepFolder(ContainerID)
 }
 
 /// The blob store of each machine takes commands and reports, as `BlobSeam` describes.
@@ -33,10 +35,11 @@ extension World {
         case .storeOutputs(let id, let files):
             checkStoring(of: id, hasFiles: files != nil, on: machine)
             if files != nil, !isStudy { delay += packingDelay() }
-        case .snapshot: delay += packingDelay()
+        case .snapshot, .lend: delay += packingDelay()
         case .storeCheckpoint(let id, let request):
             noteRequest(request, of: id, on: machine)
             delay += packingDelay()
+        case .dropFolder(let id): checkDeletion(ofFolder: id, by: machine)
         case .fetch, .fetchResult, .exempt, .clearCaches, .readLog: break
         }
         schedule(.perform(command), on: machine, after: delay)
@@ -53,7 +56,8 @@ extension World {
         }
         sendInventory(of: machine)
         switch step {
-        case .open: break
+        case .open: reportFolders(of: machine)
+        case .keepFolder(let id): keepFolder(of: id, on: machine)
         case .perform(let command): carryOut(command, on: machine)
         case .transfer(let transfer): advance(transfer, on: machine)
         case .expireLog(let id): if machine.runtime[id] == nil { machine.logs.remove(id) }
@@ -112,8 +116,10 @@ extension World {
             if !isStudy {
                 outputChecker.stored(outputs, of: id, at: now, mayDropMarks: isRollingUpgrade)
             }
+            if files != nil { folderStored(as: outputs, of: id, on: machine) }
             tell(machine, .blobs(.outputsStored(id, outputs)))
-        case .snapshot(let snapshot, let id, _, _):
+        case .dropFolder(let id): machine.blobs.folders[id] = nil
+        case .snapshot(let snapshot, let id, _, _), .lend(let snapshot, let id, _, _):
             let result = takeSnapshot(snapshot, of: id, on: machine)
             tell(machine, .blobs(.snapshotTaken(snapshot, result)))
         case .storeCheckpoint(let id, let request):

@@ -11,7 +11,7 @@ extension World {
     func auditFiles() {
         guard checker.violation == nil, scenario.features >= .files else { return }
         let repairTime = blobTiming.auditInterval + blobTiming.repairDelay + World.slack
-        demand(within: repairTime) { missingCopy ?? untoldRemoval }
+        demand(within: repairTime) { missingCopy ?? untoldRemoval ?? untoldFolder }
         auditStart = now
         for job in clients.jobs where job.leavesTrees && !checker.isCollected(job.id) {
             readResults(of: job, on: machines[files.random.index(below: machines.count)])

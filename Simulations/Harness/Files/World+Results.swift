@@ -114,7 +114,8 @@ extension World {
 
     private func disk(of machine: Machine) -> DiskRoom? {
         guard var disk = results.disk else { return nil }
-        disk.freeBytes -= min(disk.freeBytes, machine.blobs.usedBytes + machine.blobs.foreignBytes)
+        let others = machine.blobs.foreignBytes + keptBytes(on: machine)
+        disk.freeBytes -= min(disk.freeBytes, machine.blobs.usedBytes + others)
         return disk
     }
 

@@ -25,6 +25,8 @@ struct PauseWorkload {
     var dropped: Set<ContainerID> = []
     /// The attempts that a duplicate of their node has reported as lost.
     var disowned: Set<ContainerID> = []
+    /// When a program last started.
+    var lastStart: Int64 = 0
     /// When the next outage is due, in a run that has them in place of most other incidents.
     private var nextOutage: Int64?
     private var random: SeededGenerator

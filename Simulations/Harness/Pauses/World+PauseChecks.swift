@@ -41,6 +41,10 @@ extension World {
                 continue
             }
             count(.dropped)
+            if pauses.lastStart < frozen, isInVain(dropping: id, of: machine, on: leader) {
+                checker.fail(
+                    "\(leader.name) dropped \(id) although no other node has room", at: now)
+            }
             let length = Duration.nanoseconds(now - frozen)
             guard let owed = patience(with: id, pausedFor: length, on: leader), length < owed
             else { continue }
@@ -57,6 +61,26 @@ extension World {
             Self.claimLosses.allSatisfy({ counts.incidents[$0] == nil })
         else { return }
         checker.fail("\(machine.name) gave up \(id), which was not dropped", at: now)
+    }
+
+    /// Whether the leader sees every other node full of tasks that run, and that none will push out.
+    private func isInVain(dropping id: ContainerID, of holder: Machine, on leader: Machine) -> Bool
+    {
+        guard let node = leader.node, let job = job(owning: id.task), !job.isCancelWished,
+            job.spec.restart != .never, !pauses.disowned.contains(id), !scenario.hasTimedWork,
+            Self.claimLosses.allSatisfy({ counts.incidents[$0] == nil }),
+            let attempts = node.task(id.task)?.attempts, attempts.count == 1,
+            attempts[0].started != nil,
+            job.spec.runsAgain(after: .loss, .first),
+            clients.jobs.allSatisfy({
+                $0.spec.array == nil && $0.spec.ranks == nil && !$0.spec.isPreemptible
+                    && node.task($0.id)?.state != .claimed
+            })
+        else { return false }
+        let time = leader.clock.local(at: now)
+        return node.ask { $0.nodes(at: time) }.allSatisfy {
+            $0.id == holder.key.id || !($0.reserved + job.spec.resources).fits(within: $0.capacity)
+        }
     }
 
     /// The least that an attempt is owed, by the clock and the table of the leader.

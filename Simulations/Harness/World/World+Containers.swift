@@ -57,6 +57,7 @@ extension World {
             }
         }
         followFolder(command, on: id, of: machine)
+        followWork(command, on: id, of: machine)
         let steps = machine.runtime.perform(
             spoiling(command, id, on: machine), on: id, refusal: refusal)
         if case .create(let spec, _) = command {
@@ -120,6 +121,8 @@ extension World {
 
     private func liveBegan(_ id: ContainerID, on machine: Machine) {
         counts.starts += 1
+        pauses.lastStart = now
+        beginWork(of: id, on: machine)
         checkUndropped(id, on: machine)
         trace.note("\(machine.name) \(id) runs", at: now)
         if isStudy, let work = machine.runtime[id]?.behaviour.runTime {

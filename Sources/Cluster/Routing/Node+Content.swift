@@ -22,6 +22,7 @@ extension Node {
             case .checkpointCopied(let id, let copies):
                 execute(.checkpoints(.copied(id, copies: copies)))
             case .markResults(let marking): table(.markResults(marking, wall: wallTime))
+            case .noteFolder(let task, let entry): table(.writeKeptFolder(task, entry))
             case .replyHolders(let request, let holders):
                 emit(.reply(request, .treeHolders(holders.compactMap(blobPeer))))
             }
@@ -54,10 +55,11 @@ extension Node {
         case .progress(.image(let image), let bytes): images(.progress(image, receivedBytes: bytes))
         case .fetched(.image(let image), let result): images(.fetched(image, result))
         case .outputsStored(let id, let outputs): supervisor(.outputsStored(id, outputs))
+        case .folderKept(let folder): content.folders.add(folder, at: now)
         case .snapshotTaken(let id, let result): perform(content.snapshots.finish(id, result))
         case .checkpointStored(let id, let request, let result):
             execute(.checkpoints(.stored(id, request, result)))
-        case .inventory, .stored, .lost, .progress, .fetched, .usage, .disk:
+        case .inventory, .stored, .lost, .damaged, .progress, .fetched, .usage, .disk:
             perform(content.trees.handle(event, at: now))
         }
     }
@@ -71,7 +73,7 @@ extension Node {
         case .query, .holdings, .keep, .kept:
             actions = content.trees.received(
                 message, from: peer, isLeaving: lifecycle.isDeparting, at: now)
-        case .snapshotQuery, .snapshotAnswer:
+        case .snapshotQuery, .lendQuery, .snapshotAnswer:
             actions = content.snapshots.received(message, from: peer, table, &queryCounter, at: now)
         case .storeQuery, .storeAnswer:
             let own = content.trees.stored.room.use

@@ -20,6 +20,7 @@ extension Node {
 
     mutating func persistFailed(_ ticket: PersistTicket, reason: String) {
         perform(warnings.writeFailed(reason, at: now))
+        content.folders.writeFailed()
         switch tickets.redeem(ticket) {
         case .table(let ticket):
             table(.persistFailed(ticket))

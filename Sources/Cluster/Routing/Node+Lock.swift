@@ -185,7 +185,9 @@ extension Node {
     mutating func dropPausedClaims() {
         guard lock.isLeader, content.features.floor >= .release5 else { return }
         let drops = Patience(table, membership, lock, clock.wall)
-            .drops(lock, dispatcher.arrays, mutation: configuration.mutation, at: now)
+            .drops(
+                lock, dispatcher.arrays, dispatcher.scheduler.holders,
+                mutation: configuration.mutation, at: now)
         perform(drops)
     }
 

@@ -51,6 +51,7 @@ extension Node {
             let copies = ack.copies(among: membership.members)
             trees(try content.copy(tree, for: .client(id), copies: copies))
         case .locateTree(let tree): trees(try content.locate(tree, for: .client(id)))
+        case .countCopies(let digests): trees(try content.count(digests, for: id))
         case .markResults(let marking):
             table(.markResults(marking, wall: wallTime))
             emit(.reply(id, .accepted))
@@ -62,6 +63,11 @@ extension Node {
             perform(
                 try content.snapshots.take(
                     of: task, path: path, for: id, table, membership, &queryCounter, at: now))
+        case .lend(let container, let holder, let path):
+            perform(
+                try content.snapshots.lend(
+                    container, at: holder, path: path, for: id, table, membership, &queryCounter,
+                    at: now))
         case .signal, .stats, .nodeUse, .useHistory, .openCall, .call, .readLog, .readChunkLog:
             perform(try query(request, id))
         case .drain, .shutDown, .powerOff, .leave, .join, .issueToken, .revokeToken, .evict,

@@ -23,10 +23,12 @@ extension Node {
         case .stored(let task, let copies):
             perform(dispatcher.writes.stored(task, copies: copies, replica.table))
         case .storedLocally(let task):
+            content.folders.taskChanged(task, replica.table)
             perform(executor.supervisor.taskStored(task, replica.table))
             perform(dispatcher.writes.storedLocally(task, replica.table))
             supervisor(.startIfReady(task))
         case .refusedLocally(let task):
+            content.folders.taskChanged(task, replica.table)
             let actions = dispatcher.writes.refusedLocally(
                 task, hasPeers: replica.hasPeers, at: now)
             perform(actions)
@@ -61,6 +63,7 @@ extension Node {
     /// Keeps named trees, logs, verdicts and the versions that may join in step with a task's record.
     private mutating func index(_ task: TaskID) {
         perform(content.trees.taskChanged(task, replica.table, at: now))
+        content.folders.taskChanged(task, replica.table)
         let record = table.record(task)
         if let record {
             executor.logs.taskChanged(record)

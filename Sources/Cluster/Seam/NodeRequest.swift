@@ -66,6 +66,8 @@ package enum NodeRequest: Sendable {
     case copyTree(BlobDigest, ack: AckLevel)
     /// Find other nodes that store a tree; answered by `treeHolders`.
     case locateTree(BlobDigest)
+    /// Count the copies of at most `BlobMessage.treesMax` trees; answered by `copyCounts`.
+    case countCopies([BlobDigest])
     /// Note that results were fetched or given up; answered by `accepted` at once, since a mark that
     /// is lost only keeps them longer.
     indirect case markResults(ResultMarking)
@@ -73,6 +75,8 @@ package enum NodeRequest: Sendable {
     case stores
     /// Store a running task's files as they are now, on its node; answered by `snapshot`.
     case snapshot(TaskID, path: String?)
+    /// Have a node lend the files of a folder that it keeps; answered by `snapshot`.
+    indirect case lend(ContainerID, holder: NodeID, path: String?)
     /// Drain a member, resume it, or ask how far it has come; answered by `drain` once the change is
     /// on that member's disk.
     indirect case drain(NodeID, DrainCommand)

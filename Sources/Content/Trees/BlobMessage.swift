@@ -30,6 +30,8 @@ package enum BlobMessage: Equatable {
     case storeQuery(UInt64)
     /// So full.
     case storeAnswer(UInt64, StoreUse)
+    /// The same as `snapshotQuery` for a kept folder. Only for nodes with `FeatureLevel.release6`.
+    case lendQuery(SnapshotID, ContainerID, path: String?)
 
     /// A tree that a peer is asked to keep.
     package struct KeepRequest: Equatable, Sendable {
@@ -52,9 +54,11 @@ package enum BlobMessage: Equatable {
     }
 
     /// How many trees one query names.
-    static let treesMax = 256
+    package static let treesMax = 256
     /// How much of a refusal's text is sent.
     private static let refusalSizeBytesMax = 16 << 10
+
+    var isLending: Bool { if case .lendQuery = self { true } else { false } }
 
     private enum Kind: UInt8 {
         case query = 1
@@ -70,6 +74,7 @@ package enum BlobMessage: Equatable {
         case partAnswer = 11
         case storeQuery = 12
         case storeAnswer = 13
+        case lendQuery = 14
     }
 }
 
@@ -97,8 +102,9 @@ extension BlobMessage: WireCodable {
             begin(.kept, id)
             writer.byte(state.rawValue)
             writer.varint(receivedBytes)
-        case .snapshotQuery(let id, let container, let path):
-            begin(.snapshotQuery, id.value)
+        case .snapshotQuery(let id, let container, let path),
+            .lendQuery(let id, let container, let path):
+            begin(isLending ? .lendQuery : .snapshotQuery, id.value)
             container.encode(into: &writer)
             writer.bool(path != nil)
             if let path { writer.string(path) }
@@ -146,11 +152,14 @@ extension BlobMessage: WireCodable {
         case .kept:
             guard let state = KeepState(rawValue: try reader.byte()) else { throw .malformed }
             self = .kept(number, state, receivedBytes: try reader.varint())
-        case .snapshotQuery:
+        case .snapshotQuery, .lendQuery:
             let container = try ContainerID(from: &reader)
             let path =
                 try reader.bool() ? try reader.string(max: TaskFiles.pathSizeBytesMax) : nil
-            self = .snapshotQuery(SnapshotID(number), container, path: path)
+            let id = SnapshotID(number)
+            self =
+                kind == .lendQuery
+                ? .lendQuery(id, container, path: path) : .snapshotQuery(id, container, path: path)
         case .snapshotAnswer:
             self = .snapshotAnswer(SnapshotID(number), try BlobMessage.result(from: &reader))
         case .forgotten: self = .forgotten(try NodeID(from: &reader), incarnation: number)

@@ -40,6 +40,10 @@ package enum BlobCommand: Hashable, Sendable {
     ///
     /// With a path, relative to `/work`: all that is at or below it. Without: the outputs so far.
     case snapshot(SnapshotID, ContainerID, TaskFiles, path: String?)
+    /// The same for a kept folder, whose tree takes no room: its blobs are made as they are read.
+    case lend(SnapshotID, ContainerID, TaskFiles, path: String?)
+    /// Delete a kept folder.
+    case dropFolder(ContainerID)
     /// Store a container's checkpoint folder; always answered by `checkpointStored`.
     ///
     /// A container has one periodic request at a time. The final one may overlap with that, comes
@@ -55,8 +59,10 @@ package enum BlobEvent: Hashable, Sendable {
     case inventory([StoredTree])
     /// A tree is on disk: uploaded, fetched or made here. Precedes the answer that names it.
     case stored(StoredTree)
-    /// Trees turned out to be damaged, and were removed.
+    /// Trees turned out to be damaged, and no longer count as stored.
     case lost([BlobDigest])
+    /// The sound blobs of a lost tree stay until it is dropped or whole; each daemon reports all such trees.
+    case damaged(StoredTree)
     /// A fetch has received this many bytes; sent a few times a second while it advances.
     case progress(BlobRoot, receivedBytes: UInt64)
     /// A fetch has ended.
@@ -67,6 +73,8 @@ package enum BlobEvent: Hashable, Sendable {
     case disk(DiskRoom)
     /// An attempt's outputs are on disk, as far as they could be stored.
     case outputsStored(ContainerID, AttemptOutputs)
+    /// An attempt's folder waits for the core's decision; each daemon reports all that there are.
+    indirect case folderKept(KeptFolder)
     /// A snapshot is on disk, or was not taken.
     case snapshotTaken(SnapshotID, Result<FileTree, Refusal>)
     /// A checkpoint is on disk, or was not taken.

@@ -10,6 +10,8 @@ package struct BlobTiming: Hashable, Sendable {
     ///
     /// A task that fills the disk at once is stopped, and its files are gone, before that.
     package let shortageWait: Duration
+    /// How long a kept folder that is a result may leave the disk too full for any task.
+    package let fullDiskWait: Duration
     /// How long a checkpoint is kept after newer ones have taken its place.
     let supersededGrace: Duration
     /// How long an attempt waits for the members to tell of its task's checkpoints.
@@ -35,6 +37,7 @@ package struct BlobTiming: Hashable, Sendable {
         unnamedGrace = .seconds(isLocal ? 60 : 3_600)
         evictionGrace = .seconds(isLocal ? 10 : 300)
         shortageWait = .seconds(isLocal ? 5 : 30)
+        fullDiskWait = .seconds(isLocal ? 20 : 600)
         supersededGrace = .seconds(isLocal ? 5 : 30)
         inquiryWait = .seconds(isLocal ? 2 : 5)
         inputsWait = .seconds(isLocal ? 30 : 600)

@@ -14,6 +14,8 @@ package struct Snapshots: Sendable {
         let container: ContainerID
         let holder: NodeID
         let path: String?
+        /// Whether it is about a kept folder.
+        let isLending: Bool
         let end: Instant
         var lastHeard: Instant
     }
@@ -51,17 +53,22 @@ package struct Snapshots: Sendable {
     ) throws(Refusal) -> [Action] {
         guard let record = table.record(task) else { throw .noSuchTask(task) }
         let (files, attempt) = try Snapshots.source(of: record)
-        guard path?.utf8.count ?? 0 <= TaskFiles.pathSizeBytesMax else {
-            throw Refusal(.invalid, "the path is longer than \(TaskFiles.pathSizeBytesMax) bytes")
-        }
-        guard !queries.isFull else { throw Snapshots.overloaded }
         let container = ContainerID(task: task, token: attempt.token)
         let query = Query(
             request: request, container: container, holder: attempt.node, path: path,
+            isLending: false, end: now + timeMax, lastHeard: now)
+        return try start(query, files, membership, &counter, at: now)
+    }
+
+    /// Has the holder of a kept folder lend its files to a client.
+    package mutating func lend(
+        _ container: ContainerID, at holder: NodeID, path: String?, for request: RequestID,
+        _ table: TaskTable, _ membership: Membership, _ counter: inout QueryCounter, at now: Instant
+    ) throws(Refusal) -> [Action] {
+        let query = Query(
+            request: request, container: container, holder: holder, path: path, isLending: true,
             end: now + timeMax, lastHeard: now)
-        let id = queries.add(.client(query), &counter)
-        guard attempt.node == node else { return expired(id, membership, at: now) }
-        return begin(id, container, files, path: path, at: now)
+        return try start(query, Self.files(toLend: container, table), membership, &counter, at: now)
     }
 
     /// Takes in a peer's query or answer; other messages are ignored.
@@ -70,18 +77,20 @@ package struct Snapshots: Sendable {
         _ counter: inout QueryCounter, at now: Instant
     ) -> [Action] {
         switch message {
-        case .snapshotQuery(let theirs, let container, let path):
+        case .snapshotQuery(let theirs, let container, let path),
+            .lendQuery(let theirs, let container, let path):
             func answer(_ refusal: Refusal?) -> [Action] {
                 [.send(blobs: .snapshotAnswer(theirs, refusal.map { .failure($0) }), to: peer)]
             }
             guard !serving.contains(Remote(peer: peer, id: theirs)) else { return answer(nil) }
-            guard let files = table.record(container.task)?.spec.files else {
-                return answer(.noSuchTask(container.task))
-            }
+            let files =
+                message.isLending
+                ? Self.files(toLend: container, table) : table.record(container.task)?.spec.files
+            guard let files else { return answer(.noSuchTask(container.task)) }
             guard !queries.isFull else { return answer(Snapshots.overloaded) }
             serving.insert(Remote(peer: peer, id: theirs))
             let id = queries.add(.peer(peer, theirs), &counter)
-            return begin(id, container, files, path: path, at: now)
+            return begin(id, container, files, path: path, isLending: message.isLending, at: now)
         case .snapshotAnswer(let id, let result):
             guard var query = queries.clientQuery(id), query.holder == peer else { return [] }
             if let result { return finish(id, result) }
@@ -125,20 +134,44 @@ package struct Snapshots: Sendable {
                 + "\(membership.displayName(of: query.holder)), which does not answer; try again later"
             return finish(id, .failure(Refusal(.unavailable, text)))
         }
+        // An older node stores the files, if it has them and the room.
+        let message: BlobMessage =
+            query.isLending && holder.metadata.features >= .release6
+            ? .lendQuery(id, query.container, path: query.path)
+            : .snapshotQuery(id, query.container, path: query.path)
         return [
             .timer(.snapshot(id), due: now + Snapshots.repeatInterval),
-            .send(blobs: .snapshotQuery(id, query.container, path: query.path), to: query.holder),
+            .send(blobs: message, to: query.holder),
         ]
+    }
+
+    private mutating func start(
+        _ query: Query, _ files: TaskFiles, _ membership: Membership, _ counter: inout QueryCounter,
+        at now: Instant
+    ) throws(Refusal) -> [Action] {
+        guard query.path?.utf8.count ?? 0 <= TaskFiles.pathSizeBytesMax else {
+            throw Refusal(.invalid, "the path is longer than \(TaskFiles.pathSizeBytesMax) bytes")
+        }
+        guard !queries.isFull else { throw Snapshots.overloaded }
+        let id = queries.add(.client(query), &counter)
+        guard query.holder == node else { return expired(id, membership, at: now) }
+        return begin(
+            id, query.container, files, path: query.path, isLending: query.isLending, at: now)
     }
 
     private func begin(
         _ id: SnapshotID, _ container: ContainerID, _ files: TaskFiles, path: String?,
-        at now: Instant
+        isLending: Bool, at now: Instant
     ) -> [Action] {
-        [
-            .timer(.snapshot(id), due: now + timeMax),
-            .store(.snapshot(id, container, files, path: path)),
-        ]
+        let command: BlobCommand =
+            isLending
+            ? .lend(id, container, files, path: path) : .snapshot(id, container, files, path: path)
+        return [.timer(.snapshot(id), due: now + timeMax), .store(command)]
+    }
+
+    /// A chunk's folder may outlive its row, and then has no patterns.
+    private static func files(toLend container: ContainerID, _ table: TaskTable) -> TaskFiles {
+        table.record(container.task)?.spec.files ?? TaskFiles(inputs: nil)
     }
 
     /// The attempt whose `/work` exists: a running one, or one whose outputs could not be stored.

@@ -12,6 +12,8 @@ package struct DiskRoom: Hashable, Sendable {
     package var significantBytes: UInt64
     /// Whether the operator has set the store's budget, so that it holds for unfetched results too.
     package var isBudgetStrict: Bool
+    /// Whether it has too few inodes left for a task.
+    package var lacksInodes = false
 
     /// Describes a disk.
     package init(
@@ -87,6 +89,16 @@ package struct StoreRoom: Sendable {
         return budgetedBytes <= limit && bytes <= limit - budgetedBytes
     }
 
+    /// Whether a tree that a task needs fits without stopping a task or removing an unfetched result.
+    ///
+    /// A small one always does, so that a full disk stops no submission.
+    func canMakeRoom(for bytes: UInt64, after promisedBytes: UInt64) -> Bool {
+        guard let disk, bytes >= disk.significantBytes else { return true }
+        let free = disk.freeBytes + usedBytes - unfetchedBytes
+        return bytes
+            <= free.less(promisedBytes).less(disk.floorBytes + working(disk, unfetchedBytes))
+    }
+
     /// How much has to go of the trees that are not unfetched.
     var excessBytes: UInt64 {
         let isNearlyFull = budgetedBytes > share(StoreRoom.highPercent)
@@ -120,6 +132,11 @@ package struct StoreRoom: Sendable {
         // What goes both frees room, and lowers the need for it.
         let byShare = (floor + unfetchedBytes / 4).less(free) / 5 * 4
         return min(byShare, (floor + working(disk, .max)).less(free))
+    }
+
+    /// How much more has to be free, or unfetched results will be the next to go.
+    var workingShortage: UInt64 {
+        disk.map { ($0.floorBytes + working($0, unfetchedBytes)).less($0.freeBytes) } ?? 0
     }
 
     /// How much should be free, so that no unfetched result has to go.

@@ -88,6 +88,18 @@ package struct TreeIndex: Sendable {
         claims[Claim(tree: tree, submitter: submitter)] != nil
     }
 
+    /// The tasks and arrays that wait to be fetched, by their trees of files; visits all records.
+    package var awaitedFiles: [BlobDigest: [TaskID]] {
+        var owners: [BlobDigest: [TaskID]] = [:]
+        for entry in entries.values {
+            for reference in entry.references
+            where reference.demand == .unfetched && reference.role == .files {
+                owners[reference.tree, default: []].append(entry.owner)
+            }
+        }
+        return owners
+    }
+
     /// The trees that a record names as its checkpoints.
     func checkpoints(of task: TaskID) -> [BlobDigest] {
         entries[task]?.references.filter(\.isCheckpoint).map(\.tree) ?? []

@@ -104,8 +104,7 @@ package struct TreeRepair: Sendable {
             if isHandingOver { handover = .over }
             return []
         }
-        scanIfDue(stored, index, peers, at: now)
-        var actions = startCopies(stored, index)
+        var actions = scanIfDue(stored, index, peers, at: now) + startCopies(stored, index)
         if !isChecking {
             var batch: [BlobDigest] = []
             while batch.count < BlobMessage.treesMax, let tree = unchecked.next() {
@@ -168,15 +167,16 @@ package struct TreeRepair: Sendable {
 
     private mutating func scanIfDue(
         _ stored: TreeRetention, _ index: TreeIndex, _ peers: [NodeID], at now: Instant
-    ) {
+    ) -> [Action] {
         let isAudit = !isHandingOver && nextAudit.map { $0 <= now } ?? false
         if isAudit || nextAudit == nil { nextAudit = now + timing.auditInterval }
-        guard isAudit || needsScan else { return }
+        guard isAudit || needsScan else { return [] }
         needsScan = false
         let reachable = Set(peers)
         partners = partners.filter { reachable.contains($0.value) }
         let due = stored.digests.filter { (isAudit || partners[$0] == nil) && index[$0] != nil }
         for tree in due.sorted() { unchecked.add(tree, isPinned: index[tree]?.isPinned == true) }
+        return stored.damaged.isEmpty ? [] : [.trees(.mend)]
     }
 
     private mutating func startCopies(_ stored: TreeRetention, _ index: TreeIndex) -> [Action] {

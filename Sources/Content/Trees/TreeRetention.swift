@@ -33,6 +33,8 @@ package struct TreeRetention: Sendable {
     private var trees: [BlobDigest: Entry] = [:]
     /// Since when no task has named each of these stored trees.
     private var unnamed: [BlobDigest: Instant] = [:]
+    /// Those that lack some blobs; they are kept like the others, but count as no copy.
+    private(set) var damaged: Set<BlobDigest> = []
     /// What those of the trees hold that a task has described.
     package private(set) var samples = StoredSamples()
     /// How full the store and its disk are.
@@ -57,9 +59,11 @@ package struct TreeRetention: Sendable {
     package var count: Int { trees.count }
 
     /// The stored trees, in no particular order.
-    var digests: some Sequence<BlobDigest> { trees.keys }
+    var digests: some Sequence<BlobDigest> { trees.keys.lazy.filter { !damaged.contains($0) } }
 
-    package subscript(tree: BlobDigest) -> StoredTree? { trees[tree]?.stored }
+    package subscript(tree: BlobDigest) -> StoredTree? {
+        damaged.contains(tree) ? nil : trees[tree]?.stored
+    }
 
     /// The unfetched trees that may go, largest first, and what will make room without them.
     func unfetched(_ index: TreeIndex, isInUse: (BlobDigest) -> Bool, at now: Instant) -> (
@@ -105,7 +109,10 @@ package struct TreeRetention: Sendable {
     // MARK: Events
 
     /// A tree is on disk; its grace period starts again.
-    mutating func add(_ tree: StoredTree, isNamed: Bool, at now: Instant) -> [Action] {
+    mutating func add(_ tree: StoredTree, isNamed: Bool, isDamaged: Bool = false, at now: Instant)
+        -> [Action]
+    {
+        if isDamaged { damaged.insert(tree.digest) } else { damaged.remove(tree.digest) }
         setUnfetched(tree.digest, false)
         trees[tree.digest] = Entry(stored: tree, arrived: now, promised: now)
         return setNamed(tree.digest, isNamed, at: now)
@@ -116,12 +123,13 @@ package struct TreeRetention: Sendable {
         setUnfetched(tree, false)
         trees[tree] = nil
         unnamed[tree] = nil
+        damaged.remove(tree)
         samples.remove(tree)
     }
 
     /// A task has a sketch of a tree, which may be on disk.
     mutating func describe(_ sketch: TreeSketch) {
-        if trees[sketch.tree] != nil { samples.add(sketch) }
+        if self[sketch.tree] != nil { samples.add(sketch) }
     }
 
     /// A client or a peer counts on a stored tree; its grace period starts again.
@@ -216,7 +224,7 @@ package struct TreeRetention: Sendable {
 
     /// Forgets trees that the store is to drop, and returns them.
     mutating func drop(_ chosen: [BlobDigest]) -> [StoredTree] {
-        let dropped = chosen.compactMap { self[$0] }
+        let dropped = chosen.compactMap { trees[$0]?.stored }
         for tree in dropped { remove(tree.digest) }
         if !dropped.isEmpty { isUsageCurrent = false }
         return dropped
@@ -260,7 +268,7 @@ package struct TreeRetention: Sendable {
             }
         }
         candidates.sort { $0 < $1 }
-        return candidates.map(\.tree).taking(room.excessBytes) { self[$0]?.diskBytes ?? 0 }
+        return candidates.map(\.tree).taking(room.excessBytes) { trees[$0]?.stored.diskBytes ?? 0 }
     }
 }
 

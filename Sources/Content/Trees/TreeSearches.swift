@@ -1,5 +1,5 @@
 package import Messaging
-import Model
+package import Model
 
 /// Finds the peers that store file trees: asks the likely holders first, then the others in waves.
 package struct TreeSearches: Sendable {
@@ -8,9 +8,15 @@ package struct TreeSearches: Sendable {
         case client(RequestID)
         /// A repeated submission whose inputs are not on this node.
         case submission(RequestID)
-        case fetch
+        case fetch(tried: [NodeID])
+        /// The same for a damaged tree that no peer has whole; it asks by `damagedName`.
+        case mending
+        /// A client that counts copies.
+        case census(RequestID)
         /// Repair counts no leaving peer, and rather makes another copy than ask a large cluster.
         case repair
+
+        var isCensus: Bool { if case .census = self { true } else { false } }
     }
 
     /// What a search has found.
@@ -23,6 +29,8 @@ package struct TreeSearches: Sendable {
 
     private struct Search: Sendable {
         var findings: Findings
+        /// The trees for which one holder is not enough.
+        let twice: Set<BlobDigest>
         /// The peers that are excluded, or were asked for every tree that is still missing.
         var covered: Set<NodeID>
         /// The questions of the current wave that have no answer yet.
@@ -31,7 +39,11 @@ package struct TreeSearches: Sendable {
         var isRepeated = false
         var due: Instant
 
-        var missing: [BlobDigest] { findings.trees.filter { findings.holders[$0] == nil } }
+        var missing: [BlobDigest] {
+            findings.trees.filter {
+                findings.holders[$0]?.count ?? 0 < (twice.contains($0) ? 2 : 1)
+            }
+        }
     }
 
     /// How many searches run at a time for clients; fetches and repair have their own bounds.
@@ -51,10 +63,12 @@ package struct TreeSearches: Sendable {
     /// Starts a search for at most `BlobMessage.treesMax` trees; it ends with `Command.found`.
     mutating func start(
         _ id: UInt64, for owner: Owner, _ trees: [(tree: BlobDigest, likely: [NodeID])],
-        excluding excluded: [NodeID] = [], peers: [NodeID], at now: Instant
+        twice: Set<BlobDigest> = [], excluding excluded: [NodeID] = [], peers: [NodeID],
+        at now: Instant
     ) -> [Action] {
         var search = Search(
-            findings: Findings(owner: owner, trees: trees.map(\.tree)), covered: Set(excluded),
+            findings: Findings(owner: owner, trees: trees.map(\.tree)), twice: twice,
+            covered: Set(excluded),
             due: now)
         for (tree, likely) in trees {
             for peer in likely where !search.covered.contains(peer) {

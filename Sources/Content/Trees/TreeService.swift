@@ -1,4 +1,4 @@
-import Messaging
+package import Messaging
 package import Model
 package import Table
 
@@ -25,6 +25,10 @@ package struct TreeService: Sendable {
         case handOver(avoiding: [NodeID])
         case findSources(BlobDigest, excluding: [NodeID])
         case check([BlobDigest])
+        /// Fetch what the damaged trees lack.
+        case mend
+        /// Tell a client how many reachable nodes store each of these trees, up to two.
+        case count([BlobDigest], for: RequestID)
         case found(TreeSearches.Findings)
         case copied(BlobDigest, for: TreeCopies.Owner, holders: [NodeID])
     }
@@ -98,8 +102,10 @@ package struct TreeService: Sendable {
             avoided = peers.allSatisfy(nodes.contains) ? [] : nodes
             return startHandover(at: now)
         case .findSources(let tree, let tried):
-            return search([tree], for: .fetch, excluding: tried, at: now)
+            return search([tree], for: .fetch(tried: tried), excluding: tried, at: now)
         case .check(let trees): return search(trees, for: .repair, excluding: avoided, at: now)
+        case .mend: return stored.damaged.sorted().flatMap { refetch($0) }
+        case .count(let trees, let request): return search(trees, for: .census(request), at: now)
         case .found(let findings): return found(findings, at: now)
         case .copied(let tree, let owner, let holders):
             return copied(tree, for: owner, holders: holders, at: now)
@@ -216,6 +222,11 @@ package struct TreeService: Sendable {
             return trees.flatMap { add($0, at: now) }
         case .stored(let tree): return add(tree, at: now)
         case .lost(let trees): return trees.flatMap { lost($0) }
+        case .damaged(let tree):
+            let timers = stored.add(
+                tree, isNamed: isProtected(tree.digest), isDamaged: true, at: now)
+            stored.setUnfetched(tree.digest, index[tree.digest]?.isUnfetched == true)
+            return timers + repair.rescan(at: now)
         case .progress(.tree(let tree), let bytes):
             fetches.progress(tree, receivedBytes: bytes)
             return []
@@ -230,7 +241,8 @@ package struct TreeService: Sendable {
         case .disk(let disk):
             stored.measured(disk)
             return stored.review(at: now)
-        case .progress, .fetched, .outputsStored, .snapshotTaken, .checkpointStored: return []
+        case .progress, .fetched, .outputsStored, .folderKept, .snapshotTaken, .checkpointStored:
+            return []
         }
     }
 
@@ -242,10 +254,14 @@ package struct TreeService: Sendable {
         return timers + watch(tree.digest, at: now) + fetches.stored(tree.digest)
     }
 
-    /// A damaged tree that a task names is fetched again, since its other holders may count on it.
     private mutating func lost(_ tree: BlobDigest) -> [Action] {
         stored.remove(tree)
         repair.setPartner(nil, of: tree)
+        return refetch(tree)
+    }
+
+    /// A damaged tree that a task names is fetched again, since its other holders may count on it.
+    private mutating func refetch(_ tree: BlobDigest) -> [Action] {
         guard index[tree] != nil, !mutation.isOn(.skipsRepair) else { return [] }
         return fetches.need(tree, isNeeded: false, peers: peers)
     }
@@ -267,7 +283,10 @@ package struct TreeService: Sendable {
     ) -> [Action] {
         switch message {
         case .query(let id, let trees) where hasInventory:
-            let held = trees.filter { stored[$0] != nil }
+            let held = trees.filter {
+                stored[$0] != nil
+                    || !stored.damaged.isEmpty && stored.damaged.contains($0.damagedName)
+            }
             return [.send(blobs: .holdings(id, held, isLeaving: isLeaving), to: peer)]
         case .holdings(let id, let trees, let isPeerLeaving):
             return searches.answered(
@@ -289,10 +308,13 @@ package struct TreeService: Sendable {
     }
 
     private func accepts(_ request: BlobMessage.KeepRequest) -> Bool {
-        request.isUrgent || stored[request.tree] != nil || fetches.isFetching(request.tree)
-            || stored.room.hasSpareRoom(
-                for: fetches.promisedBytes &+ request.diskBytes,
-                isUnfetched: index[request.tree]?.isUnfetched == true)
+        guard stored[request.tree] == nil, !fetches.isFetching(request.tree) else { return true }
+        guard !request.isUrgent else {
+            return stored.room.canMakeRoom(for: request.diskBytes, after: fetches.promisedBytes)
+        }
+        return stored.room.hasSpareRoom(
+            for: fetches.promisedBytes &+ request.diskBytes,
+            isUnfetched: index[request.tree]?.isUnfetched == true)
     }
 
     // MARK: Searches and copies
@@ -314,8 +336,10 @@ package struct TreeService: Sendable {
             }
             return (tree, likely)
         }
+        let twice = owner.isCensus ? trees.filter { stored[$0] == nil } : []
         return searches.start(
-            counter.next(), for: owner, questions, excluding: excluded, peers: peers, at: now)
+            counter.next(), for: owner, questions, twice: Set(twice), excluding: excluded,
+            peers: peers, at: now)
     }
 
     private mutating func found(_ findings: TreeSearches.Findings, at now: Instant) -> [Action] {
@@ -324,7 +348,17 @@ package struct TreeService: Sendable {
         switch findings.owner {
         case .client(let request): return [.replyHolders(request, holders)]
         case .submission(let request): return [.inputsCopied(request, copies: holders.count)]
+        case .fetch(let tried) where holders.isEmpty && stored.damaged.contains(tree):
+            // Another damaged copy is likely to lack other blobs.
+            return search([tree.damagedName], for: .mending, excluding: tried, at: now)
         case .fetch: return fetches.found(holders.filter(peers.contains), of: tree, peers: peers)
+        case .mending:
+            return fetches.found(holders.filter(peers.contains), of: tree.damagedName, peers: peers)
+        case .census(let request):
+            let counts = findings.trees.map {
+                (findings.holders[$0]?.count ?? 0) + (stored[$0] == nil ? 0 : 1)
+            }
+            return [.reply(request, .copyCounts(counts))]
         case .repair: return repair.checked(findings, stored, index, at: now)
         }
     }

@@ -39,6 +39,8 @@ package struct OutputsView: Codable, Hashable, Sendable {
     package var marks: TreeView?
     /// What made the results differ from those of a local run; one for each cause.
     package var remarks: [RemarkView]?
+    /// The files that the attempt's node keeps without storing them.
+    package var kept: KeptFilesView?
 
     /// Makes a view.
     package init(
@@ -50,6 +52,38 @@ package struct OutputsView: Codable, Hashable, Sendable {
         self.error = error
         self.lost = lost
         self.notices = notices
+    }
+}
+
+/// The new and changed files of an attempt, which are only on its node.
+package struct KeptFilesView: Codable, Hashable, Sendable {
+    /// What stands for them among the trees of a `FetchedRequest`.
+    package var name: String
+    /// The attempt's number, by which a `SnapshotRequest` asks for them.
+    package var attempt: Int
+    /// The name of that node.
+    package var node: String
+    /// `kept`; or why they are gone: `removed` for room, or `discarded`.
+    package var state: String
+    /// Their size, without holes.
+    package var sizeBytes: UInt64
+    /// How many files and links there are.
+    package var entries: UInt64
+
+    enum CodingKeys: String, CodingKey {
+        case name, attempt, node, state, entries
+        case sizeBytes = "size_bytes"
+    }
+
+    /// Whether the node still has them.
+    package var isThere: Bool { state == "kept" }
+
+    /// Makes a view.
+    package init(
+        name: String, attempt: Int, node: String, state: String, sizeBytes: UInt64, entries: UInt64
+    ) {
+        (self.name, self.attempt, self.node, self.state) = (name, attempt, node, state)
+        (self.sizeBytes, self.entries) = (sizeBytes, entries)
     }
 }
 
@@ -115,9 +149,11 @@ package struct TreeCopyProgress: Codable, Hashable, Sendable {
 package struct SnapshotRequest: Codable, Hashable, Sendable {
     /// A file or folder, relative to `/work`; absent for the task's outputs so far.
     package var path: String?
+    /// The number of an ended attempt whose kept files are wanted.
+    package var attempt: Int?
 
     /// Makes a request.
-    package init(path: String?) {
-        self.path = path
+    package init(path: String?, attempt: Int? = nil) {
+        (self.path, self.attempt) = (path, attempt)
     }
 }

@@ -61,11 +61,13 @@ package struct HealthFindingView: Codable, Hashable, Sendable {
     package var nodes: [String]
     /// The daemon's option in which nodes differ, without its dashes.
     package var option: String?
+    /// The IDs of the tasks whose results are lost, or have one copy.
+    package var tasks: [String]?
 
     /// Makes a view.
     package init(
         isFailure: Bool, code: String, message: String, remedy: String?, nodes: [String],
-        option: String? = nil
+        option: String? = nil, tasks: [String]? = nil
     ) {
         severity = isFailure ? "failure" : "note"
         self.code = code
@@ -73,5 +75,6 @@ package struct HealthFindingView: Codable, Hashable, Sendable {
         self.remedy = remedy
         self.nodes = nodes
         self.option = option
+        self.tasks = tasks
     }
 }

@@ -8,6 +8,15 @@ package struct ResultsView: Codable, Hashable, Sendable {
     package var unfetched: Amount
     /// The latest removal, if a node has removed any before it was fetched.
     package var removal: Removal?
+    /// The files that stand in for outputs, which a node keeps without storing them.
+    package var kept: KeptFilesView?
+    /// The number of an earlier attempt that completed although the task did not; its files are the result.
+    package var completeAttempt: Int?
+
+    enum CodingKeys: String, CodingKey {
+        case state, total, unfetched, removal, kept
+        case completeAttempt = "complete_attempt"
+    }
 
     /// Some results together.
     package struct Amount: Codable, Hashable, Sendable {

@@ -36,6 +36,8 @@ extension TaskView {
         retainSeconds = task.spec.retention?.seconds
         keptUntil = task.keeping.until.map(Quantities.text)
         results = ResultsView(task.keeping)
+        results?.kept = KeptFilesView(of: task.attempts.last { $0.folder?.isResult == true })
+        results?.completeAttempt = task.completeAttempt
         array = ArrayProgressView(task)
         (submitter, priority) = (task.spec.submitter, task.spec.priority)
         headTask = task.spec.submittingTask?.description
@@ -53,8 +55,11 @@ extension TaskView {
     init(_ task: TaskStatus) {
         self.init(listed: task)
         addCheckpoints(of: task)
-        if task.state.isTerminal { outputs = OutputsView(task.outputs) }
-        for rank in task.ranks { ranks?[rank.number].outputs = OutputsView(rank.outputs) }
+        if task.state.isTerminal { outputs = OutputsView(task.outputs, orFolderOf: task.attempts) }
+        for rank in task.ranks {
+            let attempts = rank.attempt.map { [$0] } ?? []
+            ranks?[rank.number].outputs = OutputsView(rank.outputs, orFolderOf: attempts)
+        }
     }
 
     /// The same, with what was asked for.

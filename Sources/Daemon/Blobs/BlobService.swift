@@ -41,7 +41,8 @@ final class BlobService: Sendable {
         self.logger = logger
         logs = StoredLogs(blobs: store)
         client = transport.serveBlobs(
-            from: StoreProvider(images: images.store, traffic: traffic, tracker: tracker),
+            from: StoreProvider(
+                images: images.store, lent: runner?.lentTrees, traffic: traffic, tracker: tracker),
             limits: limits)
     }
 
@@ -50,6 +51,8 @@ final class BlobService: Sendable {
         while await !observe(report) {
             guard (try? await Task.sleep(for: BlobService.retryInterval)) != nil else { return }
         }
+        // After the inventory, by which the core knows that a folder is stored.
+        runner?.keptWork.observe { report(.blobs(.folderKept($0))) }
         while (try? await Task.sleep(for: BlobService.sweepInterval)) != nil {
             await store.sweep()
         }
@@ -88,13 +91,10 @@ final class BlobService: Sendable {
             }
             runner.storeOutputs(of: id, files) { report(.blobs(.outputsStored(id, $0))) }
         case .snapshot(let snapshot, let id, let files, let path):
-            guard let runner else {
-                let refusal = Refusal(.notFound, BlobService.noRunner)
-                return report(.blobs(.snapshotTaken(snapshot, .failure(refusal))))
-            }
-            runner.snapshot(of: id, files, path: path) {
-                report(.blobs(.snapshotTaken(snapshot, $0.mapError(Refusal.init))))
-            }
+            take(snapshot, of: id, files, path: path, isLending: false, report)
+        case .lend(let snapshot, let id, let files, let path):
+            take(snapshot, of: id, files, path: path, isLending: true, report)
+        case .dropFolder(let id): runner?.keptWork.drop(id)
         case .storeCheckpoint(let id, let request):
             storeCheckpoint(of: id, request) {
                 report(.blobs(.checkpointStored(id, request, $0)))
@@ -129,17 +129,22 @@ final class BlobService: Sendable {
 
     /// Tells the core how much room the disk has; `nil` where the file system states no size.
     var diskEvent: NodeEvent? {
-        store.disk.map {
-            .blobs(
-                .disk(
-                    DiskRoom(
-                        freeBytes: $0.freeBytes, totalBytes: $0.totalBytes,
-                        floorBytes: $0.floorBytes, leastBytes: $0.leastBytes,
-                        significantBytes: $0.significantBytes, isBudgetStrict: $0.isBudgetStrict)))
-        }
+        guard let disk = store.disk else { return nil }
+        var room = DiskRoom(
+            freeBytes: disk.freeBytes, totalBytes: disk.totalBytes, floorBytes: disk.floorBytes,
+            leastBytes: disk.leastBytes, significantBytes: disk.significantBytes,
+            isBudgetStrict: disk.isBudgetStrict)
+        room.lacksInodes = disk.lacksInodes
+        return .blobs(.disk(room))
     }
 
     // MARK: For the API
+
+    /// A blob of a tree that this node lends; `nil` for any other.
+    func lentBlob(_ digest: BlobDigest, of tree: BlobDigest) async throws(BlobError) -> [UInt8]? {
+        guard let lent = runner?.lentTrees, lent.has(tree) else { return nil }
+        return try await store.perform { () throws(BlobError) in try lent.blob(digest, of: tree) }
+    }
 
     /// Reads and verifies one blob of a tree from a member, without storing it.
     ///
@@ -173,6 +178,19 @@ final class BlobService: Sendable {
 
     private static let noRunner = "this node runs no tasks"
 
+    private func take(
+        _ snapshot: SnapshotID, of id: ContainerID, _ files: TaskFiles, path: String?,
+        isLending: Bool, _ report: @escaping Reporter
+    ) {
+        guard let runner else {
+            let refusal = Refusal(.notFound, BlobService.noRunner)
+            return report(.blobs(.snapshotTaken(snapshot, .failure(refusal))))
+        }
+        runner.snapshot(of: id, files, path: path, isLending: isLending) {
+            report(.blobs(.snapshotTaken(snapshot, $0.mapError(Refusal.init))))
+        }
+    }
+
     private func storeCheckpoint(
         of id: ContainerID, _ request: CheckpointRequest,
         _ answer: @escaping @Sendable (CheckpointResult) -> Void
@@ -197,7 +215,7 @@ final class BlobService: Sendable {
                 if case .usage = event, let diskEvent { report(diskEvent) }
                 if case .lost(let trees) = event {
                     logger.warning(
-                        "removed \(trees.count) damaged file trees from this node; check its disk")
+                        "found \(trees.count) damaged file trees on this node; check its disk")
                 }
                 report(.blobs(BlobEvent(event, budgetBytes: budgetBytes)))
             }
@@ -220,6 +238,7 @@ extension BlobEvent {
         case .inventory(let trees): self = .inventory(trees)
         case .stored(let tree): self = .stored(tree)
         case .lost(let trees): self = .lost(trees)
+        case .damaged(let tree): self = .damaged(tree)
         case .usage(let usedBytes): self = .usage(usedBytes: usedBytes, budgetBytes: budgetBytes)
         }
     }

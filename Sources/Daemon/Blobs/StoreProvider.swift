@@ -7,6 +7,7 @@ import Synchronization
 /// Gives peers the blobs of this node's store.
 final class StoreProvider: BlobProvider {
     private let images: ImageStore
+    private let lent: LentTrees?
     private let traffic: BlobTraffic
     private let tracker: SwarmTracker
     /// The image blobs that are being hashed.
@@ -20,7 +21,8 @@ final class StoreProvider: BlobProvider {
     static let probe = BlobRequest(
         .read, BlobDigest(hashing: probeBytes), of: BlobDigest(hashing: []), kind: .tree)
 
-    init(images: ImageStore, traffic: BlobTraffic, tracker: SwarmTracker) {
+    init(images: ImageStore, lent: LentTrees? = nil, traffic: BlobTraffic, tracker: SwarmTracker) {
+        self.lent = lent
         self.tracker = tracker
         self.images = images
         self.traffic = traffic
@@ -34,6 +36,15 @@ final class StoreProvider: BlobProvider {
             }
         }
         let store = images.blobs
+        if let lent, request.kind == .tree, lent.has(request.root),
+            let bytes = try await store.perform({ () throws(BlobError) in
+                try lent.blob(request.blob, of: request.root)
+            })
+        {
+            return BlobContent(sizeBytes: UInt64(bytes.count)) {
+                Array(bytes.dropFirst(Int($0)).prefix($1))
+            }
+        }
         let isArriving = await isArriving(request.root)
         let file: BlobFile
         do {

@@ -63,6 +63,7 @@ struct DoctorCommand: AsyncParsableCommand {
             HostSoftware(try DaemonOptionTable.all.softwareFolders.read(options)))
         findings += Doctor.examine(Doctor.machine(for: directory))
         findings += UserManager.own?.findings ?? []
+        findings += SleepInhibitor.findings()
         findings += Doctor.examineImageTools()
         let devices = try Self.devices(options)
         findings += devices.findings

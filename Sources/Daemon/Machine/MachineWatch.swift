@@ -44,6 +44,7 @@ final class MachineWatch: Sendable {
                 }
             }
             group.addTask { [self] in try? await watchHost(driver, address) }
+            if runner != nil { group.addTask { try? await SleepInhibitor.run(driver) } }
             // On loopback all nodes are one machine: no firewall parts them, and none has less load.
             guard !address.isLoopback else { return }
             group.addTask { [self] in try? await watchPeers(driver) }

@@ -76,7 +76,9 @@ struct NodeMetrics: Sendable {
             isOn: health.isHealthy)
         // Each node exports its own troubles, so that an alert names the right one, and only once.
         let own = health.findings.filter { !$0.isPeersOwn }.map(\.code)
-        for code in ClusterHealth.Finding.Code.allCases {
+        // Copies are counted only on request.
+        for code in ClusterHealth.Finding.Code.allCases
+        where ![.resultsLost, .resultsOneCopy].contains(code) {
             text.gauge(
                 "magpie_health_finding", "1 for each problem or note that this node finds, else 0.",
                 [("code", code.rawValue)], isOn: own.contains(code))

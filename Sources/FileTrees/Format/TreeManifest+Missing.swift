@@ -64,3 +64,17 @@ extension TreeManifest {
         return hashes
     }
 }
+
+extension TreeManifest {
+    /// The files that have some of their content in a blob.
+    package func paths(in blob: BlobDigest, from source: some BlobSource) throws -> [TreePath] {
+        var (paths, isInBlob): ([TreePath], _) = ([], false)
+        try forEachEntry(from: source) {
+            isInBlob = isInBlob || $0.blob == blob
+        } entry: {
+            if isInBlob { paths.append($0.path) }
+            isInBlob = false
+        }
+        return paths
+    }
+}

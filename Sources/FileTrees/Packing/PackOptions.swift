@@ -85,6 +85,8 @@ package struct PackOptions {
     package var sizeBytesMax = TreeLimits.sizeBytesMax
     /// The most entries; at most that of `TreeLimits`.
     package var entryCountMax = TreeLimits.entryCountMax
+    /// Takes the blobs with the files' content, so that the packer's sink gets only the manifest.
+    var contentSink: (any BlobSink)?
     /// Read while packing, and replaced when packing succeeds.
     package var cache: UploadCache?
     /// Those of the cache's blobs that the receiver has.

@@ -10,7 +10,7 @@ final class TreeBuilder {
         case packed(Range<Int>)
     }
 
-    private let outlet: BlobOutlet
+    private let outlet, pages: BlobOutlet
     private var manifest: ManifestWriter
     private let cache: StampWriter?
     private var stamp: (value: Stamp, isReusable: Bool)?
@@ -23,9 +23,10 @@ final class TreeBuilder {
     private static let packSizeBytesMin = 512 << 10
     private static let waitingCountMax = 16_384
 
-    init(outlet: BlobOutlet, cache: UploadCache?) {
-        self.outlet = outlet
-        manifest = ManifestWriter(outlet: outlet)
+    /// The manifest goes to `pages`, if that is another outlet.
+    init(outlet: BlobOutlet, pages: BlobOutlet? = nil, cache: UploadCache?) {
+        (self.outlet, self.pages) = (outlet, pages ?? outlet)
+        manifest = ManifestWriter(outlet: self.pages)
         self.cache = cache.map { StampWriter(path: $0.path) }
     }
 
@@ -64,7 +65,7 @@ final class TreeBuilder {
     func finish() throws -> FileTree {
         try seal()
         let tree = try manifest.finish()
-        try outlet.finish()
+        for used in [outlet, pages] { try used.finish() }
         if let stamp { cache?.append(stamp.value) }
         try? cache?.commit()
         return tree

@@ -13,9 +13,10 @@ package enum TreePacker {
         var options = options
         options.entryCountMax -= min(options.entryCountMax, UInt64(marks.count))
         let walk = try SelectedWalk(sources, options: options)
-        let outlet = BlobOutlet(sink)
-        defer { outlet.abandon() }
-        let builder = TreeBuilder(outlet: outlet, cache: options.cache)
+        let pages = BlobOutlet(sink)
+        let outlet = options.contentSink.map { BlobOutlet($0) } ?? pages
+        defer { for used in [outlet, pages] { used.abandon() } }
+        let builder = TreeBuilder(outlet: outlet, pages: pages, cache: options.cache)
         let packer = EntryPacker(builder: builder, outlet: outlet, options: options)
         try walk.run { item in
             while let mark = marks.first, mark.path < item.path {

@@ -13,6 +13,8 @@ package enum NodeReply: Sendable {
     case treeCopies(Int)
     /// Members that store the tree; empty when no reachable one does.
     case treeHolders([BlobPeer])
+    /// How many reachable nodes store each of some trees; two stands for more as well.
+    case copyCounts([Int])
     /// How full the blob stores of the members are that have answered.
     case stores([NodeID: StoreUse])
     /// A running task's files, which its node keeps for a while.

@@ -34,6 +34,13 @@ extension FileTree: WireCodable {
     }
 }
 
+extension BlobDigest {
+    /// The name by which nodes ask each other for a damaged copy of this tree; it is its own inverse.
+    ///
+    /// A node of an earlier release answers as for any tree that it lacks.
+    package var damagedName: BlobDigest { BlobDigest(bytes.map { ~$0 }) ?? self }
+}
+
 /// A file tree whose blobs are all on this node's disk.
 package struct StoredTree: Hashable, Sendable {
     /// The tree's root.

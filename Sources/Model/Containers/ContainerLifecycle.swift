@@ -25,7 +25,8 @@ package enum ContainerCommand: Hashable, Sendable {
     /// Remove what an ended program wrote into its root file system; how it ended can still be told
     /// after a restart. Repeating it is harmless.
     case removeLayer
-    /// Remove what is left of an ended container, except its log. Repeating it is harmless.
+    /// Remove what is left of an ended container, except its log; its `/work` becomes a `KeptFolder`.
+    /// Repeating it is harmless.
     case remove
     /// Remove the container's log, and those of earlier attempts of its task.
     case removeLog

@@ -20,8 +20,10 @@ package struct FeatureLevel: Hashable, Comparable, Sendable {
     package static let release4 = FeatureLevel(5)
     /// The messages and fields that are new in release 0.5.0.
     package static let release5 = FeatureLevel(6)
+    /// The messages and fields that are new in release 0.6.0.
+    package static let release6 = FeatureLevel(7)
     /// The level of this software.
-    package static let current = release5
+    package static let current = release6
 
     /// Makes a level.
     package init(_ value: UInt32) {

@@ -44,6 +44,8 @@ package struct ClusterHealth: Hashable, Sendable {
             case mixedOptions = "mixed_options"
             case resultsAtRisk = "results_at_risk"
             case resultsExpiring = "results_expiring"
+            case resultsLost = "results_lost"
+            case resultsOneCopy = "results_one_copy"
             case addressLost = "address_lost"
             case portClosed = "port_closed"
             case rankPortsClosed = "rank_ports_closed"
@@ -64,7 +66,7 @@ package struct ClusterHealth: Hashable, Sendable {
                 case .draining, .drained, .maintenance, .nodeSuspect, .votersPending, .fewNodes,
                     .mixedVersions, .stateUnknown, .noTasks, .runtimeUnproven, .leaving,
                     .duplicateKey, .mixedHostNetwork, .mixedOptions, .resultsAtRisk,
-                    .resultsExpiring:
+                    .resultsExpiring, .resultsLost, .resultsOneCopy:
                     false
                 }
             }
@@ -82,6 +84,8 @@ package struct ClusterHealth: Hashable, Sendable {
         package var option: String?
         /// Whether it is a trouble that peers report of themselves, and that this node does not have.
         package var isPeersOwn = false
+        /// The IDs of the tasks that it is about.
+        package var tasks: [String]?
 
         /// Whether it makes the cluster unhealthy; otherwise it is a note.
         package var isFailure: Bool { code.isFailure }

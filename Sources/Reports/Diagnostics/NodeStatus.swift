@@ -88,6 +88,18 @@ package struct AttemptStatus: Hashable, Sendable {
     package var outputs = AttemptOutputs()
     /// Its GPUs.
     package var gpus: GPUUsage?
+    /// What its node keeps of its files without storing them.
+    package var folder: KeptFolderStatus?
+}
+
+/// A folder that the node of an attempt keeps.
+package struct KeptFolderStatus: Hashable, Sendable {
+    /// Its size, and whether it is still there.
+    package let entry: KeptFolders.Entry
+    /// What a client reports when it has fetched it.
+    package let name: BlobDigest
+    /// Whether it stands in for the task's outputs.
+    package let isResult: Bool
 }
 
 /// All that one node knows about a task.
@@ -134,6 +146,8 @@ package struct TaskStatus: Hashable, Sendable {
     package var pause: PauseStatus?
     /// What the attempt that ended it has left in the blob store.
     package var outputs = AttemptOutputs()
+    /// The number of an earlier attempt that completed, although the task did not.
+    package var completeAttempt: Int?
     /// How long it is kept, and what has become of its results.
     package var keeping = Keeping()
     /// Its newest checkpoint, also after its end; a retry has that of its original at first.

@@ -20,6 +20,8 @@ package struct PauseStatus: Hashable, Sendable {
     var isHere = false
     /// Whether no other member could run the task.
     var isBound = false
+    /// Whether it is given up only when another node has room.
+    var needsRoom = false
 }
 
 /// Says which tasks are paused, and what becomes of them.
@@ -61,6 +63,11 @@ struct PauseReport {
                 .paused, start + "when it returns; no other node could run it",
                 remedy: "start node \(name), or cancel the task")
         }
+        if let now, pause.needsRoom, pause.until.map({ $0 <= clock.time(at: now) }) == true {
+            return WaitReason(
+                .paused, start + "if it returns before another node has room for the task",
+                remedy: "start node \(name); to give up all of its tasks now, run '\(forget)'")
+        }
         return WaitReason(
             .paused,
             start + "if it returns in time; otherwise the task "
@@ -86,8 +93,9 @@ struct PauseReport {
         if let silence = lock.silence(of: row.node) {
             status.since = clock.time(at: min(absence, silence + lock.leaseLength))
         }
-        let length = Patience(table, membership, lock, clock)
-            .length(of: record, row.token, on: row.node, absentSince: absence)
+        let patience = Patience(table, membership, lock, clock)
+        let length = patience.length(of: record, row.token, on: row.node, absentSince: absence)
+        status.needsRoom = patience.needsRoom(record, row.token, on: row.node)
         status.until = length.map { clock.time(at: absence + $0) }
         status.isBound = length == nil
         return status

@@ -78,6 +78,7 @@ package enum StatusReport {
         status.checkpointWarning = record.knownCheckpoints.warning(of: status.state)
         status.usage = attempt?.usage
         if !isQueued { status.gpus = reason.gpus ?? attempt?.reason.gpus }
+        status.completeAttempt = record.completeAttempt.map(record.number)
         status.attempts = record.attempts.map { self.attempt($0, of: record, membership) }
         return status
     }
@@ -97,7 +98,12 @@ package enum StatusReport {
                 ? "its node was lost before it reported an exit" : row.reason.message,
             start: row.reason.start, preemptedFor: row.reason.preempted?.task,
             outputs: record.spec.files == nil ? AttemptOutputs() : row.outputs,
-            gpus: row.reason.gpus)
+            gpus: row.reason.gpus,
+            folder: record.keptFolders[row.token].map {
+                KeptFolderStatus(
+                    entry: $0, name: record.name(ofFolder: row.token),
+                    isResult: record.resultFolder == $0)
+            })
     }
 }
 

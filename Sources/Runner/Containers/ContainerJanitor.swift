@@ -36,8 +36,10 @@ struct ContainerJanitor {
         }
     }
 
-    /// Removes all of a container but its log.
+    /// Removes all of a container but its log, and hands its `/work` over.
     func remove(_ paths: ContainerPaths) {
+        // Without a bundle, this is a repetition, or nobody knows.
+        let mayHaveRun = paths.wasStarted || !Files.exists(paths.bundle)
         // Of a container whose namespace is dead the runtime has its groups and its notes, no more:
         // that takes no program. Otherwise it is asked to see to the rest.
         let isGone = paths.sandbox == nil && removeGroup(of: paths)
@@ -50,7 +52,7 @@ struct ContainerJanitor {
         // In one step: half a bundle would tell a later daemon of another end.
         let isAway = rename(paths.bundle, paths.removedBundle) == 0
         Files.remove(isAway ? paths.removedBundle : paths.bundle)
-        work.removeLayer(paths)
+        work.removeLayer(paths, mayHaveRun: mayHaveRun)
         Files.remove(paths.exitFile)
     }
 
@@ -96,6 +98,7 @@ struct ContainerJanitor {
         }
         // What was put off ends with this process.
         sweep.waitUntilEmpty()
+        work.kept.waitUntilIdle()
         Files.remove("\(configuration.dataDirectory)/layers")
         Files.remove(UnpackedTrees.directory(in: configuration.dataDirectory))
         Files.remove(WorkFolders.keptDirectory(in: configuration.dataDirectory))
@@ -135,6 +138,7 @@ struct ContainerJanitor {
         removeGroup(of: paths)
         Files.remove(paths.runtime)
         quota.lift(of: paths)
+        work.kept.release(paths, mayHaveRun: true)
         do {
             try trash.take(paths.layer)
         } catch {

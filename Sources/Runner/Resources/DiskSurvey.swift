@@ -45,6 +45,14 @@ final class DiskSurvey {
         ]
     }
 
+    /// What a folder takes of the disk, however deep it is; blocks.
+    static func sizeBytes(of folder: String) -> UInt64 {
+        var walk = TreeWalk(Array(folder.utf8), opensDirectories: false)
+        var bytes: UInt64 = 0
+        while let step = walk.next() { bytes += UInt64(step.status.st_blocks) * 512 }
+        return bytes
+    }
+
     /// Looks at some more files.
     func advance() {
         var left = DiskSurvey.sliceCount

@@ -3,6 +3,8 @@ import Model
 /// A container's files: `/work` and a chunk's members are put in place before it runs, and its outputs
 /// are stored afterwards.
 struct ContainerWork {
+    /// The folders of containers that are gone.
+    let kept: KeptWork
     private let bundles: BundleWriter
     private let quota: DiskQuota
     private let blobs: BlobStore
@@ -21,7 +23,10 @@ struct ContainerWork {
         chunks = ChunkStager(blobs: blobs, program: bundles.configuration.chunkProgram)
         folders = try WorkFolders(bundles.configuration)
         outputs = WorkOutputs(blobs: blobs, folders: folders, limit: storing, dataDirectory: data)
+        kept = KeptWork(folders, bundles.configuration)
     }
+
+    var lent: LentTrees { outputs.lent }
 
     /// A command is queued: a kill must reach the unpacking of inputs, which holds the queue.
     func willPerform(_ command: ContainerCommand, on id: ContainerID) {
@@ -72,6 +77,7 @@ struct ContainerWork {
         var stored = AttemptOutputs()
         if let files, Files.exists(paths.workPin), paths.wasStarted {
             stored = outputs.store(paths.id, files)
+            if stored.failure != nil { kept.keepUnstored(paths.id) }
             stored.overwritten = results.overwrittenFiles(among: stored.files, in: blobs)
             stored.inputNotice = paths.work.inputNotice
         }
@@ -81,10 +87,10 @@ struct ContainerWork {
     }
 
     func snapshot(
-        of id: ContainerID, _ files: TaskFiles, path: String?,
+        of id: ContainerID, _ files: TaskFiles, path: String?, isLending: Bool,
         _ handler: @escaping @Sendable (Result<FileTree, SnapshotFailure>) -> Void
     ) {
-        outputs.snapshot(id, files, path: path, handler)
+        outputs.snapshot(id, files, path: path, isLending: isLending, handler)
     }
 
     /// Removes what is in a container's `/work`, once nobody reads it.
@@ -94,24 +100,19 @@ struct ContainerWork {
         }
     }
 
-    /// Removes a container's layer, of which `/work` is a part, once nobody reads that.
-    func removeLayer(_ paths: ContainerPaths) {
+    /// Removes a container's layer, once nobody reads it; `/work` is kept if it `mayHaveRun`.
+    func removeLayer(_ paths: ContainerPaths, mayHaveRun: Bool) {
+        kept.release(paths, mayHaveRun: mayHaveRun)
         folders.change(paths.id) { Files.remove(paths.layer) }
     }
 
-    /// Frees the disk of what a container has written, and of kept folders.
+    /// Frees the disk of what a container has written, except for files that are not stored.
     func emptyLayer(_ paths: ContainerPaths) {
         // What is beside it is small, and needed to lift its quota.
         Files.remove("\(paths.layer)/upper")
+        if paths.work.result == nil { kept.release(paths, mayHaveRun: paths.wasStarted) }
         removeFiles(paths)
-        discardKept(upTo: paths.id)
-        folders.freeDiskSpace(olderThan: .zero)
     }
-
-    func discardKept(upTo id: ContainerID) { folders.discard(upTo: id) }
-
-    /// Removes kept folders that have filled the disk for too long.
-    func expireKept() { folders.freeDiskSpace(olderThan: WorkFolders.fullDiskTimeMax) }
 
     /// Fills a container's `/work`, and checks its program.
     private func stageFiles(_ plan: ContainerPlan, _ paths: ContainerPaths) throws -> ContainerPlan

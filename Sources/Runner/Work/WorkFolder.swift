@@ -111,32 +111,40 @@ struct WorkFolder: Sendable {
         var options = PackOptions()
         options.progress = { ticket.admit($0) }
         options.sizeBytesMax = sizeBytesMax
+        return try select(selection, options) { top, options in
+            var options = options
+            try options.completeDatabases(in: top)
+            return try pack(top, into: writer, options)
+        }
+    }
+
+    /// Gives `body` a `view`, and the options with which a walk of it finds a selection, or else the changes.
+    func select<Value>(
+        _ selection: PackSelection?, _ options: PackOptions,
+        _ body: (String, PackOptions) throws -> Value
+    ) throws -> Value {
+        var options = options
         switch selection {
         case .below?: break
         default: options.filter = RestoredFiles(in: self)?.decide
         }
-        // Most members of an array change nothing, which takes no mount to see.
-        let isUntouched = selection == nil && Files.names(in: root).isEmpty
-        func pack(_ top: String, changes: PackSelection) throws -> FileTree {
+        func select(_ top: String, changes: PackSelection) throws -> Value {
             options.selection = try LinkTargets(in: top, changes: changes)
                 .adding(to: selection ?? changes)
-            if !isUntouched {
-                options = confined(options)
-                try options.completeDatabases(in: top)
-            }
-            return try self.pack(top, into: writer, options)
+            return try body(top, confined(options))
         }
-        guard !isUntouched else {
-            return try pack(root, changes: .changed(baseline: baseline))
+        // Most members of an array change nothing, which takes no mount to see.
+        guard selection != nil || !Files.names(in: root).isEmpty else {
+            return try select(root, changes: .changed(baseline: baseline))
         }
-        return try view(pack)
+        return try view(select)
     }
 
     /// Gives `body` a path that shows the files as the task sees them, and the selection of its changes.
     func view<Value>(_ body: (String, PackSelection) throws -> Value) throws -> Value {
         try withChanges { changes in
             guard case .overlaid = changes else { return try body(root, changes) }
-            let overlay = try mountedOverlay ?? Overlay(layers: [root] + lowerLayers())
+            let overlay = try mountedOverlay ?? Overlay(layers: [root] + lowerLayers)
             return try use(overlay) { try body($0, changes) }
         }
     }
@@ -155,14 +163,14 @@ struct WorkFolder: Sendable {
 
     /// Gives `body` what tells the task's changes in `root` from its inputs.
     func withChanges<Value>(_ body: (PackSelection) throws -> Value) throws -> Value {
-        let lower = try lowerLayers()
+        let lower = lowerLayers
         guard !lower.isEmpty else { return try body(.changed(baseline: baseline)) }
         return try Overlay(layers: lower).read { try body(.overlaid(inputs: $0, upper: root)) }
     }
 
     /// Gives `body` a path at which it changes the files as the task would; no task may be using them.
     func edit<Value>(_ body: (String) throws -> Value) throws -> Value {
-        let lower = try lowerLayers()
+        let lower = lowerLayers
         guard !lower.isEmpty else { return try body(root) }
         let scratch = "\(directory)/edit"
         Files.remove(scratch)
@@ -171,12 +179,13 @@ struct WorkFolder: Sendable {
         return try use(Overlay(layers: lower, upper: root, work: scratch), body)
     }
 
+    /// Lets the unpacked inputs go; the folder then shows only what the task has written.
+    func detachInputs() { [layersFile, usesFolder].forEach(Files.remove) }
+
     /// A folder that was kept may have outlived the boot, and with it the inputs.
-    private func lowerLayers() throws(RunnerError) -> [String] {
+    var lowerLayers: [String] {
         let layers = inputLayers
-        guard !layers.allSatisfy(Files.exists) else { return layers }
-        try Files.makeDirectory(usesFolder + "/none")
-        return [usesFolder + "/none"]
+        return layers.allSatisfy(Files.exists) ? layers : []
     }
 
     private func use<Value>(_ overlay: Overlay, _ body: (String) throws -> Value) throws -> Value {

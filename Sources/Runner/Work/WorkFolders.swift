@@ -4,21 +4,14 @@ import Model
 
 /// Knows where each container's `/work` is, and keeps it from being removed while it is read.
 ///
-/// A folder is part of its container's layer. If its outputs could not be stored, it moves out of the
-/// layer and outlives the container, so that snapshots can rescue the files.
+/// A folder is part of its container's layer. To outlive that, `KeptWork` has it moved out.
 final class WorkFolders: @unchecked Sendable {
-    /// How many folders outlive their containers; the oldest goes first.
-    static let keptMax = 64
-    /// How long such a folder may keep the disk full, during which the node takes no tasks.
-    static let fullDiskTimeMax: Duration = .seconds(600)
-
     private let configuration: RunnerConfiguration
     /// Guards the rest; signaled when a folder is released.
     private let condition = NSCondition()
     private var readerCounts: [ContainerID: Int] = [:]
     private var changing: Set<ContainerID> = []
-    /// The folders that outlive their containers, oldest first.
-    private var kept: [(id: ContainerID, since: ContinuousClock.Instant)]
+    private var keptIDs: Set<ContainerID>
 
     /// Where a data directory has the folders that outlive their containers.
     static func keptDirectory(in dataDirectory: String) -> String { "\(dataDirectory)/unstored" }
@@ -40,15 +33,20 @@ final class WorkFolders: @unchecked Sendable {
         // Made in advance: it is needed when the disk is full.
         let directory = WorkFolders.keptDirectory(in: configuration.dataDirectory)
         try Files.makeDirectory(directory)
-        kept = Files.names(in: directory).compactMap { ContainerID($0) }.sorted().map { ($0, .now) }
+        keptIDs = Set(Files.names(in: directory).compactMap { ContainerID($0) })
     }
+
+    /// The containers whose folders have left their layers.
+    var kept: Set<ContainerID> { condition.withLock { keptIDs } }
+
+    func isKept(_ id: ContainerID) -> Bool { condition.withLock { keptIDs.contains(id) } }
 
     /// Reads a container's folder, which need not exist.
     func read<Value>(_ id: ContainerID, _ body: (WorkFolder) throws -> Value) rethrows -> Value {
         let isKept = condition.withLock {
             while changing.contains(id) { condition.wait() }
             readerCounts[id, default: 0] += 1
-            return kept.contains { $0.id == id }
+            return keptIDs.contains(id)
         }
         defer {
             condition.withLock {
@@ -72,36 +70,31 @@ final class WorkFolders: @unchecked Sendable {
         }
     }
 
-    /// Has a folder outlive its container.
+    /// Has a folder outlive its layer, unless the disk has no room even for its name.
     func keep(_ id: ContainerID) {
         change(id) {
             let source = ContainerPaths(id, configuration).work.directory
             guard rename(source, keptFolder(id).directory) == 0 else { return }
-            condition.withLock { kept.append((id, .now)) }
-        }
-        for old in condition.withLock({ kept.dropLast(WorkFolders.keptMax) }) { discard(old.id) }
-    }
-
-    /// Removes the kept folders of an attempt and of its task's earlier attempts.
-    func discard(upTo id: ContainerID) {
-        for old in condition.withLock({ kept })
-        where old.id.task == id.task && old.id.token <= id.token {
-            discard(old.id)
+            condition.withLock { _ = keptIDs.insert(id) }
         }
     }
 
-    /// While the disk is full, removes folders that were kept for at least `age`, oldest first.
-    func freeDiskSpace(olderThan age: Duration) {
-        for old in condition.withLock({ kept }) where .now - old.since >= age {
-            guard DiskSpace(of: configuration.dataDirectory)?.isFull == true else { return }
-            discard(old.id)
-        }
-    }
-
-    private func discard(_ id: ContainerID) {
+    /// Deletes a kept folder; blocks.
+    func delete(_ id: ContainerID) {
+        // In one step: half a folder would look like an attempt's partial files.
+        var path = keptFolder(id).directory
         change(id) {
-            Files.remove(keptFolder(id).directory)
-            condition.withLock { kept.removeAll { $0.id == id } }
+            if rename(path, path + ".removed") == 0 { path += ".removed" }
+            condition.withLock { _ = keptIDs.remove(id) }
+        }
+        Files.remove(path)
+    }
+
+    /// Finishes the deletions that an earlier daemon has begun; blocks.
+    func deleteRemains() {
+        let directory = WorkFolders.keptDirectory(in: configuration.dataDirectory)
+        for name in Files.names(in: directory) where name.hasSuffix(".removed") {
+            Files.remove("\(directory)/\(name)")
         }
     }
 

@@ -32,6 +32,7 @@ final class WorkOutputs: Sendable {
     /// How many snapshots are taken at once; more are refused.
     static let snapshotsMax = 32
 
+    let lent: LentTrees
     private let blobs: BlobStore
     private let folders: WorkFolders
     private let limit: LargeJobLimit
@@ -43,6 +44,7 @@ final class WorkOutputs: Sendable {
         self.blobs = blobs
         self.folders = folders
         self.limit = limit
+        lent = LentTrees(folders)
         sizeBytesMax = Self.sizeBytesMax(in: dataDirectory)
     }
 
@@ -55,18 +57,14 @@ final class WorkOutputs: Sendable {
     }
 
     /// Stores the outputs of a container that ran with `/work`; blocks, and can be repeated.
-    ///
-    /// If that fails, the folder is kept for snapshots.
     func store(_ id: ContainerID, _ files: TaskFiles) -> AttemptOutputs {
-        let outputs = folders.read(id) { folder in
+        folders.read(id) { folder in
             do {
                 return try folder.isReady ? store(folder, files) : storeAgain(folder)
             } catch {
                 return AttemptOutputs(failure: folder.describe(error))
             }
         }
-        if outputs.failure != nil { folders.keep(id) }
-        return outputs
     }
 
     private func store(_ folder: WorkFolder, _ files: TaskFiles) throws -> AttemptOutputs {
@@ -111,9 +109,20 @@ final class WorkOutputs: Sendable {
 
     // MARK: Snapshots
 
-    /// Stores what is at or below a path, or without one the outputs so far; returns at once.
+    private func lend(_ selection: PackSelection?, of folder: WorkFolder, _ id: ContainerID) throws
+        -> FileTree
+    {
+        try limit.run { ticket in
+            var options = PackOptions()
+            options.progress = { ticket.admit($0) }
+            options.sizeBytesMax = sizeBytesMax
+            return try lent.lend(selection, of: folder, id, options)
+        }
+    }
+
+    /// Stores or lends what is at or below a path, or without one the outputs so far; returns at once.
     func snapshot(
-        _ id: ContainerID, _ files: TaskFiles, path: String?,
+        _ id: ContainerID, _ files: TaskFiles, path: String?, isLending: Bool,
         _ handler: @escaping @Sendable (Result<FileTree, SnapshotFailure>) -> Void
     ) {
         let isAdmitted = snapshotCount.withLock { count in
@@ -128,16 +137,19 @@ final class WorkOutputs: Sendable {
             return handler(.failure(SnapshotFailure(.overloaded, message)))
         }
         snapshots.add { [self] in
-            let result = folders.read(id) { snapshot(of: $0, files, path: path) }
+            let result = folders.read(id) {
+                snapshot(of: $0, files, path: path, lending: isLending ? id : nil)
+            }
             snapshotCount.withLock { $0 -= 1 }
             handler(result)
         }
     }
 
     private func snapshot(
-        of folder: WorkFolder, _ files: TaskFiles, path: String?
+        of folder: WorkFolder, _ files: TaskFiles, path: String?, lending id: ContainerID?
     ) -> Result<FileTree, SnapshotFailure> {
-        guard folder.isReady else {
+        // A power cut may have taken the mark of a kept folder.
+        guard folder.isReady || id != nil && Files.exists(folder.root) else {
             let message = "the task has no \(TaskFiles.directory) folder on its node"
             return .failure(SnapshotFailure(.notFound, message))
         }
@@ -150,7 +162,9 @@ final class WorkOutputs: Sendable {
         do {
             let selection = try wanted.map { PackSelection.below($0) } ?? folder.outputs(of: files)
             let mustExist = wanted?.isRoot == false
-            let tree = try store(selection, of: folder, unlessEmpty: mustExist)
+            let tree =
+                try id.map { try lend(selection, of: folder, $0) }
+                ?? store(selection, of: folder, unlessEmpty: mustExist)
             guard let wanted, mustExist, tree.entryCount == 0 else { return .success(tree) }
             let message = "\(wanted): no such file or folder in the task's \(TaskFiles.directory)"
             return .failure(SnapshotFailure(.notFound, message))

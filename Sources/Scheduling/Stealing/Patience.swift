@@ -32,9 +32,10 @@ package struct Patience {
         isLastAttempt ? limit : min(max(work, .zero), limit)
     }
 
-    /// As the leader, gives up the claims whose patience is over.
+    /// As the leader, gives up the claims whose patience is over, unless that would be in vain.
     package func drops(
-        _ lock: LockNode, _ arrays: TaskArrays, mutation: NodeMutation?, at now: Instant
+        _ lock: LockNode, _ arrays: TaskArrays, _ holders: HolderIndex, mutation: NodeMutation?,
+        at now: Instant
     ) -> [Action] {
         let due = lock.absentClaims.lazy.filter { claim, node, since in
             // A chunk has no record until its holder's row arrives.
@@ -43,7 +44,9 @@ package struct Patience {
             }
             if arrays.isCanceled(record) || mutation.isOn(.hasNoPatience) { return true }
             let length = length(of: record, claim.token, on: node, absentSince: since)
-            return length.map { since + $0 <= now } ?? false
+            guard let length, since + length <= now else { return false }
+            return mutation.isOn(.dropsInVain) || !needsRoom(record, claim.token, on: node)
+                || mayStart(record.spec, awayFrom: node, since: since + length, holders)
         }
         let claims = Array(due.prefix(Self.dropsMax).map(\.claim))
         return claims.isEmpty ? [] : [.lock(.drop(claims))]
@@ -54,8 +57,7 @@ package struct Patience {
         of record: TaskRecord, _ token: FencingToken, on node: NodeID, absentSince: Instant
     ) -> Duration? {
         guard let task = table.owner(of: record), let limit = task.spec.patienceLimit,
-            !isVain(record, token, of: task),
-            membership.member(node).map({ NodeAbilities.mayPause($0.metadata) }) ?? true
+            !isVain(record, token, of: task), mayPause(node)
         else { return .zero }
         let (row, isPart) = (record.row(token), record.id != task.id)
         let count = (isPart ? task.latestAttempt : row)?.count ?? .first
@@ -71,6 +73,36 @@ package struct Patience {
         let saved = max(started, task.checkpoints.first?.time ?? started)
         let work = clock.time(at: absentSince) - saved - leaseLength
         return Self.length(atStake: work, isLastAttempt: isLast, limit: limit)
+    }
+
+    /// Whether an attempt is given up only when its task can start elsewhere.
+    package func needsRoom(_ record: TaskRecord, _ token: FencingToken, on node: NodeID) -> Bool {
+        guard let task = table.owner(of: record), task.spec.rankCount == 1,
+            task.spec.patienceLimit != nil, !isVain(record, token, of: task), mayPause(node),
+            let row = record.row(token), row.started != nil, !row.phase.isTerminal
+        else { return false }
+        return task.spec.runsAgain(after: .loss, row.count)
+    }
+
+    /// Whether another node has room for a task, could make it, or has given some to another task.
+    private func mayStart(
+        _ spec: TaskSpec, awayFrom node: NodeID, since end: Instant, _ holders: HolderIndex
+    ) -> Bool {
+        let time = clock.time(at: end)
+        return membership.members.contains { member in
+            guard member.id != node, member.state.isInReach,
+                Eligibility.mayRun(spec, on: member.metadata)
+            else { return false }
+            let needed = holders[member.id].resources + spec.resources
+            return needed.fits(within: member.metadata.capacity)
+                || holders.tasks(of: member.id).lazy.compactMap(table.record).contains {
+                    $0.spec.isPreemptible || $0.latestAttempt?.claimed ?? time > time
+                }
+        }
+    }
+
+    private func mayPause(_ node: NodeID) -> Bool {
+        membership.member(node).map { NodeAbilities.mayPause($0.metadata) } ?? true
     }
 
     /// Two nodes may have taken in one task with different defaults, and the claim follows the other.

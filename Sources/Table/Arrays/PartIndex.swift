@@ -22,6 +22,9 @@ struct PartIndex: Sendable {
         var kept = PartCost()
     }
 
+    /// From so many kept rows of an array on, no further one stays for the sake of a kept folder.
+    static let folderRowsMax = 4_096
+
     private var arrays: [TaskID: Parts] = [:]
     /// The arrays that may have folded chunks.
     private var collectable: Set<TaskID> = []
@@ -45,6 +48,8 @@ struct PartIndex: Sendable {
                 row.cost.lockSizeBytes = close.lockSizeBytes
                 row.isClosed = true
                 row.isKept = ChunkEnd(close.outcome.kind).keepsRow || part.hasFilesBeforeResume
+                if part.mayHaveKeptFolders, hasRoom(forFoldersOf: chunk) { row.isKept = true }
+                row.cost.results = ResultTally(part.otherResults)
                 arrays[chunk.array, default: Parts()].unfolded.insert(chunk.number)
                 arrays[chunk.array]?.folded[chunk.number] = nil
             }
@@ -59,6 +64,16 @@ struct PartIndex: Sendable {
             account(for: row, replacing: old, of: array)
         case .array, nil: break
         }
+    }
+
+    /// A closed chunk's row has changed, as when its node reports late.
+    mutating func setResults(_ results: ResultTally, of chunk: ChunkSpec) {
+        guard let old = arrays[chunk.array]?.chunks[chunk.number], old.cost.results != results
+        else { return }
+        var row = old
+        row.cost.results = results
+        arrays[chunk.array]?.chunks[chunk.number] = row
+        account(for: row, replacing: old, of: chunk.array)
     }
 
     /// Forgets the part with this spec.
@@ -76,6 +91,11 @@ struct PartIndex: Sendable {
         guard arrays[array].map({ $0.chunks.isEmpty && $0.pages.isEmpty }) == true else { return }
         arrays[array] = nil
         orphans[array] = nil
+    }
+
+    private func hasRoom(forFoldersOf chunk: ChunkSpec) -> Bool {
+        arrays[chunk.array]?.chunks[chunk.number]?.isKept == true
+            || kept(by: chunk.array).rows < Self.folderRowsMax
     }
 
     private mutating func account(for new: Row?, replacing old: Row?, of array: TaskID) {
@@ -148,6 +168,14 @@ struct PartIndex: Sendable {
     /// An array's chunks in rising order.
     func chunks(of array: TaskID) -> [TaskID] {
         arrays[array]?.chunks.sorted { $0.key < $1.key }.map(\.value.id) ?? []
+    }
+
+    /// Those of them whose result is a kept folder; `pages` limits them to some result pages.
+    func chunks(withResultsOf array: TaskID, on pages: Set<Int>?) -> [TaskID] {
+        let rows = arrays[array]?.chunks.filter {
+            $1.cost.results.fate != nil && pages?.contains($0 / ResultPage.chunkCount) != false
+        }
+        return rows?.sorted { $0.key < $1.key }.map(\.value.id) ?? []
     }
 
     /// An array's pages in rising order.

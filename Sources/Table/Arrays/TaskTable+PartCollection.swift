@@ -4,7 +4,7 @@ package import Model
 /// Collection of chunks and result pages.
 ///
 /// A complete or stopped chunk goes once its fold is stable. All other parts go with their array, and so
-/// does a member that has resumed from a checkpoint, for the files of its earlier attempts.
+/// does a chunk that has resumed from a checkpoint or may have a kept folder, for those files.
 extension TaskTable {
     /// Whether an array was collected with all its parts.
     package func isCollected(array: TaskID) -> Bool {

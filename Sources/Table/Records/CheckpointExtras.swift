@@ -101,14 +101,14 @@ extension SetAsideCheckpoint {
 
 extension FencingToken {
     /// Bytes that sort as tokens do.
-    fileprivate var orderedBytes: [UInt8] {
+    var orderedBytes: [UInt8] {
         var writer = ByteWriter()
         writer.fixed64(UInt64(generation))
         writer.fixed64(index)
         return writer.bytes
     }
 
-    fileprivate init(ordered reader: inout ByteReader) throws(CodecError) {
+    init(ordered reader: inout ByteReader) throws(CodecError) {
         guard let generation = UInt32(exactly: try reader.fixed64()) else { throw .outOfBounds }
         self.init(generation: generation, index: try reader.fixed64())
     }

@@ -23,6 +23,7 @@ struct TaskDelta: Hashable, Sendable {
     var boxedExtras: Box<CheckpointExtras>?
     var boxedRoster: Box<Roster>?
     var boxedMarks: Box<ResultMarks>?
+    var boxedFolders: Box<KeptFolders>?
     var unknown = UnknownFields()
     var dots: DotList = []
 
@@ -48,6 +49,7 @@ struct TaskDelta: Hashable, Sendable {
         boxedExtras = record.content.checkpointExtras
         boxedRoster = record.content.roster
         boxedMarks = record.content.marks
+        boxedFolders = record.content.keptFolders
         dots = record.dots
     }
 
@@ -98,6 +100,10 @@ struct TaskDelta: Hashable, Sendable {
         if var theirs = later.boxedMarks?.content {
             if let own = boxedMarks { theirs.join(own.content) }
             boxedMarks = Box(theirs)
+        }
+        if var theirs = later.boxedFolders?.content {
+            if let own = boxedFolders { theirs.join(own.content) }
+            boxedFolders = Box(theirs)
         }
         unknown.join(later.unknown)
         for dot in later.dots where dots.count <= TaskRecord.dotsMax && !dots.contains(dot) {
@@ -181,6 +187,7 @@ extension TaskDelta: WireCodable {
         static let roster: UInt64 = 12
         static let checkpointExtras: UInt64 = 13
         static let marks: UInt64 = 14
+        static let keptFolders: UInt64 = 15
     }
 
     func encode(into writer: inout ByteWriter) {
@@ -239,6 +246,9 @@ extension TaskDelta: WireCodable {
             fields.field(Tag.checkpointExtras) { boxedExtras.content.encode(into: &$0) }
         }
         if let boxedMarks { fields.field(Tag.marks) { boxedMarks.content.encode(into: &$0) } }
+        if let boxedFolders {
+            fields.field(Tag.keptFolders) { boxedFolders.content.encode(into: &$0) }
+        }
     }
 
     /// Sorted and by origin, each named once; their order of arrival is a node's own affair.
@@ -299,6 +309,7 @@ extension TaskDelta: WireCodable {
             case Tag.roster: boxedRoster = Box(try Roster(from: &content))
             case Tag.checkpointExtras: boxedExtras = Box(try CheckpointExtras(from: &content))
             case Tag.marks: boxedMarks = Box(try ResultMarks(from: &content))
+            case Tag.keptFolders: boxedFolders = Box(try KeptFolders(from: &content))
             default:
                 _ = content.rest()
                 return false

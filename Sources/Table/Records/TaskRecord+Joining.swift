@@ -20,7 +20,7 @@ extension TaskRecord {
         var isRecordNew = false
         /// The submission that the record had before, if it has another one now.
         var replacedSubmission: Box<Submission>?
-        /// Whether its summary, its page or its marks have grown.
+        /// Whether its summary, its page, its marks or its kept folders have grown.
         var hasFolded = false
         /// Whether the task is closed with this.
         var isCloseNew = false
@@ -164,6 +164,9 @@ extension TaskRecord.Content {
         if let theirs = delta.boxedMarks, join(theirs.content) {
             (taken.hasFolded, isRestNew) = (true, true)
         }
+        if let theirs = delta.boxedFolders, join(theirs.content) {
+            (taken.hasFolded, isRestNew) = (true, true)
+        }
         if let theirs = delta.boxedRoster, theirs.content.supersedes(roster?.content) {
             (roster, isRestNew) = (theirs, true)
         }
@@ -225,6 +228,13 @@ extension TaskRecord.Content {
         return true
     }
 
+    private mutating func join(_ theirs: KeptFolders) -> Bool {
+        var joined = keptFolders?.content ?? KeptFolders()
+        guard joined.join(theirs) else { return false }
+        keptFolders = Box(joined)
+        return true
+    }
+
     /// There is one close; should two ever meet, everybody keeps the one whose bytes are smaller.
     private mutating func join(close theirs: Box<TaskRecord.Close>) -> Bool {
         if let close {
@@ -276,6 +286,7 @@ extension TaskRecord.Content {
         rest.boxedExtras = checkpointExtras
         rest.boxedRoster = roster
         rest.boxedMarks = marks
+        rest.boxedFolders = keptFolders
         return Fingerprint.of(rest.contentBytes)
     }
 }

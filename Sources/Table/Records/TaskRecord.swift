@@ -52,6 +52,7 @@ package struct TaskRecord: Sendable {
         var checkpointExtras: Box<CheckpointExtras>?
         var roster: Box<Roster>?
         var marks: Box<ResultMarks>?
+        var keptFolders: Box<KeptFolders>?
     }
 
     /// What a record holds; what every change touches stands together, so that few lines of memory
@@ -135,6 +136,12 @@ package struct TaskRecord: Sendable {
         var marks: Box<ResultMarks>? {
             get { rarities?.content.marks }
             set { change { $0.marks = newValue } }
+        }
+
+        /// The folders that nodes keep of its attempts; `nil` until there is one.
+        var keptFolders: Box<KeptFolders>? {
+            get { rarities?.content.keptFolders }
+            set { change { $0.keptFolders = newValue } }
         }
 
         private mutating func change(_ body: (inout Rarities) -> Void) {

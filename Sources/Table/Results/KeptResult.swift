@@ -1,6 +1,6 @@
 package import Model
 
-/// A tree that a task's owner may come for: its outputs, or its last checkpoint unless it completed.
+/// What a task's owner may come for: its outputs, a kept folder, or its last checkpoint unless it completed.
 package struct KeptResult: Hashable, Sendable {
     /// The files.
     package let tree: FileTree

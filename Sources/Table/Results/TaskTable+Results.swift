@@ -49,10 +49,18 @@ extension TaskTable {
     /// The results that a record itself names, once it has ended; a chunk's are marked on its page.
     package func keptResults(of record: TaskRecord) -> [KeptResult] {
         guard record.mayLeaveFiles, record.close != nil else { return [] }
-        guard let chunk = record.spec.chunk else { return record.ownResults }
+        guard let chunk = record.spec.chunk else { return record.ownResults + record.otherResults }
         guard let result = ChunkResult(of: record) else { return [] }
         let position = chunk.number % ResultPage.chunkCount
         return (page(of: chunk) ?? record).keptResults(of: result, at: position)
+            + record.otherResults
+    }
+
+    /// Whether all that a task, rank or chunk leaves is given up, by its owner or for newer runs.
+    package func isGivenUp(_ record: TaskRecord) -> Bool {
+        [record, record.spec.chunk.flatMap(page)].contains {
+            $0.map { !$0.marks.fate(of: .all).isAwaited } == true
+        }
     }
 
     /// The stored records of the chunks on a result page, if any of them has results.
@@ -71,7 +79,8 @@ extension TaskTable {
         summary.tally = resultTally(of: record)
         guard let fate = summary.tally.fate, fate != .unfetched || summary.tally.hasSeveralFates
         else { return summary }
-        let marked = record.spec.chunk.flatMap(page).map { [$0] } ?? markedRecords(of: record)
+        let marked =
+            record.spec.chunk.flatMap(page).map { [$0, record] } ?? markedRecords(of: record)
         for record in marked { summary.add(record.marks) }
         return summary
     }
@@ -93,6 +102,16 @@ extension TaskTable {
     /// The ended tasks whose owners may still come for a result.
     package var awaitedTasks: Set<TaskID> { closed.awaited }
 
+    /// The nodes that keep an awaited result of a task or array unstored, or have yet to say so.
+    package func keepers(ofResultsOf task: TaskID) -> [NodeID] {
+        (tasks[task].map { markedRecords(of: $0) } ?? []).compactMap { record in
+            guard record.otherResults.contains(where: \.fate.isAwaited) else { return nil }
+            return
+                (record.resultFolder.flatMap { record.row($0.token) } ?? record.unreportedAttempt)?
+                .node
+        }
+    }
+
     /// The tasks whose awaited results will soon go with them, oldest first.
     package func expiringResults(atMost count: Int, at now: Instant) -> [TaskID] {
         closed.expiring(atMost: count, at: now).filter { tasks[$0]?.spec.owningSchedule == nil }
@@ -113,7 +132,8 @@ extension TaskTable {
         guard record.mayLeaveFiles else { return ResultTally() }
         if record.spec.array != nil { return parts.kept(by: record.id).results }
         guard record.close != nil else { return ResultTally() }
-        return ResultTally(keptResults(of: record) + ranks(of: record).flatMap(\.ownResults))
+        let ofRanks = ranks(of: record).flatMap { $0.ownResults + $0.otherResults }
+        return ResultTally(keptResults(of: record) + ofRanks)
     }
 
     private func page(of chunk: ChunkSpec) -> TaskRecord? {
@@ -126,7 +146,8 @@ extension TaskTable {
     private func markedRecords(of record: TaskRecord, pages: Set<Int>? = nil) -> [TaskRecord] {
         guard record.spec.array != nil else { return [record] + ranks(of: record) }
         let ids = pages?.sorted().compactMap { parts.id(ofPage: $0, of: record.id) }
-        return (ids ?? parts.pages(of: record.id).map(\.id)).compactMap { tasks[$0] }
+        let chunks = parts.chunks(withResultsOf: record.id, on: pages)
+        return ((ids ?? parts.pages(of: record.id).map(\.id)) + chunks).compactMap { tasks[$0] }
     }
 
     // MARK: Changes
@@ -143,7 +164,17 @@ extension TaskTable {
                 // Without patterns, the outputs have all that is in the checkpoint.
                 let isCovering =
                     marking.fate == .fetched && task.spec.files?.downloads.isEmpty != false
-                places = (record.pagedResults + [record.ownResults]).flatMap { results in
+                var groups = record.pagedResults + [record.ownResults, record.otherResults]
+                // What a needless rerun has left goes with the complete attempt's files.
+                if marking.fate == .fetched,
+                    record.completeAttempt?.outputs.files.map({ trees.contains($0.digest) }) == true
+                {
+                    places = (record.ownResults + record.otherResults).map(\.place)
+                    groups = []
+                } else {
+                    places = []
+                }
+                places += groups.flatMap { results in
                     let named = results.filter { trees.contains($0.tree.digest) }
                     let chosen = isCovering && named.contains { !$0.isCheckpoint } ? results : named
                     return chosen.filter { $0.fate < marking.fate }.map(\.place)
@@ -157,6 +188,9 @@ extension TaskTable {
 
     /// Tells the history whether the results of a record's task are awaited.
     mutating func reviewResults(after record: TaskRecord, at now: Instant) {
+        if record.close != nil, let chunk = record.spec.chunk, record.spec.files != nil {
+            parts.setResults(ResultTally(record.otherResults), of: chunk)
+        }
         guard record.close != nil || record.isResultPage,
             record.mayLeaveFiles || record.isResultPage,
             let task = tasks[record.listedID],

@@ -329,8 +329,8 @@ final class FileCluster {
         case .readLog(let read, _, _, _):
             let line = LogEntry(stream: .stdout, time: WallTime(milliseconds: 0), bytes: [65])
             return [.logRead(read, LogChunk(entries: [line], next: .beginning, isEnd: true))]
-        case .fetch, .fetchResult, .exempt, .clearCaches, .storeOutputs, .snapshot,
-            .storeCheckpoint:
+        case .fetch, .fetchResult, .exempt, .clearCaches, .storeOutputs, .snapshot, .lend,
+            .dropFolder, .storeCheckpoint:
             return []
         }
     }

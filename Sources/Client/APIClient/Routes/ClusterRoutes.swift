@@ -19,9 +19,15 @@ extension Connection {
             timeout: timeout)
     }
 
-    /// Whether work can start, and what is wrong.
-    package func health() async throws -> HealthView {
-        try await call(.GET, APIPaths.clusterHealth, to: "report the cluster's health")
+    /// Whether work can start, and what is wrong; `withResults` counts the copies of unfetched results too.
+    package func health(withResults: Bool = false) async throws -> HealthView {
+        let route = APIPaths.clusterHealth + (withResults ? "?results=true" : "")
+        return try await call(.GET, route, to: "report the cluster's health")
+    }
+
+    /// The findings about results that are lost or have one copy; none from a node that cannot tell.
+    package func endangeredResults() async -> [HealthFindingView] {
+        (try? await health(withResults: true))?.findings.filter { $0.tasks != nil } ?? []
     }
 
     /// Declares a dead node permanently lost.

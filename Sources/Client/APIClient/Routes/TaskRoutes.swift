@@ -72,10 +72,13 @@ extension Connection {
         return try await call(.GET, "\(APIPaths.members(id))?\(query)")
     }
 
-    /// Has the node of a task or rank store its present files, or those below a path.
-    package func snapshot(of id: String, rank: Int?, below path: String?) async throws -> TreeView {
+    /// Has the node of a task or rank give its present files, or those that it keeps of an attempt.
+    package func snapshot(of id: String, rank: Int?, attempt: Int? = nil, below path: String?)
+        async throws -> TreeView
+    {
         let route = APIPaths.path("\(APIPaths.task(id))/snapshot", rank: rank)
-        return try await call(.POST, route, SnapshotRequest(path: path), timeout: BlobAPI.treeWait)
+        return try await call(
+            .POST, route, SnapshotRequest(path: path, attempt: attempt), timeout: BlobAPI.treeWait)
     }
 
     /// Gives up a task's results.

@@ -15,7 +15,8 @@ struct HealthCommand: AsyncParsableCommand {
 
             Notes do not change the exit code: drained nodes, also while they are down, suspect \
             nodes, nodes with --no-tasks, options in which nodes differ, mixed versions, older \
-            nodes whose state is unknown, and fewer than three nodes.
+            nodes whose state is unknown, fewer than three nodes, and unfetched results that are \
+            lost or have one copy.
             """)
 
     /// How the report is shown.
@@ -27,7 +28,7 @@ struct HealthCommand: AsyncParsableCommand {
     func run() async throws {
         let health: HealthView
         do {
-            health = Self.markingOlderDaemon(try await common.connection.health())
+            health = Self.markingOlderDaemon(try await common.connection.health(withResults: true))
         } catch let error as Unreachable {
             health = Self.report(of: error)
         }

@@ -144,7 +144,8 @@ struct EvictCommand: AsyncParsableCommand {
             of its eviction.
 
             Eviction needs a quorum of the lock's voters; the command waits until there is one. \
-            Prints the names of the evicted nodes.
+            Prints the names of the evicted nodes, and says which unfetched results are now lost or \
+            have one copy.
             """)
 
     @OptionGroup var common: CommonOptions
@@ -154,5 +155,8 @@ struct EvictCommand: AsyncParsableCommand {
 
     func run() async throws {
         Output.lines(try await common.connection.evict(node: node, cascade: cascade).evicted)
+        for finding in try await common.connection.endangeredResults() {
+            Output.notice("\(finding.message); see 'client list --unfetched --all'")
+        }
     }
 }

@@ -1,6 +1,7 @@
 import Console
 import ControlAPI
 import Model
+import Workspace
 
 /// The words in which the client tells what has become of results, and how long they are kept.
 enum ResultText {
@@ -33,13 +34,24 @@ enum ResultText {
     }
 
     /// The table of `client list --unfetched`.
-    static func table(_ tasks: [TaskView], hasShortIDs: Bool, now: WallTime) -> [String] {
+    static func table(
+        _ tasks: [TaskView], risks: [HealthFindingView] = [], hasShortIDs: Bool, now: WallTime
+    ) -> [String] {
+        let lost = Set(risks.filter { $0.code == "results_lost" }.flatMap { $0.tasks ?? [] })
+        let endangered = Set(risks.flatMap { $0.tasks ?? [] })
         var table = Table(header: [
             "ID", "STATE", "UNFETCHED", "KEPT UNTIL", "NAME", "SUBMITTER", "COMMAND",
         ])
         table.rows += tasks.map { task in
-            let size = task.results.map {
-                $0.state == .removed ? "removed" : UsageText.bytes($0.unfetched.sizeBytes)
+            let size = task.results.map { results in
+                if let node = task.unreportedNode { return "unknown, on \(node)" }
+                guard results.state != .removed else { return "removed" }
+                let bytes = UsageText.bytes(results.unfetched.sizeBytes)
+                let place = results.kept.map { ", only on \($0.node)" }
+                guard !lost.contains(task.id) else {
+                    return "\(bytes), lost or damaged\(place ?? "")"
+                }
+                return bytes + (place ?? (endangered.contains(task.id) ? ", one copy" : ""))
             }
             let until = WallTime(api: task.keptUntil).map {
                 hasShortIDs ? day($0, now: now) : ClockZone.local.text($0)

@@ -218,6 +218,7 @@ struct StatusPage {
         let canCopy =
             task.state == .running || task.array != nil && task.started != nil
             || task.allOutputs.contains { $0.files != nil && $0.lost != true }
+            || task.results?.completeAttempt != nil
         let texts = (outputs?.notices ?? []) + RankFiles(of: task).losses
         let notices: [Field] = texts.map { ("Notice", $0) }
         let isFromHere =
@@ -234,7 +235,28 @@ struct StatusPage {
         let variables = (task.spec?.localVariables ?? []).map(Shell.quoted)
         return sent + softwareFields + [("Variables", variables.joined(separator: " "))] + fields
             + notices + remarks
-            + missingFiles.flatMap(findingFields)
+            + (missingFiles + keptFiles).flatMap(findingFields)
+    }
+
+    /// What nodes keep of the attempts without storing it, and an attempt that completed unheard.
+    private var keptFiles: [StoppedAttempts.Finding] {
+        task.attempts.compactMap { attempt in
+            let (number, outputs) = (attempt.attempt, attempt.outputs ?? [])
+            guard number != task.results?.completeAttempt else {
+                return .init(text: "attempt \(number) had completed, and 'cp' gives its files")
+            }
+            let kept = outputs.compactMap(\.kept)
+            guard let first = kept.first(where: \.isThere) ?? kept.first,
+                !missingFiles.contains(where: { $0.attempt == number })
+            else { return nil }
+            let subject =
+                outputs.contains { $0.error != nil }
+                ? "could not store its files; they" : "was \(attempt.shownState); its partial files"
+            let more = kept.count > 1 ? ", and on \(kept.count - 1) more of its nodes" : ""
+            return .init(
+                text: "attempt \(number) \(subject) \(first.whereabouts)\(more)",
+                attempt: first.isThere ? number : nil)
+        }
     }
 
     private func findingFields(_ finding: StoppedAttempts.Finding) -> [Field] {
@@ -262,10 +284,13 @@ struct StatusPage {
         if task.ranks == nil, task.outputs?.lost == true, let size {
             return "\(results?.absence == nil ? "lost" : "removed"): \(task.lossText) (\(size))"
         }
+        if let node = task.unreportedNode { return "unknown until node \(node) is back" }
         // An array's outputs are those of its chunks.
         if size == nil, let total = results?.total {
             size = UsageText.size(bytes: total.sizeBytes, entries: total.entries)
-            if task.array == nil { size? += " (the last checkpoint)" }
+            if task.array == nil, results?.completeAttempt == nil {
+                size? += total.checkpoints == total.count ? " (the last checkpoint)" : " (partial)"
+            }
         }
         guard let size else { return task.isTerminal && task.array == nil ? "none" : nil }
         guard let results else { return size }
@@ -276,6 +301,7 @@ struct StatusPage {
     /// What the line about outputs does not say: a checkpoint is gone, or the results of some chunks.
     private var removalText: String? {
         guard task.outputs?.lost != true, task.ranks == nil, let results = task.results,
+            results.kept?.isThere != false,
             let removal = results.removal, let cause = results.absence
         else { return nil }
         let subject =
@@ -303,7 +329,9 @@ extension PauseView {
             WallTime(api: time).map { ClockZone.local.text($0) }
         }
         let end = local(until).map {
-            "; \(startsOver ? "starts over elsewhere" : "is lost") at \($0)"
+            startsOver
+                ? "; starts over elsewhere at \($0), or later when a node has room"
+                : "; is lost at \($0)"
         }
         return "since \(local(since) ?? since)\(end ?? "")"
     }

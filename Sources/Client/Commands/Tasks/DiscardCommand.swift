@@ -9,7 +9,8 @@ struct DiscardCommand: AsyncParsableCommand {
         commandName: "discard", abstract: "Give up a task's results without fetching them.",
         discussion: """
             The results then count as fetched: nodes remove them when they need room, and the \
-            task is kept only as long as one without results. Until then 'client cp' still works. \
+            task is kept only as long as one without results. Until then 'client cp' still works, \
+            except for files that a node keeps without storing them, which go at once. \
             --name, --label and --mine select your tasks with unfetched results, and --submitter \
             those of another.
 

@@ -16,7 +16,8 @@ struct ListCommand: AsyncParsableCommand {
             line, with its members by state before the command.
 
             --unfetched lists your tasks whose results nobody has fetched, with their size and how \
-            long they are kept. Get them with 'client cp', or give them up with 'client discard'.
+            long they are kept, and marks those that are lost or have one copy. Get them with \
+            'client cp', or give them up with 'client discard'.
 
             Examples:
               client list --unfetched
@@ -65,7 +66,10 @@ struct ListCommand: AsyncParsableCommand {
             var tasks: [TaskView] = []
             try await forEachSelected(connection) { tasks.append($0) }
             let columns = Screen.columns
-            for line in ResultText.table(tasks, hasShortIDs: columns != nil, now: .now) {
+            let risks = tasks.isEmpty ? [] : await connection.endangeredResults()
+            for line in ResultText.table(
+                tasks, risks: risks, hasShortIDs: columns != nil, now: .now)
+            {
                 try writer.line(columns.map { Screen.cut(line, to: $0) } ?? line)
             }
         case .table, .wide:

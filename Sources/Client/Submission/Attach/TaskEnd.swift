@@ -68,10 +68,9 @@ package enum TaskEnd {
         }
         guard let error = task.outputs?.error else { return code }
         let subject = name.map { "task \($0)" } ?? (task.array == nil ? "the task" : "the array")
-        let source = task.array == nil ? task.id : "\(task.id)_INDEX"
         Output.notice(
-            "files of \(subject) were not stored: \(error); the node keeps them for a "
-                + "while; to rescue some, run: client cp \(source):PATH .")
+            "files of \(subject) were not stored: \(error); the node keeps them unless its disk "
+                + "fills up; to get them, run: client cp \(task.id): .")
         return code == 0 ? 125 : code
     }
 }

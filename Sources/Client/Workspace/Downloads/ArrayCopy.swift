@@ -32,7 +32,14 @@ struct ArrayCopy: Sendable {
         try await download.finishing {
             try await forEachBatch(of: retry) { chunks in
                 notices.show(chunks)
-                try await download.merge(chunks) { done.add(1) }
+                func isUnstored(_ chunk: ChunkView) -> Bool {
+                    chunk.outputs?.error != nil && chunk.outputs?.kept?.isThere != false
+                }
+                try await download.merge(chunks.filter { !isUnstored($0) }) { done.add(1) }
+                for chunk in chunks where isUnstored(chunk) {
+                    try await download.merge(unstored: chunk, path: path)
+                    done.add(1)
+                }
             }
         }
         guard download.failureCount == 0, retry?.isIncomplete != true else { throw ClientExit(1) }

@@ -93,7 +93,7 @@ package final class ArrayDownload: @unchecked Sendable {
     /// - Throws: `Unreachable`, or `ClientFailure` after an interruption.
     package func merge(_ chunks: [ChunkView], merged: () -> Void = {}) async throws {
         var stored = chunks.filter { chunk in
-            if let error = chunk.outputs?.error { fail(chunk, "they were not stored: \(error)") }
+            if let cause = unstoredCause(of: chunk) { fail(chunk, cause) }
             guard chunk.outputs?.lost == true else {
                 return chunk.outputs?.files != nil
                     || chunk.outputs?.marks != nil && comparison != nil
@@ -113,10 +113,27 @@ package final class ArrayDownload: @unchecked Sendable {
             stored.removeFirst(batch.count)
             let prefetch = try await onThread { [self] in try self.prefetch(batch) }
             for chunk in batch {
-                try await merge(chunk, prefetch)
+                try await merge(chunk, prefetch, isBorrowed: chunk.outputs?.kept != nil)
                 merged()
             }
         }
+    }
+
+    /// Writes the files of a chunk that could not store them, as far as `path` may select them.
+    func merge(unstored chunk: ChunkView, path: String) async throws {
+        var chunk = chunk
+        do {
+            let files = try await TaskTree.borrow(
+                chunk.outputs?.kept, of: firstMember(of: chunk), path: path, api.connection)
+            chunk.outputs?.files = files
+            chunk.outputs?.error = nil
+        } catch let error as ServerError {
+            // A path that only other chunks have is no loss.
+            if error.code == .notFound, !path.isEmpty, chunk.outputs?.kept != nil { return }
+            return fail(
+                chunk, "they were not stored: \(chunk.outputs?.error ?? ""); \(error.message)")
+        }
+        try await merge(chunk, nil, isBorrowed: true)
     }
 
     /// Reports what had no message of its own, and tells the cluster what has arrived.
@@ -195,7 +212,8 @@ package final class ArrayDownload: @unchecked Sendable {
         return options
     }
 
-    private func merge(_ chunk: ChunkView, _ prefetch: TreePrefetch?) async throws {
+    private func merge(_ chunk: ChunkView, _ prefetch: TreePrefetch?, isBorrowed: Bool) async throws
+    {
         do {
             let whole = try await onThread { [self] () -> BlobDigest? in
                 if latestMarks.tree != chunk.outputs?.marks {
@@ -207,8 +225,18 @@ package final class ArrayDownload: @unchecked Sendable {
                 let source = BlobDownloader(api, tree: tree, prefetch: prefetch) {
                     self.interruption.signal != nil
                 }
-                return try writing.withLock { _ in try write(chunk, tree, from: source) }
-                    ? tree : nil
+                let isWhole = try writing.withLock { _ in try write(chunk, tree, from: source) }
+                guard isBorrowed else { return isWhole ? tree : nil }
+                let manifest = try TreeManifest(root: tree, from: source)
+                if let omission = try KeptFilesView.omission(from: request, in: manifest, source) {
+                    failureCount += 1
+                    if failureCount <= Self.messagesMax {
+                        Output.notice("\(name(of: chunk)): \(omission)")
+                    }
+                    return nil
+                }
+                guard isWhole, case .all = request else { return nil }
+                return chunk.outputs?.kept.flatMap { BlobDigest($0.name) }
             }
             if let whole, hasEnded { fetched.add(whole, chunk: chunk.number) }
         } catch let error as Unreachable {
@@ -260,7 +288,7 @@ package final class ArrayDownload: @unchecked Sendable {
         options.cache = try cache(for: manifest, source)
         options.conflict = { self.report($0, chunk) }
         chunkCount += 1
-        try TreeUnpacker.merge(tree, from: source, into: destination, options: options)
+        try DamagedFiles.merge(tree, from: source, into: destination, options: options)
         return isAtHome
     }
 
@@ -288,6 +316,20 @@ package final class ArrayDownload: @unchecked Sendable {
             if replaced.contains(path) { self.retried.add(path) }
             return replaced.contains(path)
         }
+    }
+
+    /// Why a chunk has no stored files, and how to get those that its node keeps.
+    private func unstoredCause(of chunk: ChunkView) -> String? {
+        guard let outputs = chunk.outputs, outputs.files == nil else { return nil }
+        let cause = "they were not stored" + (outputs.error.map { ": \($0)" } ?? "")
+        guard let kept = outputs.kept else { return outputs.error == nil ? nil : cause }
+        let source = outputs.error == nil ? firstMember(of: chunk) : fetched.task
+        return "\(cause); they \(kept.whereabouts)"
+            + (kept.isThere ? "; to get them, run: \(FileReturn.command(for: source))" : "")
+    }
+
+    private func firstMember(of chunk: ChunkView) -> String {
+        "\(fetched.task)_\(chunk.indices.prefix(while: \.isNumber))"
     }
 
     private var noun: String { isOfRanks ? "rank" : "member" }

@@ -8,6 +8,8 @@ final class BlobDownloader: BlobSource {
     let prefetch: TreePrefetch?
     private let tree: BlobDigest
     private let feed: BlobFeed
+    /// The last blob that no node had.
+    private var missing: BlobDigest?
 
     init(
         _ api: BlobAPI, tree: BlobDigest, prefetch: TreePrefetch? = nil,
@@ -23,6 +25,20 @@ final class BlobDownloader: BlobSource {
 
     func blob(_ digest: BlobDigest) throws -> [UInt8] {
         let blob = TreeBlob(digest, of: tree)
-        return try prefetch?.take(blob) ?? feed.take(blob) ?? feed.fetch(blob)
+        do {
+            return try prefetch?.take(blob) ?? feed.take(blob) ?? feed.fetch(blob)
+        } catch let error as ServerError where error.code == .notFound {
+            missing = digest
+            throw error
+        }
+    }
+
+    /// After a failed read: the blob that the tree has lost, unless all of the tree is out of reach.
+    func takeLostBlob() -> BlobDigest? {
+        guard let lost = missing.take(), (try? feed.fetch(TreeBlob(tree, of: tree))) != nil else {
+            return nil
+        }
+        feed.reset()
+        return lost
     }
 }

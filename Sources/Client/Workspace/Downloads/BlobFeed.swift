@@ -26,6 +26,9 @@ final class BlobFeed {
 
     func expect(_ blobs: [TreeBlob]) { expected += blobs }
 
+    /// Forgets what was announced.
+    func reset() { (expected, arrived, backlog, requestedCount) = ([], [], nil, 0) }
+
     /// Returns an announced blob, and drops those before it; `nil` for any other, or if the node could not read it.
     func take(_ blob: TreeBlob) throws -> [UInt8]? {
         guard let index = expected.firstIndex(of: blob) else { return nil }

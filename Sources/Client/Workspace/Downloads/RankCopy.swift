@@ -26,9 +26,15 @@ struct RankCopy {
         (self.api, self.task, self.path) = (api, task, path)
         files = RankFiles(of: task, only: only)
         for rank in ranks where only ?? rank.rank == rank.rank {
-            if !task.isTerminal && rank.mayRun || rank.outputs?.error != nil {
+            if !task.isTerminal && rank.mayRun
+                || rank.outputs?.error != nil && rank.outputs?.kept == nil
+            {
                 try await snapshot(rank: rank.rank)
             }
+        }
+        // A checkpoint is whole, and partial files may not be.
+        if task.checkpoint == nil || task.allOutputs.contains(where: { $0.error != nil }) {
+            try await files.borrow(of: task, path: path, api.connection)
         }
         guard let checkpoint else { return }
         let time = CheckpointText.time(of: checkpoint, now: .now)
@@ -51,11 +57,12 @@ struct RankCopy {
     init(
         _ outputs: [OutputsView], ofAttempt attempt: Int, of task: TaskView, only: Int?,
         path: String, _ api: BlobAPI
-    ) throws {
+    ) async throws {
         (self.api, self.task, self.path) = (api, task, path)
         files = RankFiles(
             outputs, only: only, omitting: try StoppedAttempts.omission(for: path, of: task))
         self.attempt = attempt
+        try await files.borrow(of: task, path: path, api.connection)
     }
 
     private var absence: ClientFailure {

@@ -12,6 +12,8 @@ package struct RankFiles {
     private var marks: [Int: TreeView] = [:]
     /// Why the files of a rank cannot be had.
     var causes: [Int: String] = [:]
+    /// The ranks whose nodes keep their files without storing them.
+    private var kept: [Int: KeptFilesView] = [:]
     /// What is left out of each rank's files.
     private(set) var omissions: [Int: PathOmission] = [:]
     /// The checkpoint that stands for the folders of ranks that still run.
@@ -25,10 +27,15 @@ package struct RankFiles {
         for rank in task.ranks ?? [] where only ?? rank.rank == rank.rank {
             marks[rank.rank] = rank.outputs?.marks
             let hasResult = rank.ended != nil && ![.lost, .running].contains(rank.state)
-            if let error = rank.outputs?.error {
+            kept[rank.rank] = rank.outputs?.kept
+            let command = "client cp --rank \(rank.rank) \(task.id):"
+            if let files = rank.outputs?.kept {
                 causes[rank.rank] =
-                    "they were not stored: \(error); to rescue some, run: client cp --rank "
-                    + "\(rank.rank) \(task.id):PATH ."
+                    "they were not stored\(rank.outputs?.error.map { ": \($0)" } ?? ""); they "
+                    + files.whereabouts + (files.isThere ? "; to get them, run: \(command) ." : "")
+            } else if let error = rank.outputs?.error {
+                causes[rank.rank] =
+                    "they were not stored: \(error); to rescue some, run: \(command)PATH ."
             } else if rank.outputs?.lost == true {
                 causes[rank.rank] = task.lossText
             } else if let files = rank.outputs?.files {
@@ -44,13 +51,27 @@ package struct RankFiles {
         for (rank, outputs) in outputs.enumerated() where only ?? rank == rank {
             trees[rank] = outputs.files
             causes[rank] = outputs.attemptLoss
-            omissions[rank] = omission
+            (omissions[rank], kept[rank]) = (omission, outputs.kept)
+        }
+    }
+
+    /// Takes the files that the ranks' nodes keep, as far as `path` may select them.
+    mutating func borrow(of task: TaskView, path: String, _ connection: Connection) async throws {
+        for (rank, files) in kept.sorted(by: { $0.key < $1.key }) where files.isThere {
+            do {
+                trees[rank] = try await TaskTree.borrow(
+                    files, of: task.id, rank: rank, path: path, connection)
+                causes[rank] = nil
+            } catch let error as ServerError {
+                // A path that only other ranks have is no loss.
+                causes[rank] = error.code == .notFound && !path.isEmpty ? nil : error.message
+            }
         }
     }
 
     /// Has a checkpoint stand for rank 0, which has left no files.
     mutating func replaceRankZero(by checkpoint: CheckpointView) {
-        trees[0] = checkpoint.files
+        (trees[0], kept[0]) = (checkpoint.files, nil)
         omissions[0] = checkpoint.marks
     }
 
@@ -115,6 +136,7 @@ package struct RankFiles {
             var chunk = ChunkView(number: rank, indices: "\(rank)", state: .complete)
             chunk.outputs = OutputsView(files: files)
             chunk.outputs?.marks = marks
+            if files == trees[rank] { chunk.outputs?.kept = kept[rank] }
             return chunk
         }
         try await download.finishing {

@@ -15,6 +15,11 @@ package struct StoppedAttempts: Sendable {
         /// The attempt from which `cp` gets it; `nil` if it is gone.
         package var attempt: Int?
 
+        /// Describes a finding.
+        package init(text: String, attempt: Int? = nil) {
+            (self.text, self.attempt) = (text, attempt)
+        }
+
         /// The finding as a line for standard error.
         func line(of task: String, on member: String? = nil) -> String {
             let command = attempt.map {
@@ -125,7 +130,10 @@ package struct StoppedAttempts: Sendable {
                 let saved = WallTime(api: resumed.checkpoint), saved >= started
             else { continue }
             let text = "anything that attempt \(attempt.attempt) wrote outside the checkpoint"
-            findings.append(Finding(text: "\(text) is missing: \(cause)"))
+            let isKept = attempt.outputs?.contains { $0.kept?.isThere == true } == true
+            findings.append(
+                Finding(
+                    text: "\(text) is missing: \(cause)", attempt: isKept ? attempt.attempt : nil))
         }
         return findings
     }
@@ -159,7 +167,8 @@ package struct StoppedAttempts: Sendable {
 extension OutputsView {
     /// Why an attempt has no stored files, if it may have written some.
     var attemptLoss: String? {
-        error.map { "they were not stored: \($0)" }
+        kept.map { "they were not stored, and \($0.whereabouts)" }
+            ?? error.map { "they were not stored: \($0)" }
             ?? (lost == true ? "it was lost before it could store them" : nil)
     }
 }

@@ -3,6 +3,7 @@ package import APIClient
 import Console
 import ControlAPI
 import FileTrees
+import Model
 
 /// Copies files of a task, an array or ranks to this machine, as `client cp` does.
 package struct TaskCopy {
@@ -64,6 +65,14 @@ package struct TaskCopy {
                     + "own files; ask the owner or an administrator")
         }
         try task.check(rank: rank)
+        if from == nil, attempt == nil, let number = task.results?.completeAttempt {
+            Output.notice(
+                "task \(task.id) ended as \(task.state), but attempt \(number) had completed; "
+                    + "copying the files of that attempt")
+            var complete = self
+            complete.attempt = number
+            return try await complete.run()
+        }
         if destination != "-" {
             let name = path.hasSuffix("/.") ? nil : LocalPath(path).names.last
             NamedLinks.add(on: "\(destination)/\(name ?? "")")
@@ -95,6 +104,12 @@ package struct TaskCopy {
         let download = TreeDownload(
             api: api, tree: found.digest, task: task, force: force, comparison: comparison)
         if destination != "-" { download.interruption.begin() }
+        let omission =
+            found.borrowed == nil
+            ? nil
+            : try await download.read { [path] in
+                try KeptFilesView.omission(from: .init(path), in: $0, $1)
+            }
         let (isAtHome, isEmpty) = try await download.read { [destination] manifest, source in
             let selection = try FileSelection(
                 .init(path), in: manifest, from: source, omitting: found.omission)
@@ -120,9 +135,13 @@ package struct TaskCopy {
             }
             return (selection.isWhole, false)
         }
-        // With --attempt, a checkpoint folder is left out.
-        if isAtHome, task.isTerminal, attempt == nil || found.omission.folders.isEmpty {
-            await FetchedResults.report(found.digest, of: task.id, api.connection)
+        if let omission { throw ClientFailure(omission) }
+        // With --attempt, a checkpoint folder is left out. A borrowed tree has only what the path may select.
+        if isAtHome, task.isTerminal, attempt == nil || found.omission.folders.isEmpty,
+            found.borrowed == nil || path.isEmpty
+        {
+            let name = found.borrowed?.kept.flatMap { BlobDigest($0.name) }
+            await FetchedResults.report(name ?? found.digest, of: task.id, api.connection)
         }
         if isEmpty { throw found.absence(of: path) }
     }
@@ -136,9 +155,11 @@ package struct TaskCopy {
         if let attempt {
             let outputs = try task.outputs(ofAttempt: attempt, api.connection)
             guard task.ranks != nil else {
-                return try TaskTree(outputs[0], ofAttempt: attempt, of: task, path: path)
+                return try await TaskTree(
+                    outputs[0], ofAttempt: attempt, of: task, path: path, api.connection)
             }
-            ranks = try RankCopy(outputs, ofAttempt: attempt, of: task, only: rank, path: path, api)
+            ranks = try await RankCopy(
+                outputs, ofAttempt: attempt, of: task, only: rank, path: path, api)
         } else {
             ranks = try await RankCopy(of: task, only: rank, path: path, api)
         }

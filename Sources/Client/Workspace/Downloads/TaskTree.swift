@@ -13,6 +13,8 @@ struct TaskTree: Sendable {
     /// The attempt whose outputs it is, if the user chose one.
     var attempt: Int?
     var omission = PathOmission()
+    /// The outputs for which it stands, if their node keeps them without storing them.
+    var borrowed: OutputsView?
 
     /// How long a failed snapshot is repeated: a task that is ending stores its outputs first.
     static let endingMax: Duration = .seconds(20)
@@ -42,11 +44,10 @@ struct TaskTree: Sendable {
                 return try TaskTree(checkpoint, of: task)
             }
         }
-        if let cause = task.outputs?.error {
-            // The node keeps such a task's folder for a while.
+        if let outputs = task.outputs, let cause = outputs.error {
             do {
-                return try await snapshot(of: task, path: path, connection)
-            } catch let error as ServerError {
+                return try await TaskTree(borrowing: outputs, of: task, path: path, connection)
+            } catch let error as ServerError where error.code != .unavailable {
                 let detail =
                     error.message == cause ? "" : "; reading them failed too: \(error.message)"
                 throw ClientFailure(
@@ -60,6 +61,9 @@ struct TaskTree: Sendable {
             if task.outputs?.files == nil && !isWhole || task.outputs?.lost == true {
                 return try TaskTree(checkpoint, of: task)
             }
+        }
+        if let outputs = task.outputs, outputs.kept != nil {
+            return try await TaskTree(borrowing: outputs, of: task, path: path, connection)
         }
         if let problem = problem(of: task) { throw ClientFailure("task \(task.id) \(problem)") }
         guard let files = task.outputs?.files else { throw absence(of: path, in: task) }
@@ -79,6 +83,10 @@ struct TaskTree: Sendable {
             if let cause = task.results?.absence { return "no longer has its files: \(cause)" }
             return "has lost its files: no reachable node has them; try again when the node "
                 + "that ran it is back, or run the task again"
+        }
+        if let node = task.unreportedNode {
+            return "ended while its node, \(node), was out of reach; its files can be copied when "
+                + "that node is back"
         }
         if task.state == .lost, task.outputs?.files == nil {
             return "was lost before its files were stored; run it again"
@@ -106,9 +114,14 @@ struct TaskTree: Sendable {
                 + (path.isEmpty ? files : "file \(path)"))
     }
 
-    /// Says that the files are those of a checkpoint, which may be behind the task.
+    /// Says that the files are partial, or those of a checkpoint, which may be behind the task.
     var notice: String? {
-        checkpoint.map {
+        if let kept = borrowed?.kept, borrowed?.error == nil {
+            return
+                "client: copying the partial files of attempt \(kept.attempt) from \(kept.node); "
+                + "some may be half-written"
+        }
+        return checkpoint.map {
             let time = CheckpointText.time(of: $0, now: .now)
             return "client: copying from the checkpoint of \(time)"
                 + ($0.message.map { ", which is set aside: \($0)" } ?? "")
@@ -135,11 +148,11 @@ struct TaskTree: Sendable {
 
     /// Has the node of a task or rank store the files that `path` may select.
     static func snapshot(
-        of task: String, rank: Int?, path: String, _ connection: Connection
+        of task: String, rank: Int?, attempt: Int? = nil, path: String, _ connection: Connection
     ) async throws -> TreeView {
         let start =
             path.isEmpty ? nil : DownloadGlobs.literalStart(of: try TreePath(path)).description
-        return try await connection.snapshot(of: task, rank: rank, below: start)
+        return try await connection.snapshot(of: task, rank: rank, attempt: attempt, below: start)
     }
 }
 
@@ -152,7 +165,15 @@ extension TaskTree {
     }
 
     /// Takes what an attempt of a task without ranks has left.
-    init(_ outputs: OutputsView, ofAttempt attempt: Int, of task: TaskView, path: String) throws {
+    init(
+        _ outputs: OutputsView, ofAttempt attempt: Int, of task: TaskView, path: String,
+        _ connection: Connection
+    ) async throws {
+        if outputs.kept != nil {
+            try await self.init(borrowing: outputs, of: task, path: path, connection)
+            (self.attempt, omission) = (attempt, try StoppedAttempts.omission(for: path, of: task))
+            return
+        }
         guard let files = outputs.files else {
             guard let cause = outputs.attemptLoss else {
                 throw TaskTree.absence(of: path, inAttempt: attempt, of: task)

@@ -70,7 +70,7 @@ struct TreeDownload: Sendable {
         options.progress = { bar?.update(doneBytes: $0.sizeBytes) }
         options.isCanceled = { interruption.signal != nil }
         options.conflict = { if desk?.isNews($0) != false { local.conflicts.add($0) } }
-        try TreeUnpacker.merge(tree, from: source, into: destination, options: options)
+        try DamagedFiles.merge(tree, from: source, into: destination, options: options)
         return local.untouchedCount == 0
     }
 

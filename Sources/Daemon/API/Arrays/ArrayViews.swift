@@ -94,7 +94,7 @@ extension ChunkView {
         }
         (exitCode, reason) = (task.exit?.code, task.reason)
         node = task.nodeName ?? task.node.map { "\($0)" }
-        outputs = OutputsView(task.outputs)
+        outputs = OutputsView(task.outputs, orFolderOf: task.attempts)
         if task.keeping.summary.tally.fate != .unfetched { results = ResultsView(task.keeping) }
         hasOutput = task.mayHaveOutput
         attempt = task.attempt > 1 ? task.attempt : nil

@@ -11,8 +11,12 @@ struct ClusterController: Sendable {
         self.driver = driver
     }
 
-    func health(_: APIContext) async throws -> Response {
-        try .json(HealthView(try await driver.read { $0.health(at: NodeDriver.now) }))
+    func health(_ context: APIContext) async throws -> Response {
+        var view = HealthView(try await driver.read { $0.health(at: NodeDriver.now) })
+        if try context.query.flag("results") {
+            view.findings += try await driver.countResults().findings.map(HealthFindingView.init)
+        }
+        return try .json(view)
     }
 
     /// What the caller may do, and what this node offers its tasks.
@@ -108,11 +112,16 @@ extension HealthView {
         (nodes, alive, accepting) = (health.nodeCount, health.aliveCount, health.acceptingCount)
         (voters, reachableVoters) = (health.voterCount, health.reachableVoterCount)
         (quorumMargin, unconfirmed) = (health.quorumMargin, health.unconfirmedCount)
-        findings = health.findings.map {
-            HealthFindingView(
-                isFailure: $0.isFailure, code: $0.code.rawValue, message: $0.message,
-                remedy: $0.remedy, nodes: $0.nodes, option: $0.option)
-        }
+        findings = health.findings.map(HealthFindingView.init)
+    }
+}
+
+extension HealthFindingView {
+    fileprivate init(_ finding: ClusterHealth.Finding) {
+        self.init(
+            isFailure: finding.isFailure, code: finding.code.rawValue, message: finding.message,
+            remedy: finding.remedy, nodes: finding.nodes, option: finding.option,
+            tasks: finding.tasks)
     }
 }
 

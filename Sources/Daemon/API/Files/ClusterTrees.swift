@@ -1,4 +1,5 @@
 import Cluster
+import ControlAPI
 import FileTrees
 import Model
 import Runner
@@ -10,6 +11,8 @@ struct ClusterTrees: Sendable {
 
     /// The most blobs that are held to show one entry; three or four are usual.
     private static let entryBlobsMax = 32
+    private static let damageNotice =
+        "some of the task's files are damaged on a node's disk, and no reachable node has a sound copy"
 
     init(_ driver: NodeDriver) {
         (self.driver, relay) = (driver, TreeRelay(driver: driver))
@@ -17,17 +20,34 @@ struct ClusterTrees: Sendable {
 
     /// One blob of a tree, from this node's store or from a node that has it.
     func blob(_ digest: BlobDigest, of tree: BlobDigest) async throws -> [UInt8] {
-        if await driver.blobs.store.has(tree: tree) {
-            do throws(BlobError) {
-                return try await driver.blobs.store.get(digest, of: tree)
-            } catch {
-                // A tree that is still here is whole, so no other node has more of it.
-                if await driver.blobs.store.has(tree: tree), error.code != .corrupt {
-                    throw Refusal(error)
-                }
+        do throws(BlobError) {
+            return try await driver.blobs.store.get(digest, of: tree)
+        } catch {
+            // A tree that is still here is whole, so no other node has more of it.
+            if await driver.blobs.store.has(tree: tree), error.code != .corrupt {
+                throw Refusal(error)
             }
         }
+        do throws(BlobError) {
+            if let bytes = try await driver.blobs.lentBlob(digest, of: tree) { return bytes }
+        } catch {
+            throw Refusal(error)
+        }
         return try await relay.blob(digest, of: tree)
+    }
+
+    /// Has the node that keeps an attempt's folder lend its files, which `blob` then reads there.
+    func borrow(_ id: ContainerID, from holder: NodeID, path: String?, audit: AuditEntry?)
+        async throws -> FileTree
+    {
+        let request = NodeRequest.lend(id, holder: holder, path: path)
+        guard case .snapshot(let tree) = try await driver.ask(request, audit: audit) else {
+            throw Refusal(.unavailable, "the request for the files got no response; try again")
+        }
+        if let peer = try await driver.read({ $0.id == holder ? nil : $0.blobPeer(holder) }) {
+            relay.noteLender(peer, of: tree.digest)
+        }
+        return tree
     }
 
     /// A member's entry as text, from only the blobs that lead to it; `nil` if they cannot be read.
@@ -44,10 +64,19 @@ struct ClusterTrees: Sendable {
         }
     }
 
-    /// Whether no reachable node stores a tree; `nil` when the cluster could not be asked.
-    func isLost(_ tree: BlobDigest) async -> Bool? {
-        if await driver.blobs.store.has(tree: tree) { return false }
-        return try? await !relay.hasHolder(of: tree)
+    /// Notes in an attempt's outputs whether reachable nodes have all, some or none of their files.
+    func check(_ outputs: OutputsView?, _ tree: BlobDigest) async -> OutputsView? {
+        var outputs = outputs
+        let store = driver.blobs.store
+        outputs?.lost = await store.has(tree: tree) ? false : try? await !relay.hasHolder(of: tree)
+        guard outputs?.lost == true else { return outputs }
+        var isDamaged = await store.has(damaged: tree)
+        if !isDamaged { isDamaged = (try? await relay.hasHolder(of: tree.damagedName)) == true }
+        guard isDamaged else { return outputs }
+        let notices = (outputs?.notices ?? []) + [Self.damageNotice]
+        outputs?.notices = notices
+        outputs?.lost = false
+        return outputs
     }
 
     /// Stores a tree on this node, as an upload would; returns `false` if no reachable node has it.

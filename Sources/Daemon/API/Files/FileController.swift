@@ -148,10 +148,17 @@ struct FileController: Sendable {
         } catch {
             throw InvalidInput("path: \(error)")
         }
-        let id = try await finder.container(of: context, for: .snapshot)
-        let snapshot = NodeRequest.snapshot(id, path: path?.description)
-        guard case .snapshot(let tree) = try await driver.ask(snapshot, audit: context.audit)
-        else { throw Refusal(.unavailable, "the snapshot request got no response; try again") }
+        let tree: FileTree
+        if let kept = try await KeptAttempt(context, number: body.attempt, finder, driver) {
+            tree = try await trees.borrow(
+                kept.container, from: kept.node, path: path?.description, audit: context.audit)
+        } else {
+            let id = try await finder.container(of: context, for: .snapshot)
+            let snapshot = NodeRequest.snapshot(id, path: path?.description)
+            guard case .snapshot(let taken) = try await driver.ask(snapshot, audit: context.audit)
+            else { throw Refusal(.unavailable, "the snapshot request got no response; try again") }
+            tree = taken
+        }
         access.grant(.tree, tree.digest, to: context.caller)
         return try .json(TreeView(tree))
     }

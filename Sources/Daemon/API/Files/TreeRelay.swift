@@ -17,6 +17,9 @@ final class TreeRelay: Sendable {
     /// The node that last served each tree, and when.
     private let sources = Mutex<[BlobDigest: (peer: BlobPeer, used: Instant)]>([:])
 
+    /// The nodes that have lent trees lately, oldest first; no search finds those.
+    private let lenders = Mutex<[(tree: BlobDigest, peer: BlobPeer)]>([])
+
     /// How many trees' sources are remembered.
     static let treesMax = 2_048
     /// How long a source is remembered after it served a blob.
@@ -27,6 +30,12 @@ final class TreeRelay: Sendable {
     init(locate: @escaping Locate, read: @escaping Read) {
         self.locate = locate
         self.read = read
+    }
+
+    /// A node has lent a tree.
+    func noteLender(_ peer: BlobPeer, of tree: BlobDigest) {
+        lenders.withLock { $0 = $0.suffix(Self.treesMax - 1) + [(tree, peer)] }
+        remember(peer, for: tree)
     }
 
     /// Whether another reachable node stores the tree.
@@ -41,6 +50,8 @@ final class TreeRelay: Sendable {
         for search in 0...Self.searchesMax {
             if search > 0 {
                 holders = try await locate(tree)
+                holders += lenders.withLock { $0.filter { $0.tree == tree }.suffix(1).map(\.peer) }
+                if holders.isEmpty { holders = try await locate(tree.damagedName) }
                 guard !holders.isEmpty else { throw Self.lost(tree) }
             }
             for peer in holders where failures[peer.node] == nil {

@@ -74,14 +74,17 @@ extension AttemptStartView {
 extension OutputsView {
     /// The files that an attempt has left, with an entry for each rank.
     static func files(of attempt: AttemptStatus, ranks: [RankStatus]) -> [OutputsView] {
-        func view(_ outputs: AttemptOutputs, isLost: Bool) -> OutputsView {
-            OutputsView(
+        func view(_ outputs: AttemptOutputs, _ attempt: AttemptStatus?, isLost: Bool) -> OutputsView
+        {
+            var view = OutputsView(
                 files: outputs.files.map(TreeView.init), error: outputs.failure,
-                lost: isLost && outputs.isEmpty ? true : nil)
+                lost: isLost && outputs.isEmpty && attempt?.folder == nil ? true : nil)
+            if outputs.files == nil { view.kept = KeptFilesView(of: attempt) }
+            return view
         }
-        return [view(attempt.outputs, isLost: attempt.phase == .lost)]
+        return [view(attempt.outputs, attempt, isLost: attempt.phase == .lost)]
             + ranks.dropFirst().map {
-                view($0.outputs, isLost: $0.state == .lost && $0.usage == nil)
+                view($0.outputs, $0.attempt, isLost: $0.state == .lost && $0.usage == nil)
             }
     }
 }

@@ -77,7 +77,7 @@ struct TaskController: Sendable {
             view.attempts[index].outputs = OutputsView.files(of: attempt, ranks: ranks)
         }
         if task.state.isTerminal, let files = task.outputs.files {
-            view.outputs?.lost = await trees.isLost(files.digest)
+            view.outputs = await trees.check(view.outputs, files.digest)
             // A node that was out of reach has brought another copy back.
             if view.outputs?.lost == false, let results = view.results, results.state == .removed,
                 results.total.count == 1
@@ -87,12 +87,13 @@ struct TaskController: Sendable {
             }
         }
         if task.state.isTerminal, !task.ranks.isEmpty {
-            await withTaskGroup(of: (Int, Bool?).self) { group in
+            await withTaskGroup(of: (Int, OutputsView?).self) { group in
                 for rank in task.ranks {
                     guard let files = rank.outputs.files else { continue }
-                    group.addTask { (rank.number, await trees.isLost(files.digest)) }
+                    let outputs = view.ranks?[rank.number].outputs
+                    group.addTask { (rank.number, await trees.check(outputs, files.digest)) }
                 }
-                for await (number, isLost) in group { view.ranks?[number].outputs?.lost = isLost }
+                for await (number, outputs) in group { view.ranks?[number].outputs = outputs }
             }
         }
         guard task.array != nil else { return view }

@@ -16,6 +16,8 @@ package struct BlobDisk: Sendable {
     package let significantBytes: UInt64
     /// Whether the operator has set the store's budget.
     package let isBudgetStrict: Bool
+    /// Whether it has too few inodes left for a task.
+    package let lacksInodes: Bool
 }
 
 /// Decides whether a transfer may use more disk space, and when leftovers have to go.
@@ -72,7 +74,8 @@ package final class BlobSpace: @unchecked Sendable {
         return BlobDisk(
             freeBytes: space.sizeBytes, totalBytes: space.totalSizeBytes, floorBytes: limits.floor,
             leastBytes: limits.floorMin, significantBytes: limits.significant,
-            isBudgetStrict: isBudgetStrict)
+            isBudgetStrict: isBudgetStrict,
+            lacksInodes: space.fileCount ?? .max < DiskSpace.fileCountMin)
     }
 
     /// Removes unpacked trees and leftovers until so much of the disk is free; blocks.

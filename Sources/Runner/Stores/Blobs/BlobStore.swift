@@ -182,7 +182,12 @@ package final class BlobStore: @unchecked Sendable {
         await transfers.run { [self] in (try? load()) != nil && catalog[tree] != nil }
     }
 
-    /// Reads and verifies one blob of a stored tree; see `TreeReader.blob`.
+    /// Whether the sound blobs of a damaged tree are here.
+    package func has(damaged tree: BlobDigest) async -> Bool {
+        await transfers.run { [self] in catalog[tree] == nil && catalog.anyRecord(of: tree) != nil }
+    }
+
+    /// Reads and verifies one blob of a stored or damaged tree; see `TreeReader.blob`.
     package func get(_ digest: BlobDigest, of tree: BlobDigest) async throws(BlobError) -> [UInt8] {
         try await perform { [self] () throws(BlobError) in try reader(of: tree).blob(digest) }
     }
@@ -196,10 +201,10 @@ package final class BlobStore: @unchecked Sendable {
         return TreeReader(holding: tree, in: self)
     }
 
-    /// Opens a blob of a stored tree for a peer, which verifies it; blocks.
+    /// Opens a blob of a stored or damaged tree for a peer, which verifies it; blocks.
     package func open(_ digest: BlobDigest, ofTree tree: BlobDigest) throws(BlobError) -> BlobFile {
         try load()
-        guard catalog[tree] != nil else { throw BlobStore.absent(tree) }
+        guard catalog.anyRecord(of: tree) != nil else { throw BlobStore.absent(tree) }
         do {
             return try BlobFile(digest, in: trees.durable)
         } catch {
@@ -271,12 +276,9 @@ package final class BlobStore: @unchecked Sendable {
     /// Other trees may share the blob, so they are all checked in the background.
     func check(_ tree: BlobDigest, after error: BlobError) {
         guard error.isDamage else { return }
-        if let record = catalog[tree], (try? sweeper.inspect(tree))?.isWhole == false {
-            _ = catalog.remove([record], areLost: true)
-            sweeper.recountSoon()
-        } else if error.code == .corrupt {
-            sweeper.recountSoon()
-        }
+        let wasWhole = catalog[tree] != nil
+        if wasWhole { _ = try? sweeper.inspect(tree) }
+        if error.code == .corrupt || wasWhole && catalog[tree] == nil { sweeper.recountSoon() }
     }
 
     static func checkSize(_ sizeBytes: UInt64, of digest: BlobDigest) throws(BlobError) {

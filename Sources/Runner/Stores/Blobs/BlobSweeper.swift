@@ -157,14 +157,10 @@ final class BlobSweeper: @unchecked Sendable {
     /// If anything is unreadable for another reason, no blob is removed and the next sweep tries again.
     private func recount() {
         (references, counted, spared, sparedBytes) = ([:], [], [:], 0)
-        var lost: [StoredTree] = []
         do throws(BlobError) {
             for tree in catalog.needed {
-                let record = catalog[tree]
-                let (keys, isWhole) = try inspect(tree)
-                if isWhole { count(tree, keys) } else if let record { lost.append(record) }
+                if let keys = try inspect(tree) { count(tree, keys) }
             }
-            _ = catalog.remove(lost, areLost: true)
             if Files.exists(catalog.directory.path) { try catalog.directory.sync() }
             try blobs.durable.forEachBlob { digest in
                 if references?[BlobKey(digest)] == nil { remove(digest) }
@@ -174,19 +170,25 @@ final class BlobSweeper: @unchecked Sendable {
         }
     }
 
-    /// The blobs of a tree, and whether they are all on disk.
-    func inspect(_ tree: BlobDigest) throws(BlobError) -> (keys: Set<BlobKey>, isWhole: Bool) {
-        var keys: Set<BlobKey> = []
+    /// Reports a tree that is not whole; returns its blobs, unless its manifest cannot name them.
+    func inspect(_ tree: BlobDigest) throws(BlobError) -> Set<BlobKey>? {
+        let records = catalog.anyRecord(of: tree).map { [$0] } ?? []
+        var (keys, isWhole) = (Set<BlobKey>(), true)
         do {
             try TreeBlobSource(blobs: blobs).forEachBlob(of: tree) { digest in
                 keys.insert(BlobKey(digest))
-                _ = try BlobFile(digest, in: blobs.durable)
+                do throws(BlobError) { _ = try BlobFile(digest, in: blobs.durable) } catch {
+                    guard error.isDamage else { throw error }
+                    isWhole = false
+                }
             }
         } catch {
             guard error.isDamage else { throw error }
-            return (keys, false)
+            _ = catalog.remove(records, areLost: true)
+            return nil
         }
-        return (keys, true)
+        if !isWhole { catalog.markDamaged(records) }
+        return keys
     }
 
     private func remove(_ digest: BlobDigest) {

@@ -10,6 +10,8 @@ package enum BlobStoreEvent: Hashable, Sendable {
     case stored(StoredTree)
     /// Trees were damaged, and are no longer stored.
     case lost([BlobDigest])
+    /// The sound blobs of a lost tree stay until it is dropped or whole; also follows the inventory.
+    case damaged(StoredTree)
     /// How much space the trees take.
     case usage(usedBytes: UInt64)
 }
@@ -17,17 +19,21 @@ package enum BlobStoreEvent: Hashable, Sendable {
 /// Which trees are stored, and which are being read.
 ///
 /// Each tree has an empty file named `DIGEST-DISKBYTES`, so listing one folder gives the inventory.
+/// The name of a tree that lacks some of its data ends in `-damaged`.
 /// Events are reported under the lock, which keeps them in order. All methods block.
 final class TreeCatalog: @unchecked Sendable {
     let directory: BlobDirectory
 
     private let lock = NSLock()
     private var records: [BlobDigest: StoredTree] = [:]
+    private var damaged: [BlobDigest: StoredTree] = [:]
     private var lastSerial: UInt64 = 0
     /// The trees whose files are being synced, counted; they cannot be dropped.
     private var recording: [BlobDigest: Int] = [:]
     private var holds: [BlobDigest: Int] = [:]
     private var handler: (@Sendable (BlobStoreEvent) -> Void)?
+
+    private static let damagedSuffix = "-damaged"
 
     init(directory: String) {
         self.directory = BlobDirectory(path: directory)
@@ -36,17 +42,25 @@ final class TreeCatalog: @unchecked Sendable {
     /// Reads the records of an earlier run.
     func load() throws(BlobError) {
         var found: [BlobDigest: StoredTree] = [:]
+        var partial: [BlobDigest: StoredTree] = [:]
         try directory.forEachName { name in
+            let isDamaged = name.hasSuffix(Self.damagedSuffix)
             let parts = name.utf8.split(separator: UInt8(ascii: "-")).compactMap { String($0) }
-            guard parts.count == 2, let digest = BlobDigest(hex: parts[0]),
+            guard parts.count == (isDamaged ? 3 : 2), let digest = BlobDigest(hex: parts[0]),
                 let diskBytes = UInt64(parts[1])
             else { return }
             let record = StoredTree(digest: digest, diskBytes: diskBytes, serial: 0)
-            if let duplicate = found.updateValue(record, forKey: digest) {
+            if isDamaged {
+                partial[digest] = record
+            } else if let duplicate = found.updateValue(record, forKey: digest) {
                 unlink(path(of: duplicate))
             }
         }
-        lock.withLock { records = found }
+        lock.withLock {
+            records = found
+            damaged = partial
+            for tree in partial.keys where found[tree] != nil { forgetDamaged(tree) }
+        }
     }
 
     // MARK: Events
@@ -56,6 +70,7 @@ final class TreeCatalog: @unchecked Sendable {
         lock.withLock {
             self.handler = handler
             handler(.inventory(Array(records.values)))
+            for record in damaged.values { handler(.damaged(record)) }
         }
     }
 
@@ -96,6 +111,10 @@ final class TreeCatalog: @unchecked Sendable {
         lock.withLock {
             var removed: [BlobDigest] = []
             for tree in wanted {
+                if damaged[tree.digest]?.serial == tree.serial {
+                    forgetDamaged(tree.digest)
+                    removed.append(tree.digest)
+                }
                 guard let record = records[tree.digest], record.serial == tree.serial,
                     recording[tree.digest] == nil
                 else { continue }
@@ -108,12 +127,24 @@ final class TreeCatalog: @unchecked Sendable {
         }
     }
 
+    /// Reports trees as lost, and keeps their other blobs; one that was stored again since stays whole.
+    func markDamaged(_ trees: [StoredTree]) {
+        lock.withLock {
+            for tree in trees where records[tree.digest] == tree && recording[tree.digest] == nil {
+                rename(path(of: tree), path(of: tree) + Self.damagedSuffix)
+                (records[tree.digest], damaged[tree.digest]) = (nil, tree)
+                handler?(.lost([tree.digest]))
+                handler?(.damaged(tree))
+            }
+        }
+    }
+
     // MARK: Holds
 
-    /// Keeps a tree's blobs until it is released as often; returns `false` when it is not stored.
+    /// Keeps a tree's blobs until it is released as often; returns `false` when no part of it is stored.
     func hold(_ tree: BlobDigest) -> Bool {
         lock.withLock {
-            guard records[tree] != nil else { return false }
+            guard records[tree] != nil || damaged[tree] != nil else { return false }
             holds[tree, default: 0] += 1
             return true
         }
@@ -131,14 +162,24 @@ final class TreeCatalog: @unchecked Sendable {
 
     subscript(tree: BlobDigest) -> StoredTree? { lock.withLock { records[tree] } }
 
-    /// Whether a tree is stored or held.
-    func isNeeded(_ tree: BlobDigest) -> Bool {
-        lock.withLock { records[tree] != nil || holds[tree] != nil }
+    /// The record of a tree that is whole or damaged.
+    func anyRecord(of tree: BlobDigest) -> StoredTree? {
+        lock.withLock { records[tree] ?? damaged[tree] }
     }
 
-    /// All trees that are stored or held.
-    var needed: [BlobDigest] {
-        lock.withLock { Array(records.keys) + holds.keys.filter { records[$0] == nil } }
+    /// Whether a tree is stored, damaged or held.
+    func isNeeded(_ tree: BlobDigest) -> Bool {
+        lock.withLock { records[tree] != nil || damaged[tree] != nil || holds[tree] != nil }
+    }
+
+    /// All trees that are stored, damaged or held.
+    var needed: Set<BlobDigest> {
+        lock.withLock { Set(records.keys).union(damaged.keys).union(holds.keys) }
+    }
+
+    private func forgetDamaged(_ tree: BlobDigest) {
+        guard let record = damaged.removeValue(forKey: tree) else { return }
+        unlink(path(of: record) + Self.damagedSuffix)
     }
 
     private func announce(_ record: StoredTree) {
@@ -146,6 +187,7 @@ final class TreeCatalog: @unchecked Sendable {
         lastSerial += 1
         record.serial = lastSerial
         records[record.digest] = record
+        forgetDamaged(record.digest)
         handler?(.stored(record))
     }
 

@@ -54,11 +54,12 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         return store.trees.locate(digest) != nil
     }
 
-    /// Writes a blob, unless it is here.
+    /// Writes a blob, unless it is here and sound.
     ///
     /// - Throws: `.corrupt` when it does not match the digest, `.tooLarge`, `.noSpace`.
     package func put(_ bytes: [UInt8], as digest: BlobDigest) throws(BlobError) {
-        guard try !contains(digest) else { return }
+        // The bytes at hand may be the only sound ones; `read` removes a damaged blob.
+        guard try !contains(digest) || (try? read(digest)) == nil else { return }
         do {
             try write(bytes, as: digest)
         } catch {

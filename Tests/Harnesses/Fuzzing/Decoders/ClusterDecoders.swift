@@ -22,6 +22,7 @@ enum ClusterDecoders {
         ByteDecoder(DrainMessage.self, .settled),
         ByteDecoder(ImageCatalog.Row.self),
         ByteDecoder(LimitMessage.self),
+        ByteDecoder(KeptFolders.self),
         ByteDecoder(LimitTable.Row.self),
         ByteDecoder(PauseRegister.self),
         ByteDecoder(PushReach.self),

@@ -53,6 +53,7 @@ enum ControlAPIDecoders {
         json(MemberMapView.self),
         json(MemberView.self),
         json(NodeView.self),
+        json(KeptFilesView.self),
         json(OutputsView.self),
         json(OverviewView.self),
         json(RemarkView.self),

@@ -1,0 +1,156 @@
+import Messaging
+package import Model
+package import Table
+
+/// Decides when the folder of an ended attempt leaves this node's disk (decision 115).
+///
+/// It goes only when its files are stored, given up by their owner, past their time, or in the way of a
+/// full disk. The task's record says that the folder is here, and why it went before it goes.
+package struct FolderKeeper: Sendable {
+    private struct Entry: Sendable {
+        let folder: KeptFolder
+        let found: Instant
+        /// The task or array with whose record it goes; `nil` while the table has not named its task.
+        var owner: TaskID?
+    }
+
+    /// How long a folder stays whose task this node does not know.
+    private static let unnamedTimeMax: Duration = .seconds(90 * 86_400)
+    /// How often such folders are looked for.
+    private static let expiryInterval: Duration = .seconds(3_600)
+
+    private let mutation: NodeMutation?
+    private var shortage: FolderShortage
+    private var entries: [TaskID: [FencingToken: Entry]] = [:]
+    /// The tasks of those entries, by their owners.
+    private var owned: [TaskID: Set<TaskID>] = [:]
+    private var changed: Set<TaskID> = []
+    private var count = 0
+    private var nextExpiry = Instant.zero
+
+    init(timing: BlobTiming, mutation: NodeMutation?) {
+        (shortage, self.mutation) = (FolderShortage(timing: timing), mutation)
+    }
+
+    /// Whether `review` has something to look at.
+    package var hasWork: Bool { !changed.isEmpty }
+
+    // MARK: Events
+
+    /// The runner has a folder; it may say so more than once.
+    package mutating func add(_ folder: KeptFolder, at now: Instant) {
+        let (task, token) = (folder.id.task, folder.id.token)
+        let old = entries[task]?[token]
+        if old == nil { count += 1 }
+        entries[task, default: [:]][token] = Entry(folder: folder, found: now, owner: old?.owner)
+        changed.insert(task)
+    }
+
+    /// A task's record has changed, is on disk, or is gone.
+    package mutating func taskChanged(_ task: TaskID, _ table: TaskTable) {
+        guard count > 0 else { return }
+        if entries[task] != nil { changed.insert(task) }
+        if let parts = owned[task], table.record(task) == nil { changed.formUnion(parts) }
+    }
+
+    /// The disk has refused a write.
+    package mutating func writeFailed() { shortage.writeFailed() }
+
+    mutating func review(_ trees: TreeService, _ table: TaskTable, at now: Instant) -> [Action] {
+        let due = changed.sorted().flatMap { (entries[$0] ?? [:]).sorted { $0.key < $1.key } }
+        changed = []
+        return due.flatMap { review($1, trees, table) }
+    }
+
+    mutating func keepHouse(_ room: StoreRoom, _ table: TaskTable, at now: Instant) -> [Action] {
+        let all = entries.values.lazy.flatMap(\.values)
+        let chosen = shortage.choose(among: all.map(\.folder), count: count, room, table, at: now)
+        var actions = chosen.flatMap { remove($0, table) }
+        guard count > 0, now >= nextExpiry else { return actions }
+        nextExpiry = now + Self.expiryInterval
+        let old = all.filter { $0.owner == nil && now - $0.found >= Self.unnamedTimeMax }
+        for id in old.map(\.folder.id).sorted() { actions += drop(id) }
+        return actions
+    }
+
+    // MARK: Rules
+
+    private mutating func review(_ entry: Entry, _ trees: TreeService, _ table: TaskTable)
+        -> [Action]
+    {
+        let (folder, id) = (entry.folder, entry.folder.id)
+        let record = table.record(id.task)
+        if isStored(folder, in: record, trees) || isDeletedByMutation(folder, in: record) {
+            return drop(id)
+        }
+        guard let record else {
+            let isOver = entry.owner.map {
+                table.record($0) == nil || mutation.isOn(.deletesFoldersWithChunks)
+            }
+            return isOver == true || folder.entryCount == 0 ? drop(id) : []
+        }
+        entries[id.task]?[id.token]?.owner = record.listedID
+        owned[record.listedID, default: []].insert(id.task)
+        let noted = record.keptFolders[id.token]
+        guard folder.entryCount > 0 else {
+            let isAwaited = record.unreportedAttempt?.token == id.token
+            return (isAwaited ? [.noteFolder(id.task, .init(folder, .kept))] : []) + drop(id)
+        }
+        guard noted?.state ?? .kept == .kept, !record.keptFolders.hasOutlived(id.token) else {
+            return table.isStoring(id.task) && !table.isRefused(id.task) ? [] : drop(id)
+        }
+        guard !table.isGivenUp(record) else {
+            // A chunk's row has not heard of what its array's page says.
+            let marks: [Action] = [.markResults(ResultMarking(.discarded, of: id.task))]
+            return [.noteFolder(id.task, .init(folder, .discarded))]
+                + (record.kind.isFolded ? marks : [])
+        }
+        return noted == nil ? [.noteFolder(id.task, .init(folder, .kept))] : []
+    }
+
+    /// A tree that its task does not name is dropped within the hour, so it is no copy of the folder.
+    private func isStored(_ folder: KeptFolder, in record: TaskRecord?, _ trees: TreeService)
+        -> Bool
+    {
+        guard let tree = folder.storedAs, trees.stored[tree] != nil else { return false }
+        guard !mutation.isOn(.trustsUnnamedTrees) else { return true }
+        guard let record else { return trees.index[tree] != nil }
+        return [record.row(folder.id.token)?.outputs, record.outcome?.reason.outputs].contains {
+            $0?.files?.digest == tree
+        }
+    }
+
+    private func isDeletedByMutation(_ folder: KeptFolder, in record: TaskRecord?) -> Bool {
+        guard mutation != nil, let row = record?.row(folder.id.token) else { return false }
+        return mutation.isOn(
+            row.outputs.failure == nil ? .deletesPartialFiles : .deletesUnstoredFiles)
+    }
+
+    /// Tells the task that a folder goes for room; `review` deletes it once that is on disk.
+    private mutating func remove(_ folder: KeptFolder, _ table: TaskTable) -> [Action] {
+        let id = folder.id
+        let warning = Action.warning(
+            about: id.task,
+            "removing files that it has not stored (\(folder.sizeBytes) bytes): this node's disk is "
+                + "nearly full")
+        guard let record = table.record(id.task), !mutation.isOn(.removesFoldersSilently) else {
+            return [warning] + drop(id)
+        }
+        let marking = ResultMarking(
+            .removed, of: id.task, trees: [record.name(ofFolder: id.token)], cause: .fullDisk)
+        return [warning, .markResults(marking), .noteFolder(id.task, .init(folder, .removed))]
+    }
+
+    private mutating func drop(_ id: ContainerID) -> [Action] {
+        guard let entry = entries[id.task]?.removeValue(forKey: id.token) else { return [] }
+        count -= 1
+        if entries[id.task]?.isEmpty == true {
+            entries[id.task] = nil
+            if let owner = entry.owner {
+                owned[owner]?.remove(id.task)
+                if owned[owner]?.isEmpty == true { owned[owner] = nil }
+            }
+        }
+        return [.store(.dropFolder(id))]
+    }
+}

@@ -1,0 +1,30 @@
+import Cluster
+import Model
+
+extension NodeDriver {
+    /// How many searches of a census run at once; one that meets a silent node takes two seconds.
+    private static let censusWidth = 32
+
+    /// Counts the copies of all unfetched results.
+    func countResults() async throws -> ResultCensus {
+        var census = try await read { $0.resultCensus }
+        var rest = census.trees[...]
+        try await withThrowingTaskGroup(of: ([BlobDigest], NodeReply).self) { group in
+            var runningCount = 0
+            while true {
+                while !rest.isEmpty, runningCount < Self.censusWidth {
+                    let trees = Array(rest.prefix(BlobMessage.treesMax))
+                    (rest, runningCount) = (rest.dropFirst(trees.count), runningCount + 1)
+                    group.addTask { (trees, try await self.ask(.countCopies(trees), audit: nil)) }
+                }
+                guard let (trees, reply) = try await group.next() else { return }
+                runningCount -= 1
+                guard case .copyCounts(let counts) = reply else {
+                    throw Refusal(.unavailable, "the copies of results were not counted; try again")
+                }
+                for (tree, count) in zip(trees, counts) { census.add(tree, copies: count) }
+            }
+        }
+        return census
+    }
+}

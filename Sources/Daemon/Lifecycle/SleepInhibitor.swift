@@ -1,0 +1,79 @@
+import Cluster
+import Logging
+import OperatingSystem
+import Runner
+
+/// Keeps the machine from sleeping while the node has tasks, by a lock of logind.
+struct SleepInhibitor {
+    /// Holds the lock until its input ends, which it also does when the daemon is killed.
+    private var holder: (process: Child, input: Descriptor)?
+    private let program: String
+    private let logger: Logger
+    /// The earliest time for the next try, after logind has refused.
+    private var nextTry: ContinuousClock.Instant?
+
+    private static let arguments = [
+        "--what=sleep", "--mode=block", "--who=Magpie", "--why=Tasks are running",
+    ]
+    private static let lookInterval: Duration = .seconds(1)
+    private static let retryInterval: Duration = .seconds(600)
+    private static let remedy =
+        "a suspend kills running tasks; turn automatic suspend off, or have an administrator run "
+        + "'systemctl mask sleep.target'"
+
+    /// `systemd-inhibit`, on a machine that has logind and can sleep.
+    static var usualProgram: String? {
+        guard Files.exists("/run/systemd/seats"), Files.text("/sys/power/state")?.isEmpty == false,
+            Files.linkTarget("/etc/systemd/system/sleep.target") != "/dev/null"
+        else { return nil }
+        return HostTool.find("systemd-inhibit")
+    }
+
+    /// Tries the lock once, for `daemon doctor`.
+    static func findings(of program: String? = usualProgram) -> [Doctor.Finding] {
+        guard let program else { return [] }
+        let mayInhibit = HostTool.succeeds([program] + arguments + ["true"])
+        let message =
+            mayInhibit
+            ? "the machine stays awake while tasks run"
+            : "logind does not let this user keep the machine awake, and \(remedy)"
+        return [
+            Doctor.Finding(subject: "sleep", level: mayInhibit ? .ok : .warning, message: message)
+        ]
+    }
+
+    /// Follows a node until it is canceled.
+    static func run(_ driver: NodeDriver) async throws {
+        guard let program = usualProgram else { return }
+        var inhibitor = SleepInhibitor(program: program, logger: driver.logger)
+        defer { inhibitor.set(isBusy: false) }
+        while true {
+            inhibitor.set(isBusy: try await !driver.read { $0.holdsNothing })
+            try await Task.sleep(for: lookInterval)
+        }
+    }
+
+    init(program: String, logger: Logger) { (self.program, self.logger) = (program, logger) }
+
+    /// Takes the lock or gives it back.
+    mutating func set(isBusy: Bool) {
+        if let (process, _) = holder, !isBusy || process.hasEnded() {
+            if process.hasEnded() { noteRefusal() }
+            process.stopGroup()
+            holder = nil
+        }
+        guard isBusy, holder == nil, nextTry.map({ $0 <= .now }) ?? true else { return }
+        var invocation = Invocation(helper: program, Self.arguments + ["cat"])
+        do {
+            let input = try invocation.pipe(\.input)
+            holder = (try invocation.start(), input)
+        } catch {
+            noteRefusal()
+        }
+    }
+
+    private mutating func noteRefusal() {
+        if nextTry == nil { logger.warning("could not keep the machine awake: \(Self.remedy)") }
+        nextTry = .now + Self.retryInterval
+    }
+}

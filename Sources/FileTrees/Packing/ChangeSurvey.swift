@@ -1,0 +1,59 @@
+import Glibc
+
+/// Measures what a selection has of a task's folder, and finds what no tree can hold of that.
+package struct ChangeSurvey: Sendable {
+    /// The size of the files, without their holes.
+    package private(set) var sizeBytes: UInt64 = 0
+    /// How many files and links there are.
+    package private(set) var entryCount: UInt64 = 0
+    /// The files that are larger than the options allow for all together, in order.
+    package private(set) var oversized: [TreePath] = []
+    /// The inputs that the task has moved or given another mode, and whose content an overlay's upper
+    /// folder lacks; in order, and only if that folder is walked by itself.
+    package private(set) var borrowed: [TreePath] = []
+
+    /// The unit of `st_blocks`.
+    private static let blockSizeBytes: UInt64 = 512
+
+    /// Walks a folder without reading any file; blocks.
+    package init(of folder: String, options: PackOptions) throws {
+        var unbounded = options
+        var oversized: [TreePath] = []
+        var oversizedBytes: UInt64 = 0
+        unbounded.sizeBytesMax = .max
+        unbounded.filter = { path, status in
+            let decision = options.filter?(path, status) ?? .include
+            guard decision == .include, status.kind == .file,
+                status.sizeBytes > options.sizeBytesMax
+            else { return decision }
+            oversized.append(path)
+            oversizedBytes += Self.diskBytes(Files.status("\(folder)/\(path)"))
+            return .skip
+        }
+        try SelectedWalk([PackSource(path: folder)], options: unbounded).run { add($0) }
+        self.oversized = oversized
+        sizeBytes += oversizedBytes
+        entryCount += UInt64(oversized.count)
+    }
+
+    private mutating func add(_ item: WalkItem) {
+        switch item.status.kind {
+        case .folder:
+            if item.folder.openFolder(item.name)?.has(OverlayChanges.redirect) == true {
+                borrowed.append(item.path)
+                entryCount += 1
+            }
+        case .file where item.folder.openFile(item.name)?.has(OverlayChanges.metacopy) == true:
+            borrowed.append(item.path)
+            entryCount += 1
+        default:
+            let diskBytes = Self.diskBytes(item.folder.rawStatus(of: item.name))
+            sizeBytes += min(item.status.sizeBytes, diskBytes)
+            entryCount += 1
+        }
+    }
+
+    private static func diskBytes(_ status: stat?) -> UInt64 {
+        UInt64(clamping: status?.st_blocks ?? 0) * blockSizeBytes
+    }
+}

@@ -1,0 +1,80 @@
+package import Model
+import Synchronization
+
+/// A tree whose content stays in its folder: the manifest is in memory, and other blobs are made again.
+package struct FolderTree: Sendable {
+    /// A part of a blob; a blob's pieces follow each other without a gap.
+    private struct Piece: Sendable {
+        let path: TreePath
+        let fileOffset: Int
+        let length: Int
+    }
+
+    /// The tree.
+    package let tree: FileTree
+    private let manifest: [BlobDigest: [UInt8]]
+    private var pieces: [BlobDigest: (sizeBytes: Int, all: [Piece])] = [:]
+
+    /// Reads what the options select of a folder, and writes nothing; blocks.
+    package init(of folder: String, options: PackOptions) throws {
+        var options = options
+        options.contentSink = NoBlobs()
+        let blobs = MemoryBlobs()
+        tree = try TreePacker.pack([PackSource(path: folder)], into: blobs, options: options).tree
+        manifest = blobs.all.withLock { $0 }
+        var extents: [Extent] = []
+        try TreeManifest(root: tree.digest, from: blobs).forEachEntry(from: blobs) {
+            extents.append($0)
+        } entry: { entry in
+            var fileOffset = 0
+            for extent in extents {
+                // A blob that occurs again has all its pieces already.
+                if pieces[extent.blob]?.sizeBytes ?? 0 == extent.offset {
+                    let piece = Piece(
+                        path: entry.path, fileOffset: fileOffset, length: extent.length)
+                    pieces[extent.blob, default: (0, [])].all.append(piece)
+                    pieces[extent.blob]?.sizeBytes += extent.length
+                }
+                fileOffset += extent.length
+            }
+            extents = []
+        }
+    }
+
+    /// The root or a page; `nil` for any other blob.
+    package func manifestBlob(_ digest: BlobDigest) -> [UInt8]? { manifest[digest] }
+
+    /// Makes a blob of content from the folder, and follows no link; `nil` if the tree has no such blob.
+    package func contentBlob(_ digest: BlobDigest, from folder: String) throws -> [UInt8]? {
+        guard let pieces = pieces[digest]?.all else { return nil }
+        let top = try OutputFolder.destination(folder).file
+        var content: [UInt8] = []
+        for piece in pieces {
+            let parent = piece.path.parent.names.reduce(top) { $0?.enterFolder(FileName($1)) }
+            guard
+                let bytes = parent?.openFile(FileName(piece.path.name))?
+                    .read(count: piece.length, at: piece.fileOffset)
+            else { throw FileTreeError.system("read", "\(piece.path)") }
+            content += bytes
+        }
+        let stored = content.withUnsafeBytes { BlobCodec().encode($0) }
+        guard BlobDigest(hashing: stored) == digest else {
+            throw FileTreeError.changed("\(pieces[0].path)")
+        }
+        return stored
+    }
+}
+
+private struct NoBlobs: BlobSink {
+    func put(_ bytes: [UInt8], as digest: BlobDigest) {}
+}
+
+private final class MemoryBlobs: BlobSink, BlobSource {
+    let all = Mutex<[BlobDigest: [UInt8]]>([:])
+
+    var isTrusted: Bool { true }
+
+    func put(_ bytes: [UInt8], as digest: BlobDigest) { all.withLock { $0[digest] = bytes } }
+
+    func blob(_ digest: BlobDigest) -> [UInt8] { all.withLock { $0[digest] } ?? [] }
+}

@@ -1,0 +1,75 @@
+import FileTrees
+package import Model
+import Synchronization
+
+/// Shows kept folders as trees that take no room on the disk, for as long as a download needs them.
+package final class LentTrees: Sendable {
+    /// How many trees are remembered, and how many entries they have together; the least recently read go first.
+    private static let countMax = 64
+    private static let entryCountMax = 2 * TreeLimits.entryCountMax
+    /// How many of the paths that a tree lacks it names.
+    private static let missingCountMax = 1_000
+
+    private let folders: WorkFolders
+    private let lent = Mutex<[(id: ContainerID, content: FolderTree)]>([])
+
+    init(_ folders: WorkFolders) { self.folders = folders }
+
+    /// Whether a tree is lent.
+    package func has(_ tree: BlobDigest) -> Bool {
+        lent.withLock { $0.contains { $0.content.tree.digest == tree } }
+    }
+
+    /// Makes a blob of a lent tree, if there is such a tree and blob; blocks.
+    package func blob(_ digest: BlobDigest, of tree: BlobDigest) throws(BlobError) -> [UInt8]? {
+        let found = lent.withLock { lent -> (ContainerID, FolderTree)? in
+            guard let index = lent.lastIndex(where: { $0.content.tree.digest == tree }) else {
+                return nil
+            }
+            lent.append(lent.remove(at: index))
+            return lent.last
+        }
+        guard let (id, content) = found else { return nil }
+        if let bytes = content.manifestBlob(digest) { return bytes }
+        do {
+            return try folders.read(id) { folder in
+                try folder.view { top, _ in try content.contentBlob(digest, from: top) }
+            }
+        } catch {
+            throw BlobError(.failed, "the task's kept files are gone, or cannot be read: \(error)")
+        }
+    }
+
+    /// Lends a selection of a folder; blocks.
+    ///
+    /// What it cannot give is named by `CheckpointMarks.ignored`: files that are larger than the disk, and
+    /// moved inputs whose content went with a reboot.
+    func lend(
+        _ selection: PackSelection?, of folder: WorkFolder, _ id: ContainerID,
+        _ options: PackOptions
+    ) throws -> FileTree {
+        let content = try folder.select(selection, options) { top, options in
+            var options = options
+            let survey = try ChangeSurvey(of: top, options: options)
+            let missing = Set(survey.oversized + survey.borrowed)
+            if !missing.isEmpty {
+                options.marks.ignored = Array(missing.sorted().prefix(Self.missingCountMax))
+                options.filter = { [other = options.filter] path, status in
+                    path == CheckpointMarks.folder || status.kind == .file && missing.contains(path)
+                        ? .skip : other?(path, status) ?? .include
+                }
+            }
+            try options.completeDatabases(in: top)
+            return try FolderTree(of: top, options: folder.confined(options))
+        }
+        lent.withLock { lent in
+            lent.append((id, content))
+            while lent.count > Self.countMax
+                || lent.reduce(0, { $0 + $1.content.tree.entryCount }) > Self.entryCountMax
+            {
+                lent.removeFirst()
+            }
+        }
+        return content.tree
+    }
+}

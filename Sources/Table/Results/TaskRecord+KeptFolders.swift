@@ -1,0 +1,82 @@
+package import Model
+
+/// Which of a task's results are not, or not only, those of its outcome (decision 115).
+extension TaskRecord {
+    /// The folders that nodes keep of its attempts.
+    package var keptFolders: KeptFolders { content.keptFolders?.content ?? KeptFolders() }
+
+    /// The folder that stands in for outputs: the newest, unless that or a later attempt has left better.
+    package var resultFolder: KeptFolders.Entry? {
+        guard let entry = keptFolders.entries.first(where: { $0.entryCount > 0 }),
+            row(entry.token)?.started != nil, completeAttempt == nil,
+            outcome?.reason.outputs.files == nil
+        else { return nil }
+        let isSuperseded = attempts.contains {
+            $0.token >= entry.token && $0.outputs.files != nil
+                || $0.token > entry.token && $0.phase == .complete
+        }
+        return isSuperseded ? nil : entry
+    }
+
+    /// An earlier attempt that completed although its task did not, since the cluster did not hear of it.
+    package var completeAttempt: AttemptRow? {
+        guard let outcome, outcome.kind != .complete, kind.startsAlone, kind.owner == nil
+        else { return nil }
+        let last = attempts.last { $0.started != nil }
+        return attempts.last {
+            $0.token != last?.token && $0.phase == .complete && $0.outputs.files != nil
+                && !spec.runsAgain(after: .success, $0.count)
+        }
+    }
+
+    /// The last attempt of an ended task, if its node has yet to say what it has left.
+    package var unreportedAttempt: AttemptRow? {
+        guard let outcome, outcome.reason.outputs.isEmpty, spec.files != nil,
+            outcome.kind == .lost || outcome.kind == .canceled,
+            let row = attempts.last(where: { $0.started != nil }), !row.phase.isTerminal,
+            keptFolders[row.token] == nil
+        else { return nil }
+        return row
+    }
+
+    /// What stands for an attempt's folder where a stored result has its digest.
+    package func name(ofFolder token: FencingToken) -> BlobDigest {
+        var writer = ByteWriter()
+        // Marks go by the first eight bytes.
+        writer.fixed64(token.index &+ UInt64(token.generation) << 48)
+        writer.fixed64(UInt64(token.generation))
+        writer.raw(id.value.bytes)
+        guard let name = BlobDigest(writer.bytes) else { preconditionFailure("it has 32 bytes") }
+        return name
+    }
+
+    /// The results beside `ownResults`: the complete attempt's files, or else the result folder.
+    ///
+    /// An empty folder holds the place of an unreported attempt's.
+    var otherResults: [KeptResult] {
+        guard content.keptFolders != nil || outcome?.kind ?? .complete != .complete else {
+            return []
+        }
+        let entry = resultFolder
+        let folder = (entry?.token ?? unreportedAttempt?.token).map {
+            FileTree(
+                digest: name(ofFolder: $0), sizeBytes: entry?.sizeBytes ?? 0,
+                entryCount: entry?.entryCount ?? 0)
+        }
+        guard let tree = completeAttempt?.outputs.files ?? folder else { return [] }
+        let place = ResultMarks.Place(tree.digest)
+        return [
+            KeptResult(tree: tree, isCheckpoint: false, fate: marks.fate(of: place), place: place)
+        ]
+    }
+
+    /// Whether a node keeps a folder of one of its attempts, or may yet say so.
+    var mayHaveKeptFolders: Bool {
+        spec.files != nil
+            && (content.keptFolders != nil || outcome?.reason.outputs.failure != nil
+                || attempts.contains {
+                    $0.started != nil && $0.phase <= .lost && $0.token != close?.token
+                        && $0.outputs.files == nil
+                })
+    }
+}

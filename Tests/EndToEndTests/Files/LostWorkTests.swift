@@ -1,0 +1,234 @@
+import ControlAPI
+import Foundation
+import TestSupport
+import Testing
+
+/// Files that were never stored, or whose store is damaged, with real daemons and the real client.
+@Suite(.sharesCore, .needsContainers, .timeLimit(.minutes(30)))
+struct LostWorkTests {
+    /// `detach NAME WORD…` runs a task to its end, and `kept COUNT` counts the first node's kept folders.
+    private static let helpers = #"""
+        detach() { client run -d --name "$@"; client wait "$1" || true; }
+        kept() { [ "$(ls "$DATA/unstored" | wc -l)" = "$1" ]; }
+        listed() { client list --unfetched | grep -q "$1"; }
+
+        """#
+
+    private func shell(_ cluster: TestCluster, through index: Int = 0) -> UserShell {
+        UserShell(
+            folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[index],
+            variables: ["DATA": cluster.nodes[0].dataDirectory.path, "SHARED": cluster.shared.path])
+    }
+
+    private static let sparseFiles =
+        helpers + #"""
+            job='echo row >rows$MAGPIE_ARRAY_INDEX; truncate -s 2T data.mdb'
+            detach one --here sh -c "$job"
+            detach many --here --array 1-3 sh -c "$job"
+            await listed 'only on node1.* one '
+            await listed ' many '
+            exits 1 client cp one: one/
+            said data.mdb
+            holds one/rows row
+            client cp 'many:rows*' many/
+            [ "$(cat many/rows1 many/rows2 many/rows3 | xargs)" = 'row row row' ]
+            kept 4
+            client discard one many
+            await kept 0
+            """#
+
+    @Test func `the other files of a task with a huge sparse file come home, through any node`()
+        async throws
+    {
+        try await TestCluster.run(of: 2, ownOptions: [1: ["--no-tasks"]]) { cluster in
+            try await shell(cluster, through: 1).run(Self.sparseFiles)
+        }
+    }
+
+    @Test(.skipped(for: TestUser.obstacle), arguments: TestUser.Kind.allCases)
+    func `a rootless node keeps them too`(kind: TestUser.Kind) async throws {
+        try await Checkout.withScratchDirectory { folder in
+            try await TestCluster.run(of: 1, user: try TestUser(kind, in: folder)) { cluster in
+                try await shell(cluster).run(Self.sparseFiles)
+            }
+        }
+    }
+
+    @Test func `a result that has no room twice comes home, and discard frees the disk`()
+        async throws
+    {
+        let mount = MountPoint()
+        defer { mount.remove() }
+        try await TestCluster.run(
+            of: 1, preparing: { try mount.make(at: $0.nodes[0].dataDirectory, megabytes: 305) },
+            afterwards: { mount.remove() }
+        ) { cluster in
+            try await shell(cluster).run(
+                Self.helpers + #"""
+                    detach big --here sh -c 'head -c 140M /dev/urandom >model; cksum <model'
+                    await kept 1
+                    client cp big: home/
+                    [ "$(cksum <home/model)" = "$(client logs big)" ]
+                    if listed big; then exit 1; fi
+                    client discard big
+                    await kept 0
+                    """#)
+        }
+    }
+
+    /// Runs `body` while the first node is cut off with the task `job`, which waits for `$SHARED/go`.
+    private func cutOff(
+        _ options: String, _ body: String, afterwards: String
+    ) async throws {
+        let network = try await TestNetwork.make(of: 3)
+        do {
+            try await TestCluster.run(
+                of: 3, options: TestCluster.shortLease, ownOptions: [1: ["--no-tasks"]],
+                network: network
+            ) { cluster in
+                try await eventually("all three vote") {
+                    try await cluster.members(seenBy: cluster.nodes[0]).count { $0.voter } == 3
+                }
+                let shell = shell(cluster, through: 1)
+                try await shell.run(
+                    #"""
+                    echo in >input
+                    client nodes drain node3
+                    client run -d --name job --here -v "$SHARED:/shared" \#(options) sh -c '
+                        echo >>/shared/starts; wc -l </shared/starts >result; echo up
+                        until [ -e /shared/go ]; do sleep 0.05; done; rm /shared/go'
+                    await logged job up
+                    client nodes resume node3
+                    """#)
+                try await network.cut(0)
+                try await shell.run(Self.helpers + body)
+                try await network.mend(0)
+                try await shell.run(Self.helpers + afterwards)
+            }
+        } catch {
+            await network.remove()
+            throw error
+        }
+        await network.remove()
+    }
+
+    @Test func `the files of an attempt that started over elsewhere are still there`() async throws
+    {
+        try await cutOff(
+            "--patience 0s",
+            #"""
+            again() { client status job -o json | jq -e '.attempt == 2 and .state == "running"'; }
+            await again
+            """#,
+            afterwards: #"""
+                named() { client status job | grep 'attempt 1 was lost; its partial files are on node1'; }
+                await named
+                touch "$SHARED/go"
+                client wait job
+                client cp --attempt 1 job: old/
+                [ "$(ls old)" = result ]
+                holds old/result 1
+                client cp job: new/
+                holds new/result 2
+                """#)
+    }
+
+    @Test func `a cancel during a pause keeps the files`() async throws {
+        try await cutOff(
+            "--restart never",
+            #"""
+            paused() { client status job | grep 'paused since'; }
+            await paused
+            client cancel job
+            await listed 'unknown, on node1'
+            """#,
+            afterwards: #"""
+                await client cp job: home/
+                holds home/result 1
+                """#)
+    }
+
+    @Test func `an attempt that completed unheard outranks its canceled rerun`() async throws {
+        try await cutOff(
+            "--patience 0s",
+            #"""
+            touch "$SHARED/go"
+            again() { client logs job 2>&1 | grep -c '^up$' >/dev/null && client status job -o json |
+                jq -e '.attempt == 2 and .state == "running"'; }
+            await again
+            client cancel job
+            client wait job || true
+            """#,
+            afterwards: #"""
+                known() { client status job | grep 'attempt 1 had completed'; }
+                await known
+                exits 0 client cp job: home/
+                said 'attempt 1 had completed'
+                holds home/result 1
+                [ "$(client status job -o json | jq -r .state)" = canceled ]
+                """#)
+    }
+
+    /// Leaves a result of three files that share no blob.
+    private static let damage =
+        helpers + #"""
+            detach job --here sh -c 'for name in a b c; do head -c 3M /dev/urandom >$name; done; cksum a b c'
+
+            """#
+
+    @Test func `a damaged blob costs only its files, and the result is named`() async throws {
+        try await TestCluster.run(of: 1) { cluster in
+            try await shell(cluster).run(
+                Self.damage + #"""
+                    blobs=$DATA/blobs/sha256
+                    printf spoilt | dd of="$blobs/$(ls -S "$blobs" | head -n1)" conv=notrunc
+                    exits 1 client cp job: home/
+                    said 'could not copy [abc]: .*damaged'
+                    (cd home; cksum *) >sums
+                    [ "$(client logs job | grep -cxFf sums)" = 2 ]
+                    client health | grep 'note: unfetched results of 1 task are damaged'
+                    listed 'MiB, lost'
+                    client status job | grep damaged
+                    """#)
+        }
+    }
+
+    @Test func `two damaged copies repair each other, and a last copy is named`()
+        async throws
+    {
+        try await TestCluster.run(
+            of: 3, options: TestCluster.shortLease,
+            ownOptions: [1: ["--no-tasks"], 2: ["--no-tasks"]]
+        ) { cluster in
+            let shell = shell(cluster)
+            try await shell.run(Self.damage)
+            let files = try await cluster.nodes[0].status(of: "job").outputs?.files
+            let holder = try #require(cluster.nodes.dropFirst().first { $0.stores(files) })
+            let other = try #require(cluster.nodes.dropFirst().first { $0.name != holder.name })
+            // Each node knows of its damage before it can ask the other.
+            for (number, node) in [cluster.nodes[0], holder].enumerated() {
+                await node.stop()
+                try await shell.run(
+                    #"""
+                    cd '\#(node.dataDirectory.path)/blobs'
+                    rm "sha256/$(ls -S sha256 | sed -n \#(number + 1)p)"
+                    mv trees/\#(files?.digest?.suffix(64) ?? "")-* "$(echo trees/\#(files?.digest?.suffix(64) ?? "")-*)-damaged"
+                    """#)
+            }
+            for node in [cluster.nodes[0], holder] { try await node.start(["start"]) }
+            try await shell.run(
+                #"""
+                whole() { ! ls "$DATA/blobs/trees" '\#(holder.dataDirectory.path)/blobs/trees' | grep damaged; }
+                await whole
+                [ "$(client cp job:a - | cksum) a" = "$(client logs job | head -n1)" ]
+                """#)
+            await other.stop()
+            await holder.stop()
+            try await shell.run(
+                #"""
+                named() { client health | grep 'results of 1 task have only one copy'; }
+                await named
+                """#)
+        }
+    }
+}
