@@ -14,6 +14,18 @@ struct LostWorkTests {
 
         """#
 
+    /// Who runs the nodes: root, and with the slow tests also an ordinary user.
+    private static let owners: [TestUser.Kind?] =
+        runsSlowTests && TestUser.canBeMade ? [nil, .withOthers] : [nil]
+
+    private func run(as owner: TestUser.Kind?, _ body: (TestUser?) async throws -> Void)
+        async throws
+    {
+        try await Checkout.withScratchDirectory { folder in
+            try await body(try owner.map { try TestUser($0, in: folder) })
+        }
+    }
+
     private func shell(_ cluster: TestCluster, through index: Int = 0) -> UserShell {
         UserShell(
             folder: cluster.folder.appendingPathComponent("user"), node: cluster.nodes[index],
@@ -54,56 +66,67 @@ struct LostWorkTests {
         }
     }
 
-    @Test func `a result that has no room twice comes home, and discard frees the disk`()
-        async throws
-    {
+    @Test(arguments: owners)
+    func `a result that has no room twice comes home, and discard frees the disk`(
+        owner: TestUser.Kind?
+    ) async throws {
         let mount = MountPoint()
         defer { mount.remove() }
-        try await TestCluster.run(
-            of: 1, preparing: { try mount.make(at: $0.nodes[0].dataDirectory, megabytes: 305) },
-            afterwards: { mount.remove() }
-        ) { cluster in
-            try await shell(cluster).run(
-                Self.helpers + #"""
-                    detach big --here sh -c 'head -c 140M /dev/urandom >model; cksum <model'
-                    await kept 1
-                    client cp big: home/
-                    [ "$(cksum <home/model)" = "$(client logs big)" ]
-                    if listed big; then exit 1; fi
-                    client discard big
-                    await kept 0
-                    """#)
+        try await run(as: owner) { user in
+            try await TestCluster.run(
+                of: 1, user: user,
+                preparing: {
+                    let data = $0.nodes[0].dataDirectory
+                    try mount.make(at: data, megabytes: 305)
+                    try FileManager.default.setAttributes(
+                        [.ownerAccountID: user?.id ?? 0], ofItemAtPath: data.path)
+                },
+                afterwards: { mount.remove() }
+            ) { cluster in
+                try await shell(cluster).run(
+                    Self.helpers + #"""
+                        detach big --here sh -c 'head -c 140M /dev/urandom >model; cksum <model'
+                        await kept 1
+                        client cp big: home/
+                        [ "$(cksum <home/model)" = "$(client logs big)" ]
+                        if listed big; then exit 1; fi
+                        client discard big
+                        await kept 0
+                        """#)
+            }
         }
     }
 
     /// Runs `body` while the first node is cut off with the task `job`, which waits for `$SHARED/go`.
     private func cutOff(
-        _ options: String, _ body: String, afterwards: String
+        as owner: TestUser.Kind?, _ options: String, _ body: String, afterwards: String
     ) async throws {
         let network = try await TestNetwork.make(of: 3)
         do {
-            try await TestCluster.run(
-                of: 3, options: TestCluster.shortLease, ownOptions: [1: ["--no-tasks"]],
-                network: network
-            ) { cluster in
-                try await eventually("all three vote") {
-                    try await cluster.members(seenBy: cluster.nodes[0]).count { $0.voter } == 3
+            try await run(as: owner) { user in
+                try await TestCluster.run(
+                    of: 3, options: TestCluster.shortLease, ownOptions: [1: ["--no-tasks"]],
+                    network: network, user: user
+                ) { cluster in
+                    try await eventually("all three vote") {
+                        try await cluster.members(seenBy: cluster.nodes[0]).count { $0.voter } == 3
+                    }
+                    let shell = shell(cluster, through: 1)
+                    try await shell.run(
+                        #"""
+                        echo in >input
+                        client nodes drain node3
+                        client run -d --name job --here -v "$SHARED:/shared" \#(options) sh -c '
+                            echo >>/shared/starts; wc -l </shared/starts >result; echo up
+                            until [ -e /shared/go ]; do sleep 0.05; done; rm /shared/go'
+                        await logged job up
+                        client nodes resume node3
+                        """#)
+                    try await network.cut(0)
+                    try await shell.run(Self.helpers + body)
+                    try await network.mend(0)
+                    try await shell.run(Self.helpers + afterwards)
                 }
-                let shell = shell(cluster, through: 1)
-                try await shell.run(
-                    #"""
-                    echo in >input
-                    client nodes drain node3
-                    client run -d --name job --here -v "$SHARED:/shared" \#(options) sh -c '
-                        echo >>/shared/starts; wc -l </shared/starts >result; echo up
-                        until [ -e /shared/go ]; do sleep 0.05; done; rm /shared/go'
-                    await logged job up
-                    client nodes resume node3
-                    """#)
-                try await network.cut(0)
-                try await shell.run(Self.helpers + body)
-                try await network.mend(0)
-                try await shell.run(Self.helpers + afterwards)
             }
         } catch {
             await network.remove()
@@ -112,10 +135,12 @@ struct LostWorkTests {
         await network.remove()
     }
 
-    @Test func `the files of an attempt that started over elsewhere are still there`() async throws
-    {
+    @Test(arguments: owners)
+    func `the files of an attempt that started over elsewhere are still there`(
+        owner: TestUser.Kind?
+    ) async throws {
         try await cutOff(
-            "--patience 0s",
+            as: owner, "--patience 0s",
             #"""
             again() { client status job -o json | jq -e '.attempt == 2 and .state == "running"'; }
             await again
@@ -133,9 +158,10 @@ struct LostWorkTests {
                 """#)
     }
 
-    @Test func `a cancel during a pause keeps the files`() async throws {
+    @Test(arguments: owners)
+    func `a cancel during a pause keeps the files`(owner: TestUser.Kind?) async throws {
         try await cutOff(
-            "--restart never",
+            as: owner, "--restart never",
             #"""
             paused() { client status job | grep 'paused since'; }
             await paused
@@ -148,9 +174,12 @@ struct LostWorkTests {
                 """#)
     }
 
-    @Test func `an attempt that completed unheard outranks its canceled rerun`() async throws {
+    @Test(arguments: owners)
+    func `an attempt that completed unheard outranks its canceled rerun`(owner: TestUser.Kind?)
+        async throws
+    {
         try await cutOff(
-            "--patience 0s",
+            as: owner, "--patience 0s",
             #"""
             touch "$SHARED/go"
             again() { client logs job 2>&1 | grep -c '^up$' >/dev/null && client status job -o json |
@@ -176,26 +205,29 @@ struct LostWorkTests {
 
             """#
 
-    @Test func `a damaged blob costs only its files, and the result is named`() async throws {
-        try await TestCluster.run(of: 1) { cluster in
-            try await shell(cluster).run(
-                Self.damage + #"""
-                    blobs=$DATA/blobs/sha256
-                    printf spoilt | dd of="$blobs/$(ls -S "$blobs" | head -n1)" conv=notrunc
-                    exits 1 client cp job: home/
-                    said 'could not copy [abc]: .*damaged'
-                    (cd home; cksum *) >sums
-                    [ "$(client logs job | grep -cxFf sums)" = 2 ]
-                    client health | grep 'note: unfetched results of 1 task are damaged'
-                    listed 'MiB, lost'
-                    client status job | grep damaged
-                    """#)
+    @Test(arguments: owners)
+    func `a damaged blob costs only its files, and the result is named`(owner: TestUser.Kind?)
+        async throws
+    {
+        try await run(as: owner) { user in
+            try await TestCluster.run(of: 1, user: user) { cluster in
+                try await shell(cluster).run(
+                    Self.damage + #"""
+                        blobs=$DATA/blobs/sha256
+                        printf spoilt | dd of="$blobs/$(ls -S "$blobs" | head -n1)" conv=notrunc
+                        exits 1 client cp job: home/
+                        said 'could not copy [abc]: .*damaged'
+                        (cd home; cksum *) >sums
+                        [ "$(client logs job | grep -cxFf sums)" = 2 ]
+                        client health | grep 'note: unfetched results of 1 task are damaged'
+                        listed 'MiB, lost'
+                        client status job | grep damaged
+                        """#)
+            }
         }
     }
 
-    @Test func `two damaged copies repair each other, and a last copy is named`()
-        async throws
-    {
+    @Test func `two damaged copies repair each other, and a last copy is named`() async throws {
         try await TestCluster.run(
             of: 3, options: TestCluster.shortLease,
             ownOptions: [1: ["--no-tasks"], 2: ["--no-tasks"]]
@@ -229,6 +261,37 @@ struct LostWorkTests {
                 named() { client health | grep 'results of 1 task have only one copy'; }
                 await named
                 """#)
+        }
+    }
+
+    @Test(arguments: owners)
+    func `a result without room for a second copy is named, and so is its loss`(
+        owner: TestUser.Kind?
+    ) async throws {
+        let full = ["--no-tasks", "--files-max", "16M"]
+        try await run(as: owner) { user in
+            try await TestCluster.run(
+                of: 3, options: TestCluster.shortLease, ownOptions: [0: full, 1: full], user: user
+            ) { cluster in
+                try await eventually("all three vote") {
+                    try await cluster.members(seenBy: cluster.nodes[0]).count { $0.voter } == 3
+                }
+                try await shell(cluster).run(
+                    Self.helpers + #"""
+                        detach job --here sh -c 'head -c 20M /dev/urandom >model'
+                        client health | grep 'results of 1 task have only one copy'
+                        listed 'MiB, one copy'
+                        """#)
+                await cluster.nodes[2].kill()
+                try await shell(cluster).run(
+                    Self.helpers + #"""
+                        dead() { client nodes | grep 'node3.* dead'; }
+                        await dead
+                        exits 0 client nodes evict node3
+                        said 'results of 1 task are damaged, or on no reachable node'
+                        listed 'MiB, lost'
+                        """#)
+            }
         }
     }
 }

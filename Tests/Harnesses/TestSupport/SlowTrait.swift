@@ -7,10 +7,13 @@ extension Trait where Self == ConditionTrait {
     /// `Scripts/test` decides with `MAGPIE_TEST_SLOW`. Without that, the test runs in an optimised
     /// build, or if `--filter` chooses it.
     package static var slow: Self {
-        let isChosen = CommandLine.arguments.contains { $0.hasPrefix("--filter") }
-        let setting = ProcessInfo.processInfo.environment["MAGPIE_TEST_SLOW"].flatMap(Bool.init)
-        return .enabled(
-            if: setting ?? (isChosen || !_isDebugAssertConfiguration()),
-            "slow; run Scripts/test --all, or choose it with --filter")
+        .enabled(if: runsSlowTests, "slow; run Scripts/test --all, or choose it with --filter")
     }
 }
+
+/// Whether tests with the trait `.slow` run.
+package let runsSlowTests: Bool = {
+    let isChosen = CommandLine.arguments.contains { $0.hasPrefix("--filter") }
+    let setting = ProcessInfo.processInfo.environment["MAGPIE_TEST_SLOW"].flatMap(Bool.init)
+    return setting ?? (isChosen || !_isDebugAssertConfiguration())
+}()
