@@ -157,6 +157,11 @@ package struct Lifecycle: Sendable {
             let count = replica.table.openTasks.count
             guard count == 0 else { throw Lifecycle.onlyCopies(count) }
         }
+        let table = replica.table
+        let keepsResults = table.awaitedTasks.contains {
+            table.keepers(ofResultsOf: $0).contains { $0 == (membership.id, true) }
+        }
+        if keepsResults, !membership.isLastMember { throw Lifecycle.unstoredResults }
         phase = .leaving(request)
         if !hasSession { sessionLost(replica.table) }
         return drain.interruptHandover() + [.endAllContainers(because: .handedBack)]
@@ -249,6 +254,11 @@ package struct Lifecycle: Sendable {
         "this node can't leave: it may have the only copy of results that nobody has fetched; try "
             + "again when another node is reachable and has disk space, or fetch or discard what "
             + "'client list --unfetched --all' shows")
+
+    private static let unstoredResults = Refusal(
+        .conflict,
+        "this node can't leave: it keeps results that were not stored, and that nobody has fetched; "
+            + "fetch or discard what 'client list --unfetched --all' shows")
 
     private static let noQuorum = Refusal(
         .unavailable,

@@ -209,14 +209,16 @@ package final class ContainerRunner: @unchecked Sendable {
     package func removeIfUnused() { janitor.removeIfUnused() }
 
     /// Ends and removes every container of a data directory whose daemon does not run.
-    package func purge() {
+    ///
+    /// Unless it `keepsFiles`, the files that attempts have not stored go too.
+    package func purge(keepsFiles: Bool = false) {
         for paths in janitor.containers.map(paths) {
             runtime.destroy(paths)
             if let monitor = paths.monitor { kill(monitor, SIGKILL) }
             remove(paths)
         }
         images.sweep.waitUntilEmpty()
-        janitor.purge()
+        janitor.purge(keepsFiles: keepsFiles)
     }
 
     /// Deletes the raw logs and unpacked trees that are due at this time.

@@ -53,6 +53,15 @@ import Testing
         #expect(try dropped(in: cluster) == [id] && state(of: first, in: cluster) == .discarded)
     }
 
+    @Test func `a node with an unfetched folder can't leave`() throws {
+        let cluster = try FileCluster(3)
+        cluster.submit(1, FileCluster.spec(on: 0))
+        _ = try failToStore(first, in: cluster)
+        #expect(cluster.reply(0, .leave)?.refusal?.message.contains("were not stored") == true)
+        cluster.discard(first)
+        #expect(cluster.reply(0, .leave)?.refusal == nil)
+    }
+
     @Test func `a member's folder outlasts the folding of its array`() throws {
         let cluster = try FileCluster(1)
         cluster.submit(1, FileCluster.array(2, on: 0))

@@ -62,6 +62,8 @@ import Testing
         task.results?.kept = KeptFilesView(
             name: "d", attempt: 1, node: "n", state: "kept", sizeBytes: 1, entries: 1)
         task.results?.completeAttempt = 1
+        task.results?.earlier = []
+        task.results?.unreported = []
         (task.keptUntil, task.causes) = ("t", [])
         var usage = GPUUsage(names: ["0"])
         (usage.meanPercent, usage.peakMebibytes) = (1, 1)

@@ -143,7 +143,7 @@ actor TestNode {
     /// Removes every container that the ended daemon left behind.
     func purge() async throws {
         let result = try await Program.run(
-            "daemon", ["purge", "--data-dir", dataDirectory.path], as: user)
+            "daemon", ["purge", "--unstored", "--data-dir", dataDirectory.path], as: user)
         guard result.code == 0 else { throw NeverHappened(description: result.errors) }
     }
 

@@ -84,16 +84,14 @@ package struct FolderKeeper: Sendable {
             return drop(id)
         }
         guard let record else {
-            let isOver = entry.owner.map {
-                table.record($0) == nil || mutation.isOn(.deletesFoldersWithChunks)
-            }
+            let isOver = entry.owner.map { table.record($0) == nil }
             return isOver == true || folder.entryCount == 0 ? drop(id) : []
         }
         entries[id.task]?[id.token]?.owner = record.listedID
         owned[record.listedID, default: []].insert(id.task)
         let noted = record.keptFolders[id.token]
         guard folder.entryCount > 0 else {
-            let isAwaited = record.unreportedAttempt?.token == id.token
+            let isAwaited = noted == nil && record.row(id.token)?.hasUnknownFiles == true
             return (isAwaited ? [.noteFolder(id.task, .init(folder, .kept))] : []) + drop(id)
         }
         guard noted?.state ?? .kept == .kept, !record.keptFolders.hasOutlived(id.token) else {
@@ -121,7 +119,12 @@ package struct FolderKeeper: Sendable {
     }
 
     private func isDeletedByMutation(_ folder: KeptFolder, in record: TaskRecord?) -> Bool {
-        guard mutation != nil, let row = record?.row(folder.id.token) else { return false }
+        guard mutation != nil, let record, let row = record.row(folder.id.token) else {
+            return false
+        }
+        if mutation.isOn(.deletesFoldersWithChunks) {
+            return record.kind.isFolded && record.outcome != nil
+        }
         return mutation.isOn(
             row.outputs.failure == nil ? .deletesPartialFiles : .deletesUnstoredFiles)
     }

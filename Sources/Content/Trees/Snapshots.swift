@@ -129,9 +129,13 @@ package struct Snapshots: Sendable {
         guard let holder = membership.member(query.holder), holder.state.isInReach,
             holder.metadata.features >= .files, now - query.lastHeard < Snapshots.silenceMax
         else {
+            let isGone = [.left, .evicted].contains(membership.member(query.holder)?.state)
             let text =
                 "the files of task \(query.container.task) are on node "
-                + "\(membership.displayName(of: query.holder)), which does not answer; try again later"
+                + "\(membership.displayName(of: query.holder)), which "
+                + (isGone && query.isLending
+                    ? "is no longer a member; look in the folder 'unstored' of its data directory"
+                    : "does not answer; try again later")
             return finish(id, .failure(Refusal(.unavailable, text)))
         }
         // An older node stores the files, if it has them and the room.

@@ -10,11 +10,15 @@ package struct ResultsView: Codable, Hashable, Sendable {
     package var removal: Removal?
     /// The files that stand in for outputs, which a node keeps without storing them.
     package var kept: KeptFilesView?
+    /// The partial files that nodes keep of other attempts.
+    package var earlier: [KeptFilesView]?
+    /// The names of the nodes that have yet to say which files the task has left there.
+    package var unreported: [String]?
     /// The number of an earlier attempt that completed although the task did not; its files are the result.
     package var completeAttempt: Int?
 
     enum CodingKeys: String, CodingKey {
-        case state, total, unfetched, removal, kept
+        case state, total, unfetched, removal, kept, earlier, unreported
         case completeAttempt = "complete_attempt"
     }
 

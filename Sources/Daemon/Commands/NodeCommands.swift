@@ -1,5 +1,6 @@
 import ArgumentParser
 import ControlAPI
+import OperatingSystem
 
 /// `daemon leave`: hands tasks back, leaves the cluster and stops the daemon.
 struct LeaveCommand: AsyncParsableCommand {
@@ -95,12 +96,22 @@ struct PurgeCommand: ParsableCommand {
         discussion: """
             Containers outlive the daemon so that it can restart without interrupting tasks. Use \
             this command to clean up when you do not plan to restart it. It fails while the daemon \
-            is running.
+            is running. Files that tasks have not stored stay in the data directory.
             """)
 
     @OptionGroup var directory: DataDirectoryOption
 
-    func run() throws { try Daemon.purge(directory.path) }
+    @Flag(help: "Also delete the files that tasks have not stored, which may be the only copy.")
+    var unstored = false
+
+    func run() throws {
+        try Daemon.purge(directory.path, keepsFiles: !unstored)
+        let folder = "\(directory.path)/unstored"
+        guard !Files.names(in: folder).isEmpty else { return }
+        StandardError.line(
+            "kept the files that tasks have not stored, in \(folder); to delete them, add --unstored"
+        )
+    }
 }
 
 /// Runs `body`, and writes `notice` to standard error if it takes more than three seconds.

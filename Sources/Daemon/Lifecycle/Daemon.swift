@@ -140,7 +140,7 @@ enum Daemon {
         }
     }
 
-    static func purge(_ dataDirectory: String) throws {
+    static func purge(_ dataDirectory: String, keepsFiles: Bool) throws {
         guard FileManager.default.fileExists(atPath: dataDirectory) else {
             throw StartFailure("--data-dir \(dataDirectory): no such directory")
         }
@@ -151,7 +151,7 @@ enum Daemon {
             configuration = try RunnerConfiguration(
                 dataDirectory: dataDirectory, nodeName: "purge")
             let runner = try ContainerRunner(configuration: configuration)
-            runner.purge()
+            runner.purge(keepsFiles: keepsFiles)
             runner.shutdown()
         } catch {
             throw StartFailure(error.description)

@@ -18,7 +18,7 @@ package struct ResultCensus: Sendable {
         self.owners = owners
         hasSeveralNodes = membership.members.count { ![.left, .evicted].contains($0.state) } > 1
         for task in table.awaitedTasks {
-            for node in table.keepers(ofResultsOf: task) {
+            for (node, _) in table.keepers(ofResultsOf: task) {
                 add([task], copies: membership.member(node)?.state.isInReach == true ? 1 : 0)
             }
         }

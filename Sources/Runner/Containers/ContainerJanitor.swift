@@ -90,7 +90,9 @@ struct ContainerJanitor {
     }
 
     /// Removes the node's cgroup and directories, once its containers are removed.
-    func purge() {
+    ///
+    /// With `keepsFiles`, the kept folders stay, and so do the unpacked inputs if one of them needs any.
+    func purge(keepsFiles: Bool) {
         // Monitors that were just killed may keep it, and write into the directories, until they are gone.
         let end = ContinuousClock.now + Self.lastBreathMax
         while !cgroups.remove(configuration.nodeGroup), ContinuousClock.now < end {
@@ -99,9 +101,12 @@ struct ContainerJanitor {
         // What was put off ends with this process.
         sweep.waitUntilEmpty()
         work.kept.waitUntilIdle()
-        Files.remove("\(configuration.dataDirectory)/layers")
-        Files.remove(UnpackedTrees.directory(in: configuration.dataDirectory))
-        Files.remove(WorkFolders.keptDirectory(in: configuration.dataDirectory))
+        let data = configuration.dataDirectory
+        Files.remove("\(data)/layers")
+        if !keepsFiles { Files.remove(WorkFolders.keptDirectory(in: data)) }
+        if WorkFolders.treesInUse(in: data).isEmpty {
+            Files.remove(UnpackedTrees.directory(in: data))
+        }
         Files.remove(configuration.runDirectory)
     }
 

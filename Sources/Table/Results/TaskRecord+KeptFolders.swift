@@ -33,7 +33,7 @@ extension TaskRecord {
     package var unreportedAttempt: AttemptRow? {
         guard let outcome, outcome.reason.outputs.isEmpty, spec.files != nil,
             outcome.kind == .lost || outcome.kind == .canceled,
-            let row = attempts.last(where: { $0.started != nil }), !row.phase.isTerminal,
+            let row = attempts.last(where: { $0.started != nil }), row.hasUnknownFiles,
             keptFolders[row.token] == nil
         else { return nil }
         return row
@@ -78,5 +78,12 @@ extension TaskRecord {
                     $0.started != nil && $0.phase <= .lost && $0.token != close?.token
                         && $0.outputs.files == nil
                 })
+    }
+}
+
+extension AttemptRow {
+    /// Whether the attempt runs, or was lost without its node seeing it end.
+    package var hasUnknownFiles: Bool {
+        !phase.isTerminal || phase == .lost && ended == nil && outputs.isEmpty
     }
 }

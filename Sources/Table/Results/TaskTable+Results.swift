@@ -103,12 +103,13 @@ extension TaskTable {
     package var awaitedTasks: Set<TaskID> { closed.awaited }
 
     /// The nodes that keep an awaited result of a task or array unstored, or have yet to say so.
-    package func keepers(ofResultsOf task: TaskID) -> [NodeID] {
+    package func keepers(ofResultsOf task: TaskID) -> [(node: NodeID, hasReported: Bool)] {
         (tasks[task].map { markedRecords(of: $0) } ?? []).compactMap { record in
             guard record.otherResults.contains(where: \.fate.isAwaited) else { return nil }
-            return
-                (record.resultFolder.flatMap { record.row($0.token) } ?? record.unreportedAttempt)?
-                .node
+            if let row = record.resultFolder.flatMap({ record.row($0.token) }) {
+                return (row.node, true)
+            }
+            return record.unreportedAttempt.map { ($0.node, false) }
         }
     }
 

@@ -99,7 +99,8 @@ struct LostWorkTests {
 
     /// Runs `body` while the first node is cut off with the task `job`, which waits for `$SHARED/go`.
     private func cutOff(
-        as owner: TestUser.Kind?, _ options: String, _ body: String, afterwards: String
+        as owner: TestUser.Kind?, _ options: String, before: String = "", _ body: String,
+        afterwards: String
     ) async throws {
         let network = try await TestNetwork.make(of: 3)
         do {
@@ -120,6 +121,7 @@ struct LostWorkTests {
                             echo >>/shared/starts; wc -l </shared/starts >result; echo up
                             until [ -e /shared/go ]; do sleep 0.05; done; rm /shared/go'
                         await logged job up
+                        \#(before)
                         client nodes resume node3
                         """#)
                     try await network.cut(0)
@@ -150,6 +152,7 @@ struct LostWorkTests {
                 await named
                 touch "$SHARED/go"
                 client wait job
+                listed 'attempt 1 is on node1'
                 client cp --attempt 1 job: old/
                 [ "$(ls old)" = result ]
                 holds old/result 1
@@ -172,6 +175,58 @@ struct LostWorkTests {
                 await client cp job: home/
                 holds home/result 1
                 """#)
+    }
+
+    @Test(arguments: owners)
+    func `that holds for an array, and beside a checkpoint`(owner: TestUser.Kind?) async throws {
+        try await cutOff(
+            as: owner, "--array 1",
+            before: #"""
+                client run -d --name saved --here --restart never --checkpoint ckpt \
+                    --checkpoint-every 1s -v "$SHARED:/shared" sh -c '
+                    echo 1 >ckpt/step
+                    until [ -e /shared/step ]; do sleep 0.05; done
+                    echo 2 >ckpt/step; sleep 900'
+                saved() { client status saved -o json | jq -e .checkpoint; }
+                await saved
+                """#,
+            #"""
+            touch "$SHARED/step"
+            paused() { client status saved | grep 'paused since\|lost'; }
+            await paused
+            client cancel job saved
+            await listed 'unknown, on node1.* job '
+            await listed 'more unknown, on node1.* saved '
+            exits 1 client cp job: home/
+            said 'may have left files on node1'
+            """#,
+            afterwards: #"""
+                await exits 0 client cp job: home/
+                holds home/result 1
+                known() { exits 0 client cp saved: whole/ && said 'partial files of attempt 1 are on node1'; }
+                await known
+                holds whole/ckpt/step 1
+                client cp --attempt 1 saved: partial/
+                holds partial/ckpt/step 2
+                """#)
+    }
+
+    @Test func `purge keeps unstored files, unless it is told otherwise`() async throws {
+        try await TestCluster.run(of: 1) { cluster in
+            let (node, shell) = (cluster.nodes[0], shell(cluster))
+            try await shell.run(
+                Self.helpers + #"""
+                    echo in >input
+                    detach job --here sh -c 'mv input moved; truncate -s 2T data.mdb'
+                    """#)
+            await node.stop()
+            try await shell.run(#"exits 0 daemon purge --data-dir "$DATA"; said 'add --unstored'"#)
+            try await node.start(["start"])
+            try await shell.run("client cp job:moved .; holds moved in")
+            await node.stop()
+            try await shell.run(
+                #"daemon purge --unstored --data-dir "$DATA"; [ ! -e "$DATA/unstored" ]"#)
+        }
     }
 
     @Test(arguments: owners)

@@ -33,6 +33,21 @@ enum ResultText {
         return text + (task.schedule == nil ? "" : ", unless newer runs take its place")
     }
 
+    /// How much of a task's results is unfetched, and where it is if that is only one node.
+    private static func sizeText(of task: TaskView, isLost: Bool, isEndangered: Bool) -> String? {
+        guard let results = task.results else { return nil }
+        guard results.state != .removed else { return "removed" }
+        let bytes = UsageText.bytes(results.unfetched.sizeBytes)
+        if let nodes = task.unreportedNodes {
+            return "\(results.unfetched.entries > 0 ? "\(bytes), more " : "")unknown, on \(nodes)"
+        }
+        let place = results.kept.map { ", only on \($0.node)" }
+        let risk =
+            isLost ? ", lost or damaged\(place ?? "")" : place ?? (isEndangered ? ", one copy" : "")
+        let earlier = results.earlier?.last.map { "; attempt \($0.attempt) is on \($0.node)" }
+        return bytes + risk + (earlier ?? "")
+    }
+
     /// The table of `client list --unfetched`.
     static func table(
         _ tasks: [TaskView], risks: [HealthFindingView] = [], hasShortIDs: Bool, now: WallTime
@@ -43,16 +58,9 @@ enum ResultText {
             "ID", "STATE", "UNFETCHED", "KEPT UNTIL", "NAME", "SUBMITTER", "COMMAND",
         ])
         table.rows += tasks.map { task in
-            let size = task.results.map { results in
-                if let node = task.unreportedNode { return "unknown, on \(node)" }
-                guard results.state != .removed else { return "removed" }
-                let bytes = UsageText.bytes(results.unfetched.sizeBytes)
-                let place = results.kept.map { ", only on \($0.node)" }
-                guard !lost.contains(task.id) else {
-                    return "\(bytes), lost or damaged\(place ?? "")"
-                }
-                return bytes + (place ?? (endangered.contains(task.id) ? ", one copy" : ""))
-            }
+            let size = sizeText(
+                of: task, isLost: lost.contains(task.id), isEndangered: endangered.contains(task.id)
+            )
             let until = WallTime(api: task.keptUntil).map {
                 hasShortIDs ? day($0, now: now) : ClockZone.local.text($0)
             }

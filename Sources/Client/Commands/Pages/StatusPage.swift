@@ -219,7 +219,10 @@ struct StatusPage {
             task.state == .running || task.array != nil && task.started != nil
             || task.allOutputs.contains { $0.files != nil && $0.lost != true }
             || task.results?.completeAttempt != nil
-        let texts = (outputs?.notices ?? []) + RankFiles(of: task).losses
+        var texts = (outputs?.notices ?? []) + RankFiles(of: task).losses
+        if let nodes = task.unreportedNodes, task.results?.total.entries != 0 {
+            texts.append("more files may be on \(nodes), out of reach when the task ended")
+        }
         let notices: [Field] = texts.map { ("Notice", $0) }
         let isFromHere =
             task.spec?.localPaths?.contains(where: LocalPath(".").destination.lies) == true
@@ -284,7 +287,9 @@ struct StatusPage {
         if task.ranks == nil, task.outputs?.lost == true, let size {
             return "\(results?.absence == nil ? "lost" : "removed"): \(task.lossText) (\(size))"
         }
-        if let node = task.unreportedNode { return "unknown until node \(node) is back" }
+        if let nodes = task.unreportedNodes, results?.total.entries == 0 {
+            return "unknown until node \(nodes) is back"
+        }
         // An array's outputs are those of its chunks.
         if size == nil, let total = results?.total {
             size = UsageText.size(bytes: total.sizeBytes, entries: total.entries)

@@ -34,6 +34,7 @@ package enum TaskEnd {
         if task.state == .failed, task.ranks == nil, let gpus = task.gpus, let node = task.node {
             Output.notice("\(subject) failed on node \(node), \(gpus.text)")
         }
+        if let text = task.unreportedText { Output.notice(text) }
         if task.has(.programMissing) { Output.notice(RunLine.shellHint(for: task)) }
         switch task.state {
         case .complete: return 0
@@ -68,9 +69,7 @@ package enum TaskEnd {
         }
         guard let error = task.outputs?.error else { return code }
         let subject = name.map { "task \($0)" } ?? (task.array == nil ? "the task" : "the array")
-        Output.notice(
-            "files of \(subject) were not stored: \(error); the node keeps them unless its disk "
-                + "fills up; to get them, run: client cp \(task.id): .")
+        Output.notice("files of \(subject) were not stored: \(error)\(task.rescueText())")
         return code == 0 ? 125 : code
     }
 }

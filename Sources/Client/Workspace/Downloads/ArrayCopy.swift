@@ -33,7 +33,7 @@ struct ArrayCopy: Sendable {
             try await forEachBatch(of: retry) { chunks in
                 notices.show(chunks)
                 func isUnstored(_ chunk: ChunkView) -> Bool {
-                    chunk.outputs?.error != nil && chunk.outputs?.kept?.isThere != false
+                    chunk.outputs?.kept?.isThere ?? (chunk.outputs?.error != nil)
                 }
                 try await download.merge(chunks.filter { !isUnstored($0) }) { done.add(1) }
                 for chunk in chunks where isUnstored(chunk) {
@@ -42,6 +42,7 @@ struct ArrayCopy: Sendable {
                 }
             }
         }
+        if let text = array.unreportedText { throw ClientFailure(text) }
         guard download.failureCount == 0, retry?.isIncomplete != true else { throw ClientExit(1) }
         guard download.chunkCount > 0 || download.hasDeletions else {
             throw TaskTree.absence(of: path, in: array)

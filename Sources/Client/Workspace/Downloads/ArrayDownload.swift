@@ -43,6 +43,8 @@ package final class ArrayDownload: @unchecked Sendable {
     private let local: LocalMerge
     private let unchangedSince: Int64?
     private var retried = PathTally()
+    /// The members of each chunk whose partial files were taken.
+    private var partial: [String] = []
     private var fetched: FetchedResults
     private var hasLeftOut = false
     /// The chunks of an array mostly have the same ones.
@@ -125,13 +127,14 @@ package final class ArrayDownload: @unchecked Sendable {
         do {
             let files = try await TaskTree.borrow(
                 chunk.outputs?.kept, of: firstMember(of: chunk), path: path, api.connection)
+            if chunk.outputs?.error == nil { partial.append(chunk.members) }
             chunk.outputs?.files = files
             chunk.outputs?.error = nil
         } catch let error as ServerError {
             // A path that only other chunks have is no loss.
             if error.code == .notFound, !path.isEmpty, chunk.outputs?.kept != nil { return }
-            return fail(
-                chunk, "they were not stored: \(chunk.outputs?.error ?? ""); \(error.message)")
+            let cause = chunk.outputs?.error.map { ": \($0)" } ?? ""
+            return fail(chunk, "they were not stored\(cause); \(error.message)")
         }
         try await merge(chunk, nil, isBorrowed: true)
     }
@@ -143,6 +146,10 @@ package final class ArrayDownload: @unchecked Sendable {
         if hasLeftOut, hasEnded { Output.error(LocalMerge.leftOutMessage(for: fetched.task)) }
         if let files = retried.text {
             Output.notice("took the retry's version, and not its failed chunk's, of \(files)")
+        }
+        if !partial.isEmpty {
+            Output.notice(
+                "took partial files, which may be half-written, of \(partial.abridged)")
         }
         if failureCount > Self.messagesMax {
             Output.notice(
@@ -323,9 +330,8 @@ package final class ArrayDownload: @unchecked Sendable {
         guard let outputs = chunk.outputs, outputs.files == nil else { return nil }
         let cause = "they were not stored" + (outputs.error.map { ": \($0)" } ?? "")
         guard let kept = outputs.kept else { return outputs.error == nil ? nil : cause }
-        let source = outputs.error == nil ? firstMember(of: chunk) : fetched.task
         return "\(cause); they \(kept.whereabouts)"
-            + (kept.isThere ? "; to get them, run: \(FileReturn.command(for: source))" : "")
+            + (kept.isThere ? "; to get them, run: \(FileReturn.command(for: fetched.task))" : "")
     }
 
     private func firstMember(of chunk: ChunkView) -> String {

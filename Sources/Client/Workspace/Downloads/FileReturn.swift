@@ -38,15 +38,11 @@ package struct FileReturn: Sendable {
         defer { for notice in notices { Output.error(notice) } }
         if task.ranks == nil, let error = task.outputs?.error {
             Output.notice(
-                "the task's files were not stored: \(error); its node keeps them unless its disk "
-                    + "fills up; to get them, run: \(FileReturn.command(for: task.id, to: folder))")
+                "the task's files were not stored: \(error)\(task.rescueText(to: folder))")
             return 125
         }
-        if task.ranks == nil, let kept = task.outputs?.kept, kept.isThere {
-            let arguments = StoppedAttempts.copyArguments(ofAttempt: kept.attempt, of: task.id)
-            Output.notice(
-                "the partial files of attempt \(kept.attempt) \(kept.whereabouts); to get them, "
-                    + "run: client cp \(arguments.joined(separator: " "))")
+        if task.ranks == nil, let text = task.outputs?.kept?.mention(of: task.id) {
+            Output.notice(text)
         }
         // An attempt that was lost has left no outputs but its checkpoint.
         let checkpoint = patterns.isEmpty && task.state != .complete ? task.checkpoint : nil

@@ -40,12 +40,37 @@ extension KeptFilesView {
 }
 
 extension TaskView {
-    /// The node of an ended task's last attempt, while the cluster waits to hear what that has left.
-    package var unreportedNode: String? {
-        guard let results, results.isAwaited, results.kept == nil, results.total.entries == 0,
-            array == nil
-        else { return nil }
-        return attempts.last { $0.started != nil }?.node
+    /// The nodes that have yet to say which files an ended task has left there.
+    package var unreportedNodes: String? {
+        results?.unreported?.abridged
+    }
+
+    /// Says so, with the command for later.
+    package var unreportedText: String? {
+        unreportedNodes.map {
+            "task \(id) may have left files on \($0), out of reach when it ended; to get them "
+                + "once that is back, run: \(FileReturn.command(for: id))"
+        }
+    }
+
+    /// Where the files are that could not be stored, and how to get them; it ends a sentence.
+    package func rescueText(to folder: String = ".") -> String {
+        let hint = "; to get them, run: \(FileReturn.command(for: id, to: folder))"
+        if let kept = outputs?.kept {
+            return "; they \(kept.whereabouts)" + (kept.isThere ? hint : "")
+        }
+        // A task that was stopped for filling the disk has none, and an older node names none.
+        return state == .complete || array != nil && results?.isAwaited == true ? hint : ""
+    }
+}
+
+extension KeptFilesView {
+    /// Names partial files that are not being copied, with the command for them.
+    func mention(of task: String) -> String? {
+        guard isThere else { return nil }
+        let arguments = StoppedAttempts.copyArguments(ofAttempt: attempt, of: task)
+        return "the partial files of attempt \(attempt) \(whereabouts); to get them, run: "
+            + "client cp \(arguments.joined(separator: " "))"
     }
 }
 
@@ -72,5 +97,12 @@ extension TaskTree {
         let view = try await Self.borrow(outputs.kept, of: task.id, path: path, connection)
         self.init(digest: try view.tree().digest, task: task)
         borrowed = outputs
+    }
+}
+
+extension [String] {
+    /// The first three names, and how many more there are.
+    var abridged: String {
+        prefix(3).joined(separator: ", ") + (count > 3 ? " and \(count - 3) more" : "")
     }
 }

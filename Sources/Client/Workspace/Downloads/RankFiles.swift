@@ -51,7 +51,8 @@ package struct RankFiles {
         for (rank, outputs) in outputs.enumerated() where only ?? rank == rank {
             trees[rank] = outputs.files
             causes[rank] = outputs.attemptLoss
-            (omissions[rank], kept[rank]) = (omission, outputs.kept)
+            kept[rank] = outputs.kept
+            if outputs.kept == nil { omissions[rank] = omission }
         }
     }
 

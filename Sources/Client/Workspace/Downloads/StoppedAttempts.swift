@@ -131,9 +131,12 @@ package struct StoppedAttempts: Sendable {
             else { continue }
             let text = "anything that attempt \(attempt.attempt) wrote outside the checkpoint"
             let isKept = attempt.outputs?.contains { $0.kept?.isThere == true } == true
+            let mayReturn = attempt.outputs?.contains { $0.lost == true } == true
+            let hope = mayReturn ? "; if its node returns with them, 'client status' says so" : ""
             findings.append(
                 Finding(
-                    text: "\(text) is missing: \(cause)", attempt: isKept ? attempt.attempt : nil))
+                    text: "\(text) is missing: \(cause)\(hope)",
+                    attempt: isKept ? attempt.attempt : nil))
         }
         return findings
     }

@@ -48,11 +48,13 @@ struct TaskTree: Sendable {
             do {
                 return try await TaskTree(borrowing: outputs, of: task, path: path, connection)
             } catch let error as ServerError where error.code != .unavailable {
+                let subject = "task \(task.id) could not store its files: \(cause)"
+                if error.code == .notFound, path.isEmpty { throw ClientFailure(subject) }
                 let detail =
                     error.message == cause ? "" : "; reading them failed too: \(error.message)"
                 throw ClientFailure(
-                    "task \(task.id) could not store its files: \(cause)\(detail); a single file "
-                        + "or folder may still be copied: client cp \(task.id):PATH .")
+                    "\(subject)\(detail); a single file or folder may still be copied: "
+                        + "client cp \(task.id):PATH .")
             }
         }
         if let checkpoint = task.checkpoint {
@@ -84,7 +86,7 @@ struct TaskTree: Sendable {
             return "has lost its files: no reachable node has them; try again when the node "
                 + "that ran it is back, or run the task again"
         }
-        if let node = task.unreportedNode {
+        if let node = task.unreportedNodes {
             return "ended while its node, \(node), was out of reach; its files can be copied when "
                 + "that node is back"
         }
@@ -121,10 +123,12 @@ struct TaskTree: Sendable {
                 "client: copying the partial files of attempt \(kept.attempt) from \(kept.node); "
                 + "some may be half-written"
         }
+        let newer = task.outputs?.kept?.mention(of: task.id) ?? task.unreportedText
         return checkpoint.map {
             let time = CheckpointText.time(of: $0, now: .now)
             return "client: copying from the checkpoint of \(time)"
                 + ($0.message.map { ", which is set aside: \($0)" } ?? "")
+                + (newer.map { "\nclient: \($0)" } ?? "")
         }
     }
 
@@ -171,7 +175,8 @@ extension TaskTree {
     ) async throws {
         if outputs.kept != nil {
             try await self.init(borrowing: outputs, of: task, path: path, connection)
-            (self.attempt, omission) = (attempt, try StoppedAttempts.omission(for: path, of: task))
+            // With their checkpoint folder, which is newer than any checkpoint of that attempt.
+            self.attempt = attempt
             return
         }
         guard let files = outputs.files else {

@@ -97,6 +97,7 @@ extension ResultsView {
         self.init(
             state: ResultState("\(fate)"), total: Amount(tally.sum()),
             unfetched: Amount(tally.sum { $0 == .unfetched }))
+        unreported = keeping.unreportedNodes.isEmpty ? nil : keeping.unreportedNodes
         let count = tally.sum { $0 == .removed }.count
         guard count > 0, let latest = keeping.summary.removal, let node = keeping.removerName
         else { return }
