@@ -43,6 +43,7 @@ import Testing
         let messages = findings {
             ($0.mutation, $0.nodeCount, $0.arrayShare) = (.node(.dropsInVain), 3, 0)
             ($0.rankChance, $0.preemptionChance, $0.hasTimedWork) = (0, 0, false)
+            ($0.capacity.cpuMillis, $0.taskCount) = (600, 25)
         }
         #expect(messages.contains { $0.contains("no other node has room") })
     }

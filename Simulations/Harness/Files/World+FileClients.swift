@@ -21,10 +21,13 @@ extension World {
     /// - Returns: Whether to submit at once; otherwise that follows a reply, or the next retry.
     func upload(for number: Int, to machine: Machine) -> Bool {
         let job = clients.jobs[number]
+        guard let first = job.uploads.first, features(of: machine) >= .files else { return true }
         // Without the upload the node must refuse the task, unless it has the tree already.
-        guard let first = job.uploads.first, features(of: machine) >= .files,
-            !(isSafetyPhase && files.random.happens(0.05))
-        else { return true }
+        if isSafetyPhase, files.random.happens(0.05) {
+            // A client asks what the store lacks in any case, which makes a new daemon load it.
+            sendInventory(of: machine)
+            return true
+        }
         for tree in job.uploads {
             guard machine.frozenUntil <= now, hasRoom(for: tree, on: machine) else { return false }
             store(tree, on: machine)
