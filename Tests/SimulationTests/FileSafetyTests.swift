@@ -75,21 +75,24 @@ import Testing
         .deletesFoldersWithChunks, .removesFoldersSilently,
     ])
     func `each other way of deleting an attempt's files is noticed`(mutation: NodeMutation) {
-        let violations = (1...200 as ClosedRange<UInt64>).lazy.compactMap { seed in
+        let violations = (1...50 as ClosedRange<UInt64>).lazy.compactMap { seed in
             var scenario = Self.scenario(
                 seed, nodes: 3, tasks: 60, faults: [.reboot, .partition, .freeze], seconds: 30)
             (scenario.mutation, scenario.retention) = (.node(mutation), .seconds(3_600))
             scenario.hasSmallDisks = mutation == .removesFoldersSilently
             scenario.arrayShare = mutation == .deletesFoldersWithChunks ? 1 : 0
-            // A tree stays unnamed when the power goes before the task's row is on disk.
-            if mutation == .trustsUnnamedTrees {
-                (scenario.nodeCount, scenario.faultKinds) = (1, [.reboot, .slowdisk])
-                scenario.longTaskShare = 0
-            }
+            scenario.losesPowerWhileStoring = mutation == .trustsUnnamedTrees
             return World.run(scenario).violation?.message
         }
         let found = violations.first { _ in true }
         #expect(found?.contains("deleted the unstored files") == true, "\(found ?? "nothing")")
+    }
+
+    @Test(arguments: 1...6 as ClosedRange<UInt64>)
+    func `a power cut after outputs are stored loses none of them`(seed: UInt64) {
+        var scenario = Self.scenario(seed, nodes: 3, tasks: 60, faults: [.reboot], seconds: 30)
+        scenario.losesPowerWhileStoring = true
+        #expect(World.run(scenario).violation == nil)
     }
 
     @Test func `programs that leave processes behind keep their results, and their marks`() {

@@ -117,6 +117,9 @@ extension World {
                 outputChecker.stored(outputs, of: id, at: now, mayDropMarks: isRollingUpgrade)
             }
             if files != nil { folderStored(as: outputs, of: id, on: machine) }
+            if scenario.losesPowerWhileStoring, isSafetyPhase, self.files.random.happens(0.1) {
+                rebootOne(machine)
+            }
             tell(machine, .blobs(.outputsStored(id, outputs)))
         case .dropFolder(let id): machine.blobs.folders[id] = nil
         case .snapshot(let snapshot, let id, _, _), .lend(let snapshot, let id, _, _):

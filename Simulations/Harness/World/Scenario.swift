@@ -97,6 +97,8 @@ package struct Scenario: Sendable {
     package var memberChance = 0.0
     /// Whether some programs leave processes behind, and some outputs have marks.
     package var hasLeftovers = false
+    /// Whether the power may go between storing outputs and telling the node.
+    package var losesPowerWhileStoring = false
     /// Whether machines lose mounts, have outside users, and fail the members of a sweep.
     package var hasBadMachines = false
     /// A rule that is broken on purpose.

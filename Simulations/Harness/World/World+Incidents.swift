@@ -179,7 +179,7 @@ extension World {
         }
     }
 
-    private func rebootOne(_ machine: Machine) {
+    func rebootOne(_ machine: Machine) {
         guard machine.pausedUntil <= now, mayBeAbsent(machine) else { return }
         reboot(machine)
         restart(machine, after: span(.seconds(1), .seconds(20)))

@@ -38,8 +38,10 @@ extension TaskView {
         results = ResultsView(task.keeping)
         results?.kept = KeptFilesView(of: task.attempts.last { $0.folder?.isResult == true })
         results?.completeAttempt = task.completeAttempt
-        let earlier = task.attempts.filter { $0.folder?.isResult == false }
-            .compactMap(KeptFilesView.init).filter(\.isThere)
+        let earlier = task.attempts.filter {
+            $0.folder?.isResult == false && $0.outputs.files == nil
+        }
+        .compactMap(KeptFilesView.init).filter(\.isThere)
         results?.earlier = earlier.isEmpty ? nil : earlier
         array = ArrayProgressView(task)
         (submitter, priority) = (task.spec.submitter, task.spec.priority)

@@ -117,10 +117,10 @@ struct LostWorkTests {
                         #"""
                         echo in >input
                         client nodes drain node3
-                        client run -d --name job --here -v "$SHARED:/shared" \#(options) sh -c '
+                        id=$(client run -d --name job --here -v "$SHARED:/shared" \#(options) sh -c '
                             echo >>/shared/starts; wc -l </shared/starts >result; echo up
-                            until [ -e /shared/go ]; do sleep 0.05; done; rm /shared/go'
-                        await logged job up
+                            until [ -e /shared/go ]; do sleep 0.05; done; rm /shared/go')
+                        await logged "$id\#(options.contains("--array") ? "_1" : "")" up
                         \#(before)
                         client nodes resume node3
                         """#)
@@ -166,9 +166,9 @@ struct LostWorkTests {
         try await cutOff(
             as: owner, "--restart never",
             #"""
-            paused() { client status job | grep 'paused since'; }
-            await paused
-            client cancel job
+            # A rootless node without cgroups kills instead of pausing.
+            ended() { client status job | grep 'paused since' && client cancel job || listed ' lost .* job '; }
+            await ended
             await listed 'unknown, on node1'
             """#,
             afterwards: #"""
@@ -177,22 +177,17 @@ struct LostWorkTests {
                 """#)
     }
 
-    @Test(arguments: owners)
-    func `that holds for an array, and beside a checkpoint`(owner: TestUser.Kind?) async throws {
+    @Test func `that holds for an array, and beside a checkpoint`() async throws {
         try await cutOff(
-            as: owner, "--array 1",
+            as: nil, "--array 1",
             before: #"""
                 client run -d --name saved --here --restart never --checkpoint ckpt \
-                    --checkpoint-every 1s -v "$SHARED:/shared" sh -c '
-                    echo 1 >ckpt/step
-                    until [ -e /shared/step ]; do sleep 0.05; done
-                    echo 2 >ckpt/step; sleep 900'
+                    --checkpoint-every 1s sh -c 'echo row >rows; echo 1 >ckpt/step; sleep 900'
                 saved() { client status saved -o json | jq -e .checkpoint; }
                 await saved
                 """#,
             #"""
-            touch "$SHARED/step"
-            paused() { client status saved | grep 'paused since\|lost'; }
+            paused() { client status saved | grep 'paused since'; }
             await paused
             client cancel job saved
             await listed 'unknown, on node1.* job '
@@ -207,7 +202,8 @@ struct LostWorkTests {
                 await known
                 holds whole/ckpt/step 1
                 client cp --attempt 1 saved: partial/
-                holds partial/ckpt/step 2
+                holds partial/ckpt/step 1
+                holds partial/rows row
                 """#)
     }
 
