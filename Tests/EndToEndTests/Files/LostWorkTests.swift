@@ -120,7 +120,7 @@ struct LostWorkTests {
                         id=$(client run -d --name job --here -v "$SHARED:/shared" \#(options) sh -c '
                             echo >>/shared/starts; wc -l </shared/starts >result; echo up
                             until [ -e /shared/go ]; do sleep 0.05; done; rm /shared/go')
-                        await logged "$id\#(options.contains("--array") ? "_1" : "")" up
+                        await logged "${id}\#(options.contains("--array") ? "_1" : "")" up
                         \#(before)
                         client nodes resume node3
                         """#)
