@@ -181,7 +181,7 @@ struct LostWorkTests {
         try await cutOff(
             as: nil, "--array 1",
             before: #"""
-                client run -d --name saved --here --restart never --checkpoint ckpt \
+                client run -d --name saved --here --checkpoint ckpt \
                     --checkpoint-every 1s sh -c 'echo row >rows; echo 1 >ckpt/step; sleep 900'
                 saved() { client status saved -o json | jq -e .checkpoint; }
                 await saved

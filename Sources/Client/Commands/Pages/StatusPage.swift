@@ -294,7 +294,8 @@ struct StatusPage {
         if size == nil, let total = results?.total {
             size = UsageText.size(bytes: total.sizeBytes, entries: total.entries)
             if task.array == nil, results?.completeAttempt == nil {
-                size? += total.checkpoints == total.count ? " (the last checkpoint)" : " (partial)"
+                let knownCount = total.count - (results?.unreported?.count ?? 0)
+                size? += total.checkpoints >= knownCount ? " (the last checkpoint)" : " (partial)"
             }
         }
         guard let size else { return task.isTerminal && task.array == nil ? "none" : nil }

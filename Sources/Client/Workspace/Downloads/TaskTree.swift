@@ -128,7 +128,7 @@ struct TaskTree: Sendable {
             let time = CheckpointText.time(of: $0, now: .now)
             return "client: copying from the checkpoint of \(time)"
                 + ($0.message.map { ", which is set aside: \($0)" } ?? "")
-                + (newer.map { "\nclient: \($0)" } ?? "")
+                + (newer.map { "; \($0)" } ?? "")
         }
     }
 
