@@ -107,18 +107,32 @@ extension World {
         }
     }
 
-    /// Whether an attempt of a chunk has started and stored no files, so that its node may keep a folder.
+    /// Notes a closed chunk with an attempt that has stored no files, so that its node may keep a folder.
+    ///
+    /// Its row then stays, also if that node stores the files later: nothing else names them.
+    func noteFolderRow(of chunk: TaskID, on machine: Machine) {
+        guard arrayChecker.close(of: chunk) != nil, mayKeepFolder(chunk, on: machine) else {
+            return
+        }
+        arrayChecker.withFolderRows.insert(chunk)
+    }
+
     private func mayKeepFolder(_ chunk: TaskID) -> Bool {
         machines.contains { machine in
-            guard machine.disk[.task, chunk.value.bytes] != nil,
-                let row = machine.node?.task(chunk),
-                row.spec.files != nil
-            else { return false }
-            return row.outputs.failure != nil || row.attempts.contains { $0.folder != nil }
-                || row.attempts.contains {
-                    $0.started != nil && $0.phase <= .lost && $0.outputs.files == nil
-                }
+            machine.disk[.task, chunk.value.bytes] != nil
+                && (arrayChecker.withFolderRows.contains(chunk)
+                    || mayKeepFolder(chunk, on: machine))
         }
+    }
+
+    private func mayKeepFolder(_ chunk: TaskID, on machine: Machine) -> Bool {
+        guard let row = machine.node?.task(chunk), row.spec.chunk != nil, row.spec.files != nil,
+            row.state.isTerminal
+        else { return false }
+        return row.outputs.failure != nil || row.attempts.contains { $0.folder != nil }
+            || row.attempts.contains {
+                $0.started != nil && $0.phase <= .lost && $0.outputs.files == nil
+            }
     }
 
     /// Something that a node or the lock still keeps of an ended array, and must not.

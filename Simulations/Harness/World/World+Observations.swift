@@ -39,6 +39,7 @@ extension World {
             noteRun(task, on: machine)
             noteSight(of: task, on: machine)
             noteDisowned(task, by: machine)
+            noteFolderRow(of: task, on: machine)
             if isStudy { noteHold(of: task, on: machine) }
             checkRanks(of: task, on: machine)
             if !isStudy, ranks.owners[task] == nil { checkChange(of: task, on: machine) }
