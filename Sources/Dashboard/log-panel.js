@@ -86,7 +86,7 @@ export function logPanel(task, route, rank) {
   }
   const { stream } = log;
   // A connection to a node that has vanished may never fail by itself.
-  if (isStale()) stream.pause();
+  if (isStale() || document.hidden) stream.pause();
   else stream.resume();
   const isPaused = log.count > 0 && isHeld();
   if (log.isBehind && !isPaused) {

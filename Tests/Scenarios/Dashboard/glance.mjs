@@ -54,6 +54,7 @@ export async function isTrueAtAGlance(page, { api, submit, reaches, program }, i
     await showsWhole(page, ".log .stdout", "5000");
     assert.equal(await page.run(() => scrollY), 0);
   });
-  for (const id of [array, talker]) await api(`/v1/tasks/${id}/cancel`, {});
-  await reaches(talker, "canceled");
+  await api(`/v1/tasks/${array}/cancel`, {});
+  // The page stays on its open log.
+  ids.talker = talker;
 }

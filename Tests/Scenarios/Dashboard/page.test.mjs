@@ -221,6 +221,8 @@ async function keepsOthersOut(page, ids) {
     assert.equal(page.requests.length, countWhileHidden);
     await page.run(setHidden, false);
     await eventually("the page polls again", () => page.requests.length > countWhileHidden);
+    await api(`/v1/tasks/${ids.talker}/cancel`, {});
+    await reaches(ids.talker, "canceled");
     assert.deepEqual(page.requests.slice(1).filter((url) => !url.startsWith(base)), []);
     // The browser logs every refusal, and a task can end just before the page asks what it uses.
     assert.deepEqual(page.problems.filter((problem) => !/status of 409 .*\/stats$/.test(problem)), []);
