@@ -31,9 +31,9 @@ final class ClaimNode: @unchecked Sendable {
     private let origin: UInt64
     private var joined: EventLoopPromise<Void>?
 
-    /// Opens sockets and disk; `isFounder` begins the cluster.
+    /// Opens sockets and disk; `isBootstrapNode` begins the cluster.
     static func open(
-        _ number: Int, in folder: String, isFounder: Bool
+        _ number: Int, in folder: String, isBootstrapNode: Bool
     ) async throws -> ClaimNode {
         let loop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
         var random = SystemRandomNumberGenerator()
@@ -49,16 +49,17 @@ final class ClaimNode: @unchecked Sendable {
                 receive: { box.node?.gossip(.received($0, from: $1, via: $2)) },
                 standing: {
                     box.node?.membership.standing(ofKey: $0)
-                        ?? .stranger($0, frameSizeBytesMax: 0)
+                        ?? .unauthenticated($0, frameSizeBytesMax: 0)
                 }, refused: { _ in }))
         let node = try ClaimNode(
-            number, NodeKey(seed: seed), loop: loop, transport: transport, isFounder: isFounder)
+            number, NodeKey(seed: seed), loop: loop, transport: transport,
+            isBootstrapNode: isBootstrapNode)
         let store = try DurableStore(path: "\(folder)/claims\(number).sqlite") { answer in
             loop.execute { node.persisted(answer) }
         }
         try await loop.submit {
             box.node = node
-            node.begin(store, isFounder: isFounder)
+            node.begin(store, isBootstrapNode: isBootstrapNode)
         }.get()
         return node
     }
@@ -69,7 +70,8 @@ final class ClaimNode: @unchecked Sendable {
     }
 
     private init(
-        _ number: Int, _ key: NodeKey, loop: any EventLoop, transport: Transport, isFounder: Bool
+        _ number: Int, _ key: NodeKey, loop: any EventLoop, transport: Transport,
+        isBootstrapNode: Bool
     ) throws {
         self.loop = loop
         self.transport = transport
@@ -85,11 +87,13 @@ final class ClaimNode: @unchecked Sendable {
             key: key, bootID: boot, scheme: Ed25519(),
             configuration: GossipConfiguration(profile: .local), metadata: metadata,
             advertise: transport.address,
-            genesis: isFounder ? Genesis(founder: key.publicKey, nonce: random.next()) : nil,
+            genesis: isBootstrapNode
+                ? Genesis(bootstrapNode: key.publicKey, nonce: random.next()) : nil,
             restored: DurableImage(), seed: random.next(), wallTime: ClaimNode.wallTime, at: now)
         lock = try LockNode(
             id: key.id, bootID: boot, configuration: LockConfiguration(profile: .local),
-            restored: DurableImage(), isFounder: isFounder, seed: random.next(), at: now)
+            restored: DurableImage(), isBootstrapNode: isBootstrapNode, seed: random.next(), at: now
+        )
     }
 
     private static var now: Instant { Instant(nanoseconds: magpie_boottime()) }
@@ -97,10 +101,10 @@ final class ClaimNode: @unchecked Sendable {
         WallTime(milliseconds: Int64(Date().timeIntervalSince1970 * 1_000))
     }
 
-    private func begin(_ store: DurableStore, isFounder: Bool) {
+    private func begin(_ store: DurableStore, isBootstrapNode: Bool) {
         self.store = store
-        if isFounder {
-            persist(membership.foundingRows, nil)
+        if isBootstrapNode {
+            persist(membership.bootstrapRows, nil)
             share()
             tell(.openSession(keeping: []))
         }
@@ -242,8 +246,9 @@ final class ClaimNode: @unchecked Sendable {
             joined = nil
         case .joinRefused(let refusal): joined?.fail(refusal)
         case .joinUnreachable: joined?.fail(BenchFailure("the seed does not answer"))
-        case .dropped, .cloneRefused, .refusedAsClone, .left, .amended, .shutOut, .keyRenewed,
-            .superseded, .riderCame, .olderJoinerRefused:
+        case .dropped, .duplicateRefused, .refusedAsDuplicate, .left, .ringChanged, .ownEviction,
+            .keyRenewed,
+            .superseded, .piggybackReceived, .olderJoinerRefused:
             break
         }
     }

@@ -47,10 +47,10 @@ struct ClaimsBenchmark: AsyncParsableCommand {
     }
 
     private func form(_ folder: String) async throws -> [ClaimNode] {
-        var nodes = [try await ClaimNode.open(1, in: folder, isFounder: true)]
+        var nodes = [try await ClaimNode.open(1, in: folder, isBootstrapNode: true)]
         let token = try await nodes[0].token()
         for number in 2...3 {
-            let node = try await ClaimNode.open(number, in: folder, isFounder: false)
+            let node = try await ClaimNode.open(number, in: folder, isBootstrapNode: false)
             try await node.join(nodes[0].address, token)
             nodes.append(node)
         }

@@ -45,7 +45,7 @@ final class MembershipCluster {
     ///
     /// - Returns: The seconds from the start of their programs until every list is full.
     func form() async throws -> Double {
-        try start(0, .founding)
+        try start(0, .bootstrapping)
         let ledger = ledger
         guard await wait(until: { ledger.isReady(0) }) else {
             throw BenchFailure("\(program.name): the first member does not start")

@@ -32,60 +32,60 @@ final class MembershipLedger: Sendable {
         var since: Instant
     }
 
-    private struct Book {
+    private struct Records {
         var keys: [Int: String] = [:]
         var ready: [Int: Instant] = [:]
         var views: [Int: [String: Entry]] = [:]
         var failures: [(at: Instant, observer: Int, key: String)] = []
     }
 
-    private let book = Mutex(Book())
+    private let records = Mutex(Records())
 
     func note(_ line: MembershipLine, by observer: Int) {
         let now = ContinuousClock.now
-        book.withLock { book in
+        records.withLock { records in
             switch line {
             case .ready(let key):
-                book.keys[observer] = key
-                book.ready[observer] = now
+                records.keys[observer] = key
+                records.ready[observer] = now
             case .changed(let key, let state):
-                guard book.views[observer]?[key]?.state != state else { return }
-                book.views[observer, default: [:]][key] = Entry(state: state, since: now)
-                if state == .failed { book.failures.append((now, observer, key)) }
+                guard records.views[observer]?[key]?.state != state else { return }
+                records.views[observer, default: [:]][key] = Entry(state: state, since: now)
+                if state == .failed { records.failures.append((now, observer, key)) }
             }
         }
     }
 
     /// A member begins another life, and knows nothing yet.
     func begin(_ observer: Int) {
-        book.withLock { book in
-            book.ready[observer] = nil
-            book.views[observer] = nil
+        records.withLock { records in
+            records.ready[observer] = nil
+            records.views[observer] = nil
         }
     }
 
     // MARK: Queries
 
     /// What others call a member.
-    func key(of member: Int) -> String? { book.withLock { $0.keys[member] } }
+    func key(of member: Int) -> String? { records.withLock { $0.keys[member] } }
 
-    func isReady(_ member: Int) -> Bool { book.withLock { $0.ready[member] != nil } }
+    func isReady(_ member: Int) -> Bool { records.withLock { $0.ready[member] != nil } }
 
     /// How many entries of all lists show a member as failed.
     var failedCount: Int {
-        book.withLock { $0.views.values.joined().count { $0.value.state == .failed } }
+        records.withLock { $0.views.values.joined().count { $0.value.state == .failed } }
     }
 
     /// Since when each of these members lists all others of them; `nil` when one does not.
     ///
     /// A suspect is listed: only what is shown as failed or left has gone from a list.
     func fullSince(among members: [Int]) -> Instant? {
-        book.withLock { book in
+        records.withLock { records in
             var latest: Instant?
             for observer in members {
-                let view = book.views[observer] ?? [:]
+                let view = records.views[observer] ?? [:]
                 for subject in members where subject != observer {
-                    guard let key = book.keys[subject], let entry = view[key],
+                    guard let key = records.keys[subject], let entry = view[key],
                         entry.state == .alive || entry.state == .suspect
                     else { return nil }
                     latest = latest.map { max($0, entry.since) } ?? entry.since
@@ -99,10 +99,10 @@ final class MembershipLedger: Sendable {
     func times(
         when subject: Int, is state: ShownState, by observers: [Int]
     ) -> [Instant]? {
-        book.withLock { book in
-            guard let key = book.keys[subject] else { return nil }
+        records.withLock { records in
+            guard let key = records.keys[subject] else { return nil }
             let times = observers.compactMap { observer -> Instant? in
-                guard let entry = book.views[observer]?[key], entry.state == state else {
+                guard let entry = records.views[observer]?[key], entry.state == state else {
                     return nil
                 }
                 return entry.since
@@ -113,9 +113,9 @@ final class MembershipLedger: Sendable {
 
     /// All that was shown as failed since then, in order.
     func failures(since begin: Instant) -> [Change] {
-        book.withLock { book in
-            let numbers = Dictionary(book.keys.map { ($0.value, $0.key) }) { first, _ in first }
-            return book.failures.compactMap { failure in
+        records.withLock { records in
+            let numbers = Dictionary(records.keys.map { ($0.value, $0.key) }) { first, _ in first }
+            return records.failures.compactMap { failure in
                 guard failure.at >= begin, let subject = numbers[failure.key] else { return nil }
                 return Change(at: failure.at, observer: failure.observer, subject: subject)
             }

@@ -17,7 +17,7 @@ struct MemberPlace: Sendable {
 
 /// How a member comes into its cluster.
 enum MemberEntrance: Sendable {
-    case founding
+    case bootstrapping
     case joining(seed: String, token: String)
     /// Again, after it was killed or had left.
     case returning(seed: String)
@@ -57,7 +57,7 @@ struct MagpieMembership: MembershipProgram {
     func command(of place: MemberPlace, _ entrance: MemberEntrance) -> [String] {
         let verb =
             switch entrance {
-            case .founding, .returning: ["start"]
+            case .bootstrapping, .returning: ["start"]
             case .joining(let seed, let token): ["join", seed, "--token", token]
             }
         return [daemon] + verb + [
@@ -117,7 +117,7 @@ struct SerfMembership: MembershipProgram {
     func command(of place: MemberPlace, _ entrance: MemberEntrance) -> [String] {
         let join =
             switch entrance {
-            case .founding: [String]()
+            case .bootstrapping: [String]()
             case .joining(let seed, _), .returning(let seed): ["-join=\(seed)"]
             }
         return [SerfMembership.path, "agent", "-node=\(place.name)", "-bind=\(place.address)"] + [

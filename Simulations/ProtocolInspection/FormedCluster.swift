@@ -37,23 +37,24 @@ package struct FormedCluster: Sendable {
     package init(
         _ seats: [Seat], nonce: UInt64, scheme: any SignatureScheme, at now: Instant
     ) throws(CodecError) {
-        guard let founder = seats.first?.key else { throw .outOfBounds }
+        guard let bootstrapNode = seats.first?.key else { throw .outOfBounds }
         var ring = KeyRing(
-            genesis: Genesis(founder: founder.publicKey, nonce: nonce), scheme: scheme)
-        let seed = founder.derive(Array("formed".utf8))
+            genesis: Genesis(bootstrapNode: bootstrapNode.publicKey, nonce: nonce), scheme: scheme)
+        let seed = bootstrapNode.derive(Array("formed".utf8))
         let token = JoinToken(
-            cluster: ring.cluster, inviter: founder, seed: seed,
+            cluster: ring.cluster, inviter: bootstrapNode, seed: seed,
             expiry: WallTime(milliseconds: .max), scheme: scheme)
         let secret = scheme.keyPair(seed: seed).secret
-        var table = MemberTable(owner: founder.id)
+        var table = MemberTable(owner: bootstrapNode.id)
         for seat in seats {
-            if seat.key.id != founder.id {
+            if seat.key.id != bootstrapNode.id {
                 let statement = Admission.tokenStatement(
                     nodeKey: seat.key.publicKey, cluster: ring.cluster)
                 var admission = Admission(
                     nodeKey: seat.key.publicKey, invitation: token.invitation,
-                    tokenSignature: scheme.sign(statement, secret: secret), admitter: founder.id)
-                admission.signature = founder.sign(admission.statement)
+                    tokenSignature: scheme.sign(statement, secret: secret),
+                    admitter: bootstrapNode.id)
+                admission.signature = bootstrapNode.sign(admission.statement)
                 guard ring.add(admission) == .added else { throw .outOfBounds }
             }
             var alive = AliveStatement(

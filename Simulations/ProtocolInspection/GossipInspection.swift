@@ -53,9 +53,10 @@ package enum GossipInspection {
             "exchange\(wantsReply ? "?" : "") \(list(rumours))"
         case .challenge(let number, _): "challenge \(short(number))"
         case .challengeAnswer(let number, _): "challenge-answer \(short(number))"
-        case .lifeQuestion(let number, let age): "life-question \(short(number)) of age \(age) ms"
-        case .lifeAnswer(let number, let age): "life-answer \(short(number)) of age \(age) ms"
-        case .refusal(let boot, let elder, _): "refusal of \(boot), for \(elder)"
+        case .instanceQuestion(let number, let age):
+            "life-question \(short(number)) of age \(age) ms"
+        case .instanceAnswer(let number, let age): "life-answer \(short(number)) of age \(age) ms"
+        case .refusal(let boot, let original, _): "refusal of \(boot), for \(original)"
         case .wantAdmission(let node): "want-admission of \(short(node))"
         case .application(let payload): "payload of \(payload.count) B"
         case .joinRequest: "join-request"
@@ -78,8 +79,8 @@ package enum GossipInspection {
         case .suspect(let suspect):
             "suspect \(short(suspect.subject)):\(suspect.incarnation) by \(short(suspect.accuser))"
         case .admission(let admission): "admission \(short(admission.nodeKey.id))"
-        case .amendment(let certificate):
-            "amendment \(certificate.amendment.mark) by \(short(certificate.signer))"
+        case .ringChange(let certificate):
+            "amendment \(certificate.ringChange.mark) by \(short(certificate.signer))"
         }
     }
 

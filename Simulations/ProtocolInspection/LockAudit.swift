@@ -59,7 +59,7 @@ package struct LockAudit {
                 case .close(let task, _, _, _): tasks.append(task)
                 case .drop(let claim, _): tasks.append(claim.task)
                 // The end of a session closes its last attempts as lost.
-                case .openSession, .expireSession, .forget, .endRecovery, .amend: return nil
+                case .openSession, .expireSession, .forget, .endRecovery, .changeRing: return nil
                 default: continue
                 }
             }

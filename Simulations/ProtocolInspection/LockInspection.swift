@@ -21,10 +21,11 @@ package enum LockInspection {
 
     private static func text(of content: RaftMessage.Content) -> String {
         guard
-            case .append(let index, let term, let entries, let commit, let round, let rest) =
+            case .append(let index, let term, let entries, let commit, let round, let quiescence) =
                 content
         else { return "\(content)" }
-        return "append after \(index):\(term), commit \(commit), round \(round), rest \(rest), "
+        return
+            "append after \(index):\(term), commit \(commit), round \(round), rest \(quiescence), "
             + "[\(entries.map(text).joined(separator: "; "))]"
     }
 
@@ -50,8 +51,8 @@ package enum LockInspection {
                 + "after \(last?.description ?? "none")"
         case .expireSession(let session): "expire \(session)"
         case .acquire(let request, let session): "acquire \(request.task) for \(session)"
-        case .release(let claim, let end, let rest):
-            "release \(claim) after \(end.map { "\($0)" } ?? "nothing") resting \(rest)"
+        case .release(let claim, let end, let quiescence):
+            "release \(claim) after \(end.map { "\($0)" } ?? "nothing") resting \(quiescence)"
         case .close(let task, let token, let outcome, _):
             "close \(task) \(token?.description ?? "unclaimed") \(outcome.kind)"
         case .forget(let node): "forget \(short(node))"
@@ -60,9 +61,9 @@ package enum LockInspection {
         case .setLeaseLength(let length): "lease length \(length)"
         case .settleLeaseLength: "lease length settled"
         case .endRecovery: "recovered"
-        case .amend(.eviction(let eviction)):
+        case .changeRing(.eviction(let eviction)):
             "evict \(eviction.nodes.map(short).joined(separator: ", "))"
-        case .amend(.succession(let succession)): "renew \(short(succession.node))"
+        case .changeRing(.rotation(let rotation)): "renew \(short(rotation.node))"
         }
     }
 

@@ -51,7 +51,7 @@ package struct ClusterAdmin: Sendable {
         case .joined: join.succeeded()
         case .joinRefused(let refusal): join.failed(Refusal(refusal))
         case .joinUnreachable: join.failed(.seedsUnreachable)
-        case .amended(let change):
+        case .ringChanged(let change):
             EvictOperation.announce(change, membership) + KeyRotation.announce(change, membership)
                 + eviction.finishIfApplied(membership)
         case .keyRenewed(let key): rotation.succeeded(key, membership)
@@ -65,8 +65,8 @@ package struct ClusterAdmin: Sendable {
         _ effect: LockEffect, _ membership: inout Membership, _ lock: LockNode, at now: Instant
     ) -> [Action] {
         switch effect {
-        case .amendmentAnswered(.eviction, let answer): eviction.answered(answer, membership)
-        case .amendmentAnswered(.succession, let answer): rotation.answered(answer, &membership)
+        case .ringChangeAnswered(.eviction, let answer): eviction.answered(answer, membership)
+        case .ringChangeAnswered(.rotation, let answer): rotation.answered(answer, &membership)
         case .forgotten(let node, let isRefused):
             forgetting.answered(node, isRefused: isRefused, membership, lock, at: now)
         case .generationBegan(let generation): recovery.succeeded(generation)

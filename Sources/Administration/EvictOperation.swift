@@ -37,11 +37,11 @@ package struct EvictOperation: Sendable {
         pending = Pending(request: request, nodes: eviction.nodes)
         let timer = Action.timer(
             .admin(.evictionUnanswered(request)), due: now + ClusterAdmin.keyRingChangeWait)
-        return isRetry ? [timer] : [timer, .lock(.amend(.eviction(eviction)))]
+        return isRetry ? [timer] : [timer, .lock(.changeRing(.eviction(eviction)))]
     }
 
     /// The lock has decided.
-    mutating func answered(_ answer: LockAmendmentAnswer, _ membership: Membership) -> [Action] {
+    mutating func answered(_ answer: RingChangeAnswer, _ membership: Membership) -> [Action] {
         switch answer {
         case .agreed:
             pending?.isCommitted = true
@@ -84,7 +84,7 @@ package struct EvictOperation: Sendable {
     }
 
     /// Logs the evictions in a change of the key ring, whichever node asked for them.
-    static func announce(_ change: Amendment, _ membership: Membership) -> [Action] {
+    static func announce(_ change: KeyRingChange, _ membership: Membership) -> [Action] {
         change.evicted.compactMap { node in
             guard let status = membership.evictionStatus(of: node) else { return nil }
             let name = membership.displayName(of: node)
@@ -136,7 +136,7 @@ package struct EvictOperation: Sendable {
     private func leavesNoVoter(
         _ eviction: Eviction, _ membership: Membership, _ lock: LockNode
     ) -> Bool {
-        lock.isForsworn && lock.voters.allSatisfy(eviction.nodes.contains)
+        lock.isPermanentNonVoter && lock.voters.allSatisfy(eviction.nodes.contains)
             && membership.members.allSatisfy { member in
                 member.id == membership.id || member.state == .left || member.state == .evicted
                     || eviction.nodes.contains(member.id)
@@ -147,14 +147,14 @@ package struct EvictOperation: Sendable {
 extension Membership {
     /// When and by whom a node was evicted; `nil` when it was not.
     package func evictionStatus(of node: NodeID) -> EvictionStatus? {
-        guard case .eviction(let eviction)? = eviction(of: node)?.change else { return nil }
+        guard case .eviction(let eviction)? = eviction(of: node)?.kind else { return nil }
         return EvictionStatus(
             time: eviction.time, author: eviction.author, authorName: member(eviction.author)?.name)
     }
 
     /// What this node answers once it is out of its cluster; `nil` while it is not.
     package var evictionRefusal: Refusal? {
-        guard let change = shutOut?.change else { return nil }
+        guard let change = ownEviction?.kind else { return nil }
         let cleanUp = "run 'daemon purge' to remove what it left running"
         guard case .eviction(let eviction) = change, eviction.nodes.contains(id) else {
             return Refusal(

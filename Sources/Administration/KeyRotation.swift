@@ -39,13 +39,13 @@ package struct KeyRotation: Sendable {
         pending = Pending(request: request)
         let timer = Action.timer(
             .admin(.rotationUnanswered(request)), due: now + ClusterAdmin.keyRingChangeWait)
-        guard !isRetry, let succession = membership.planSuccession(to: key) else { return [timer] }
-        return [timer, .lock(.amend(.succession(succession)))]
+        guard !isRetry, let rotation = membership.planRotation(to: key) else { return [timer] }
+        return [timer, .lock(.changeRing(.rotation(rotation)))]
     }
 
     /// The lock has decided; if it agreed, `succeeded` follows when membership applies the change.
     mutating func answered(
-        _ answer: LockAmendmentAnswer, _ membership: inout Membership
+        _ answer: RingChangeAnswer, _ membership: inout Membership
     ) -> [Action] {
         let refusal: Refusal
         switch answer {
@@ -54,7 +54,7 @@ package struct KeyRotation: Sendable {
         case .refused: refusal = Refusal(.conflict, "this node was evicted")
         case .overtaken: refusal = .keySuperseded
         }
-        membership.dropSuccession()
+        membership.dropRotation()
         let reply = finish(.refused(refusal))
         guard answer == .overtaken else { return reply }
         return reply + [.notice(.error, "node \(nodeName): \(refusal.message)")]
@@ -96,7 +96,7 @@ package struct KeyRotation: Sendable {
     }
 
     /// Logs another node's key rotation.
-    static func announce(_ change: Amendment, _ membership: Membership) -> [Action] {
+    static func announce(_ change: KeyRingChange, _ membership: Membership) -> [Action] {
         guard let node = change.renewed, node != membership.id else { return [] }
         return [.notice(.info, "node \(membership.displayName(of: node)) has rotated its key")]
     }

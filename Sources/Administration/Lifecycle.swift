@@ -59,7 +59,7 @@ package struct Lifecycle: Sendable {
 
     /// Begins in the phase `starting`.
     package init(
-        _ configuration: some AdminSettings, restored: DurableImage, isFounding: Bool,
+        _ configuration: some AdminSettings, restored: DurableImage, isBootstrapping: Bool,
         at now: Instant
     ) {
         name = configuration.name
@@ -67,7 +67,7 @@ package struct Lifecycle: Sendable {
         voteTransferWait = max(configuration.lock.replaceAfter * 3, Lifecycle.handoverWait)
         started = now
         drain = Drain(configuration, restored: restored)
-        isBootstrapping = isFounding
+        self.isBootstrapping = isBootstrapping
     }
 
     // MARK: Starting, draining and stopping

@@ -31,7 +31,7 @@ package struct QuorumLoss: CustomStringConvertible {
         }
         let (voters, members) = (lock.voters, membership.members)
         let lost = members.filter { member in
-            guard member.id != membership.id else { return lock.isForsworn }
+            guard member.id != membership.id else { return lock.isPermanentNonVoter }
             return member.state.isInReach
                 && NodeTrouble.advertised(by: member.metadata)?.contains(.voteLost) == true
         }
@@ -41,7 +41,8 @@ package struct QuorumLoss: CustomStringConvertible {
             : voters.filter { $0 != membership.id && !membership.isReachable($0) }
         let ableCount = voters.count - missing.count - lost.count { voters.contains($0.id) }
         let isLost =
-            voters.isEmpty ? lock.isForsworn || !missing.isEmpty : ableCount <= voters.count / 2
+            voters.isEmpty
+            ? lock.isPermanentNonVoter || !missing.isEmpty : ableCount <= voters.count / 2
         guard isLost else { return nil }
         total = voters.count
         unreachable = missing.map { membership.displayName(of: $0) }.sorted()

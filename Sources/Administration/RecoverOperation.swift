@@ -21,11 +21,11 @@ package struct RecoverOperation: Sendable {
             throw Refusal(
                 .conflict, "this node is already recovering the lock, or is shutting down")
         }
-        if let obstacle = lock.hindranceToRecovery(at: now) {
+        if let obstacle = lock.recoveryRefusal(at: now) {
             throw Refusal(.conflict, describe(obstacle, membership, lock, at: now))
         }
         self.request = request
-        return [.lock(.recover(LockRecovery(from: table, amendments: membership.amendments)))]
+        return [.lock(.recover(LockRecovery(from: table, ringChanges: membership.ringChanges)))]
     }
 
     /// A new generation has begun, on this node or another.
@@ -84,9 +84,9 @@ package struct RecoverOperation: Sendable {
 
 extension LockRecovery {
     /// Gathers all that the table knows about claims and outcomes.
-    fileprivate init(from table: TaskTable, amendments: [Amendment]) {
+    fileprivate init(from table: TaskTable, ringChanges: [KeyRingChange]) {
         self.init()
-        self.amendments = amendments
+        self.ringChanges = ringChanges
         for record in table.records {
             if let close = record.close {
                 closes.append(

@@ -70,7 +70,7 @@ package struct Node: Sendable {
             lock = try LockNode(
                 id: id, bootID: boot.bootID, machine: boot.machine, machineBoot: boot.machineBoot,
                 configuration: configuration.lock, restored: boot.image,
-                isFounder: origin.isFounding, hasLostLog: boot.hasLostLock || isCopy,
+                isBootstrapNode: origin.isBootstrapping, hasLostLog: boot.hasLostLock || isCopy,
                 isNewborn: boot.isKeyNew, seed: random.next(), at: now)
         } catch { throw Refusal(.storage, "the lock's rows on disk can't be read (\(error))") }
         let images = ImageReplica(node: id, restored: boot.image, seed: random.next(), at: now)
@@ -85,7 +85,7 @@ package struct Node: Sendable {
         dispatcher = Dispatcher(
             configuration, table, restored: boot.image, seed: boot.seed, at: now)
         lifecycle = Lifecycle(
-            configuration, restored: boot.image, isFounding: origin.isFounding, at: now)
+            configuration, restored: boot.image, isBootstrapping: origin.isBootstrapping, at: now)
         admin = ClusterAdmin(nodeName: configuration.name)
         warnings = OperatorWarnings(node: id, configuration: configuration, isCopy: isCopy)
         clock = NodeClock(boot.wallTime, configuration, at: now)
@@ -165,7 +165,7 @@ package struct Node: Sendable {
         case .image(let event): images(.store(event))
         case .blobs(let event): blobs(event)
         case .measured(let id, let sample): perform(executor.queries.measured(id, sample))
-        case .called(let id, let answer): perform(executor.queries.executed(id, answer))
+        case .execAnswered(let id, let answer): perform(executor.queries.executed(id, answer))
         case .logRead(let id, let chunk):
             let actions = executor.logs.readLocally(
                 id, chunk, table, membership, &queryCounter, at: now)
@@ -298,7 +298,7 @@ package struct Node: Sendable {
         let isBootstrapping = lifecycle.start()
         guard membership.isMember else { return }
         if isBootstrapping {
-            let rows = membership.foundingRows + lock.foundingRows + lock.takeMachineMark()
+            let rows = membership.bootstrapRows + lock.bootstrapRows + lock.takeMachineMark()
             emit(.persist(rows, tickets.issue(for: .admin(.membership(nil)))))
         }
         if table.damagedRows > 0 { perform(.damagedRows(table.damagedRows)) }
@@ -320,7 +320,7 @@ package struct Node: Sendable {
         perform(warnings.started(membership))
         gossip(.voters(lock.voters))
         // The lock's log has any change that a crash kept out of the key ring.
-        for change in lock.amendments { gossip(.amend(change)) }
+        for change in lock.ringChanges { gossip(.changeRing(change)) }
         shareMembers()
         requireSession()
     }

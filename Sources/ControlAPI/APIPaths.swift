@@ -91,7 +91,7 @@ package enum APIPaths {
     /// `GET ?cron=&time_zone=`: checks an expression, and lists its next times.
     package static let cron = "/v1/cron"
     /// One call: `POST` to `/input` and `/resize` below it.
-    package static func call(_ id: String) -> String { "/v1/calls/\(id)" }
+    package static func execSession(_ id: String) -> String { "/v1/calls/\(id)" }
     /// The media type of log frames, one JSON object a line.
     package static let frames = "application/x-ndjson"
     /// How often a node says something to whoever follows frames or events, though nothing happens.

@@ -34,7 +34,7 @@ package enum Action: TargetAction {
     case readLog(LogReadID, ContainerID, LogStart, waitAtMost: Duration)
     case logCopy(ContainerID, LogCopyCommand)
     case measure(MeasureID, ContainerID)
-    case call(CallQueryID, ContainerID, ExecSessionKey, ExecSessionCommand)
+    case execSession(ExecQueryID, ContainerID, ExecSessionKey, ExecSessionCommand)
     indirect case preempted(Preemption)
     case stageEnded(AttemptStage, ContainerID, Duration)
 

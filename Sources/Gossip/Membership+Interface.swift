@@ -17,17 +17,17 @@ extension Membership {
     package var isProving: Bool { duplicates.isCheckingAtStartup }
 
     /// The change that has evicted this node, by name or by voiding its admission.
-    package var shutOut: Amendment? { identity.shutOut }
+    package var ownEviction: KeyRingChange? { identity.ownEviction }
 
     /// The rows that a founder must have on disk before anybody hears of the cluster.
-    package var foundingRows: [DurableWrite] {
+    package var bootstrapRows: [DurableWrite] {
         guard let genesis = identity.ring?.genesis else { return [] }
         return [MembershipRows.genesis(genesis), MembershipRows.member(local.alive)]
     }
 
-    /// What probes and acks carry for another part of the node: at most `riderSizeBytesMax` bytes, which may
+    /// What probes and acks carry for another part of the node: at most `piggybackSizeBytesMax` bytes, which may
     /// be lost like any datagram.
-    package var rider: [UInt8] {
+    package var piggyback: [UInt8] {
         get { disseminator.payload }
         set { disseminator.setPayload(newValue) }
     }
@@ -109,13 +109,13 @@ extension Membership {
     // MARK: Key-ring changes
 
     /// All key-ring changes that this node knows, the earliest first.
-    package var amendments: [Amendment] { identity.ring?.amendments.map(\.amendment) ?? [] }
+    package var ringChanges: [KeyRingChange] { identity.ring?.ringChanges.map(\.ringChange) ?? [] }
 
-    /// A digest of `amendments`.
-    package var amendmentsFingerprint: UInt64 { identity.fingerprint }
+    /// A digest of `ringChanges`.
+    package var ringChangesFingerprint: UInt64 { identity.fingerprint }
 
     /// The change that has evicted a node.
-    package func eviction(of node: NodeID) -> Amendment? { identity.ring?.eviction(of: node) }
+    package func eviction(of node: NodeID) -> KeyRingChange? { identity.ring?.eviction(of: node) }
 
     /// The eviction to request from the lock: with a cascade it names everybody whom the node has admitted,
     /// directly or not; without one it spares those whom it has admitted directly.
@@ -135,16 +135,16 @@ extension Membership {
     /// The rows from which the next start, with the current key, learns the node's ID.
     package var keyRows: [DurableWrite] {
         [MembershipRows.owner(id)]
-            + (identity.ring?.certificates(about: id) ?? []).map(MembershipRows.amendment)
+            + (identity.ring?.certificates(about: id) ?? []).map(MembershipRows.ringChange)
     }
 
     /// The rotation to request from the lock; nobody is admitted until the lock answers.
-    package mutating func planSuccession(to next: NodeKey) -> Succession? {
+    package mutating func planRotation(to next: NodeKey) -> RotationStatement? {
         identity.planRotation(to: next)
     }
 
     /// Keeps the current key, because the lock has refused the rotation.
-    package mutating func dropSuccession() { identity.endRotation() }
+    package mutating func dropRotation() { identity.endRotation() }
 
     // MARK: Statements about the lock
 

@@ -78,7 +78,7 @@ package struct Membership: Sendable {
         duplicates.restore(rows, context: context)
         detector.restore(rows, into: &table, identity: identity, context: &context)
         antiEntropy.didRestore(table, at: now)
-        isStopped = identity.shutOut != nil || identity.isSuperseded
+        isStopped = identity.ownEviction != nil || identity.isSuperseded
         enterCluster()
     }
 
@@ -112,11 +112,11 @@ package struct Membership: Sendable {
             if local.update(newer, emit: emit) {
                 announce(above: local.alive.incarnation, emit: emit)
             }
-        case .amend(let amendment):
-            committed(amendment, emit: emit)
-        case .showAmendments(let amendments, let member):
-            for certificate in amendments.compactMap(identity.certify) {
-                send(.rumours([.amendment(certificate)]), to: member, via: .stream, emit: emit)
+        case .changeRing(let ringChange):
+            committed(ringChange, emit: emit)
+        case .sendRingChanges(let ringChanges, let member):
+            for certificate in ringChanges.compactMap(identity.certify) {
+                send(.rumours([.ringChange(certificate)]), to: member, via: .stream, emit: emit)
             }
         case .voters(let list):
             identity.setVoters(list, emit: emit)
@@ -167,7 +167,7 @@ package struct Membership: Sendable {
         if detector.isRoundProbeDue(at: now) { probeNext(emit: emit) }
         perform(detector.probeSuspects(table: table, context: &context), emit: emit)
         if let partner = antiEntropy.duePartner(table: table, context: &context) {
-            sendView(to: partner, wantsReply: true, emit: emit)
+            sendMemberList(to: partner, wantsReply: true, emit: emit)
         }
         if detector.isReconnectionDue(at: now) { reconnect(emit: emit) }
         disseminator.pace(detector.gossipPause(context: context), at: now)

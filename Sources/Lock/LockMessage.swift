@@ -15,7 +15,7 @@ indirect enum LockMessage: Hashable, Sendable {
     /// To the leader: I still live; the number comes back. What I know of amendments has this
     /// fingerprint, and my floor this index. The answer may take so long.
     case renew(
-        SessionID, number: UInt64, amendments: UInt64 = 0, floor: UInt64 = 0,
+        SessionID, number: UInt64, ringChanges: UInt64 = 0, watermark: UInt64 = 0,
         patience: Duration = .zero)
     /// From the leader: the lease is good for this long, from when the renewal was sent; and so
     /// that those who do not vote know where to turn, who votes.
@@ -27,9 +27,9 @@ indirect enum LockMessage: Hashable, Sendable {
     /// From the leader: you have no vote any more, and may go.
     case departed
     /// The log is committed up to there at least: a voter has signed it.
-    case floor(CommitWatermark)
+    case watermark(CommitWatermark)
     /// Tell me the highest floor that you know, and how far your log goes: I have just started.
-    case askFloor
+    case askWatermark
     /// My own log goes so far, committed or not, and I vote. Earlier versions pass it over.
     case logEnd(RaftLogEnd)
     /// May I begin the lock anew? The number comes back. My own log goes so far.
@@ -85,11 +85,11 @@ extension LockMessage: WireCodable {
         case .redirect(let leader):
             writer.byte(4)
             writer.optional(leader) { $1.encode(into: &$0) }
-        case .renew(let session, let number, let amendments, let floor, let patience):
+        case .renew(let session, let number, let ringChanges, let watermark, let patience):
             writer.byte(5)
             session.encode(into: &writer)
             writer.varint(number)
-            writer.renewalExtras(amendments: amendments, floor: floor, patience: patience)
+            writer.renewalExtras(ringChanges: ringChanges, watermark: watermark, patience: patience)
         case .renewed(let session, let number, let leaseLength, let voters):
             writer.byte(6)
             session.encode(into: &writer)
@@ -102,10 +102,10 @@ extension LockMessage: WireCodable {
             writer.varint(number)
         case .leaving: writer.byte(8)
         case .departed: writer.byte(9)
-        case .floor(let floor):
+        case .watermark(let watermark):
             writer.byte(11)
-            floor.encode(into: &writer)
-        case .askFloor:
+            watermark.encode(into: &writer)
+        case .askWatermark:
             writer.byte(12)
             for _ in 0..<LockMessage.questionPaddingBytes { writer.byte(0) }
         case .logEnd(let end):
@@ -185,10 +185,10 @@ extension LockMessage: WireCodable {
             return .renewalRefused(session, number: try reader.varint())
         case 8: return .leaving
         case 9: return .departed
-        case 11: return .floor(try CommitWatermark(from: &reader))
+        case 11: return .watermark(try CommitWatermark(from: &reader))
         case 12:
             for _ in 0..<questionPaddingBytes where try reader.byte() != 0 { throw .notCanonical }
-            return .askFloor
+            return .askWatermark
         case 13: return .logEnd(try reader.logEnd())
         case 14:
             let number = try reader.varint()
@@ -220,17 +220,18 @@ extension LockMessage: WireCodable {
         let session = try SessionID(from: &reader)
         let number = try reader.varint()
         guard reader.remaining > 0 else { return .renew(session, number: number) }
-        let amendments = try reader.fixed64()
+        let ringChanges = try reader.fixed64()
         guard reader.remaining > 0 else {
             // None are left out.
-            guard amendments != 0 else { throw .notCanonical }
-            return .renew(session, number: number, amendments: amendments)
+            guard ringChanges != 0 else { throw .notCanonical }
+            return .renew(session, number: number, ringChanges: ringChanges)
         }
-        let floor = try reader.varint()
+        let watermark = try reader.varint()
         let patience = try reader.leaseLength()
-        guard floor != 0 || patience > .zero else { throw .notCanonical }
+        guard watermark != 0 || patience > .zero else { throw .notCanonical }
         return .renew(
-            session, number: number, amendments: amendments, floor: floor, patience: patience)
+            session, number: number, ringChanges: ringChanges, watermark: watermark,
+            patience: patience)
     }
 }
 
@@ -241,11 +242,13 @@ extension ByteWriter {
     }
 
     /// Earlier versions know none of these, so those at the end are left out while they are zero.
-    fileprivate mutating func renewalExtras(amendments: UInt64, floor: UInt64, patience: Duration) {
-        let isPatient = floor != 0 || patience > .zero
-        if amendments != 0 || isPatient { fixed64(amendments) }
+    fileprivate mutating func renewalExtras(
+        ringChanges: UInt64, watermark: UInt64, patience: Duration
+    ) {
+        let isPatient = watermark != 0 || patience > .zero
+        if ringChanges != 0 || isPatient { fixed64(ringChanges) }
         guard isPatient else { return }
-        varint(floor)
+        varint(watermark)
         varint(UInt64(clamping: patience.nanoseconds))
     }
 

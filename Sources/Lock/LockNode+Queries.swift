@@ -39,13 +39,14 @@ extension LockNode {
     package var hasLeftVoters: Bool { departure.hasLeft }
 
     /// Whether the node is a permanent non-voter, because its disk has lost its promises as a voter.
-    package var isForsworn: Bool { log.isPermanentNonVoter }
+    package var isPermanentNonVoter: Bool { log.isPermanentNonVoter }
 
     /// Why an operator may not force a new quorum here.
     ///
     /// The recovery poll can still refuse it.
-    package func hindranceToRecovery(at now: Instant) -> RecoveryRefusal? {
-        recovery.refusal(view: view, isPermanentNonVoter: isForsworn, isBehind: isBehind, at: now)
+    package func recoveryRefusal(at now: Instant) -> RecoveryRefusal? {
+        recovery.refusal(
+            view: view, isPermanentNonVoter: isPermanentNonVoter, isBehind: isBehind, at: now)
     }
 
     // MARK: Time left, for people
@@ -98,7 +99,7 @@ extension LockNode {
     package var appliedIndex: UInt64 { log.isUnreadable ? 0 : log.engine.appliedIndex }
 
     /// The key-ring changes in this node's copy of the table, the earliest first.
-    package var amendments: [Amendment] { log.table.amendments.all }
+    package var ringChanges: [KeyRingChange] { log.table.ringChanges.all }
 
     /// The births of the tasks that nobody holds and that still have an entry, sorted.
     package var endedBirths: [BirthDot] {
@@ -126,7 +127,7 @@ extension LockNode {
     ///
     /// The log writes them again when it starts. A node whose disk names a cluster but has no log waits
     /// for a leader, and the first node would wait forever.
-    package var foundingRows: [DurableWrite] { log.bootstrapRows }
+    package var bootstrapRows: [DurableWrite] { log.bootstrapRows }
 
     /// Returns, once, the row that ties the disk to this machine before it has a session.
     ///

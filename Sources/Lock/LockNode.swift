@@ -47,7 +47,8 @@ package struct LockNode: Sendable {
     package init(
         id: NodeID, bootID: BootID, machine: MachineID = .unknown,
         machineBoot: MachineBoot = .unknown, configuration: LockConfiguration,
-        restored: DurableImage, isFounder: Bool, hasLostLog: Bool = false, isNewborn: Bool = false,
+        restored: DurableImage, isBootstrapNode: Bool, hasLostLog: Bool = false,
+        isNewborn: Bool = false,
         seed: UInt64, at now: Instant
     ) throws(CodecError) {
         // What is left of a damaged log is worse than nothing.
@@ -58,7 +59,7 @@ package struct LockNode: Sendable {
         random = SeededGenerator(seed: seed)
         log = try ReplicatedLog(
             id: id, configuration: configuration, restored: restored, image: image,
-            isFounder: isFounder, hasLostLog: hasLostLog, seed: random.next(), at: now)
+            isBootstrapNode: isBootstrapNode, hasLostLog: hasLostLog, seed: random.next(), at: now)
         rollback = try RollbackGuard(
             configuration: configuration, restored: restored, log: log, hasNewKey: isNewborn,
             isMovedSoleVoter: CopiedDisk.isMovedSoleVoter(restored, image, of: id, on: machine),
@@ -108,9 +109,9 @@ package struct LockNode: Sendable {
             submit(.forget(node), at: now, emit: emit)
         case .drop(let claims):
             drop(claims, at: now, emit: emit)
-        case .amend(let change):
-            submit(.amend(change), at: now, emit: emit)
-        case .amendmentsKnown(let fingerprint):
+        case .changeRing(let change):
+            submit(.changeRing(change), at: now, emit: emit)
+        case .ringChangesKnown(let fingerprint):
             keyRingFingerprint = fingerprint
         case .collected(let dots):
             if isLogMember { backlog.add(dots, recorded: log.table.collected) }
@@ -119,9 +120,9 @@ package struct LockNode: Sendable {
             advanceDeparture(at: now, emit: emit)
         case .stay:
             if departure.cancel() { leadership?.voters.markStaying(identity.node) }
-        case .floorSigned(let watermark):
+        case .watermarkSigned(let watermark):
             watermarkSigned(watermark, emit: emit)
-        case .floorChecked(let watermark):
+        case .watermarkChecked(let watermark):
             rollback.accept(watermark, view: view, writes: &writes, emit: emit)
         case .recover(let known):
             guard recovery.begin(with: known, view: view, using: &random, at: now, emit: emit)

@@ -26,20 +26,20 @@ package enum LockEvent: Sendable {
     case forget(NodeID)
     /// As the leader, give up these claims of absent nodes; each one that goes is `dropped`.
     case drop([ContainerID])
-    /// Change who may speak in the cluster; answered by `amendmentAnswered`, once the lock does.
-    case amend(Amendment.Change)
+    /// Change who may speak in the cluster; answered by `ringChangeAnswered`, once the lock does.
+    case changeRing(KeyRingChange.Kind)
     /// The amendments that this node knows have this fingerprint.
-    case amendmentsKnown(UInt64)
+    case ringChangesKnown(UInt64)
     /// These tasks are collected: their entries may shrink to intervals.
     case collected([BirthDot])
     /// The node is going to leave: give up its vote, then say `leftVoters`.
     case leaveVoters
     /// The node is not going to leave after all.
     case stay
-    /// The node has signed what `signFloor` asked for.
-    case floorSigned(CommitWatermark)
-    /// The signature that `checkFloor` asked about is its signer's.
-    case floorChecked(CommitWatermark)
+    /// The node has signed what `signWatermark` asked for.
+    case watermarkSigned(CommitWatermark)
+    /// The signature that `checkWatermark` asked about is its signer's.
+    case watermarkChecked(CommitWatermark)
     /// A majority of the voters is lost for good: begin a new generation of the lock here, with what
     /// this node knows; answered by `generationBegan` or `recoveryRefused`.
     case recover(LockRecovery)
@@ -91,20 +91,20 @@ package enum LockEffect: Sendable {
     case forgotten(NodeID, isRefused: Bool)
     /// The lock has agreed on this change of the ring of keys, as this node's log says; said again
     /// for those that were known already when the log came from elsewhere.
-    indirect case amended(Amendment)
+    indirect case ringChanged(KeyRingChange)
     /// What the lock made of the change that this node has asked for.
-    indirect case amendmentAnswered(Amendment.Change, LockAmendmentAnswer)
+    indirect case ringChangeAnswered(KeyRingChange.Kind, RingChangeAnswer)
     /// A member does not know all amendments: show them to it.
-    case showAmendments(to: NodeID)
+    case sendRingChanges(to: NodeID)
     /// Say again which of `LockNode.endedBirths` are collected: there were too many to remember.
     case askForCollected
     /// The log or a snapshot holds what this version can't read: the node has no part in the lock
     /// any more, but as a client.
     case logUnreadable
-    /// Sign `CommitWatermark.statement` of this mark with the node's key; answered by `floorSigned`.
-    case signFloor(FencingToken)
-    /// Check the signature; answered by `floorChecked` if it is good.
-    indirect case checkFloor(CommitWatermark)
+    /// Sign `CommitWatermark.statement` of this mark with the node's key; answered by `watermarkSigned`.
+    case signWatermark(FencingToken)
+    /// Check the signature; answered by `watermarkChecked` if it is good.
+    indirect case checkWatermark(CommitWatermark)
     /// This voter's log lacks committed entries, as if its disk had been restored from a copy: it
     /// does not lead until another voter has brought it up to date.
     case logBehind
@@ -124,7 +124,7 @@ package enum LockEffect: Sendable {
 }
 
 /// What the lock makes of a wish to change the ring of keys.
-package enum LockAmendmentAnswer: Hashable, Sendable {
+package enum RingChangeAnswer: Hashable, Sendable {
     /// It is agreed, now or earlier.
     case agreed
     /// The asking node may not speak any more itself.

@@ -53,7 +53,8 @@ package final class Transport: @unchecked Sendable {
         let context = BlobContext(
             limits: blobLimits, handshakeTime: limits.handshakeTime,
             standing: { [self] key in
-                loop.submit { [self] in hooks?.standing(key) ?? .stranger(key, frameSizeBytesMax: 0)
+                loop.submit { [self] in
+                    hooks?.standing(key) ?? .unauthenticated(key, frameSizeBytesMax: 0)
                 }
             },
             identity: { [self] in loop.submit { [self] in identity } },

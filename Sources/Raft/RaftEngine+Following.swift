@@ -4,14 +4,14 @@ import Model
 extension RaftEngine {
     /// Believes in the sender as the leader of this term.
     mutating func follow(
-        _ sender: NodeID, restingFor rest: Duration = .zero, at now: Instant,
+        _ sender: NodeID, quiescentFor quiescence: Duration = .zero, at now: Instant,
         emit: (RaftEffect) -> Void
     ) {
         if role != .follower || leader != sender {
             becomeFollower(leader: sender, at: now, emit: emit)
         }
-        resetElectionTimer(at: now, after: rest)
-        leaderHeardUntil = now + rest + configuration.electionTimeout
+        resetElectionTimer(at: now, after: quiescence)
+        leaderHeardUntil = now + quiescence + configuration.electionTimeout
     }
 
     mutating func takeAppend(

@@ -52,8 +52,8 @@ extension RaftEngine {
         leading?.round += 1
         leading?.roundBegan = now
         leading?.roundDue = nil
-        let rest = isSettled ? configuration.restInterval : .zero
-        leading?.rest = rest
+        let quiescence = isSettled ? configuration.quiescenceInterval : .zero
+        leading?.quiescence = quiescence
         for peer in members.everyone where peer != id {
             sendAppend(to: peer, isHeartbeat: true, emit: emit)
         }
@@ -88,10 +88,10 @@ extension RaftEngine {
         guard role == .leader, !voters.isEmpty, voters.count <= RaftMembers.countMax / 2,
             mayChangeMembers, voters != members.voters
         else { return }
-        let newcomers = voters.filter { !members.isVoter($0) }
+        let joiners = voters.filter { !members.isVoter($0) }
         leading?.change = RaftLeading.Change(voters: voters)
-        if members.learners != newcomers {
-            appendMembers(RaftMembers(voters: members.voters, learners: newcomers), emit: emit)
+        if members.learners != joiners {
+            appendMembers(RaftMembers(voters: members.voters, learners: joiners), emit: emit)
         } else {
             advanceChange(emit: emit)
         }
@@ -110,8 +110,8 @@ extension RaftEngine {
             return appendMembers(RaftMembers(voters: members.voters), emit: emit)
         }
         guard let change = leading?.change else { return }
-        let newcomers = change.voters.filter { !members.isVoter($0) }
-        guard newcomers.allSatisfy(hasCaughtUp) else { return }
+        let joiners = change.voters.filter { !members.isVoter($0) }
+        guard joiners.allSatisfy(hasCaughtUp) else { return }
         leading?.change = nil
         guard change.voters != members.voters else { return }
         var next = RaftMembers(voters: change.voters, outgoingVoters: members.voters)

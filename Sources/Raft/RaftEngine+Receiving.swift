@@ -46,9 +46,9 @@ extension RaftEngine {
         case .voteReply(let isGranted):
             countVote(isGranted: isGranted, from: sender, at: now, emit: emit)
         case .append(
-            let previousIndex, let previousTerm, let entries, let commit, let round, let rest):
+            let previousIndex, let previousTerm, let entries, let commit, let round, let quiescence):
             guard role != .leader else { return }  // two leaders of a term: a peer's fault
-            follow(sender, restingFor: rest, at: now, emit: emit)
+            follow(sender, quiescentFor: quiescence, at: now, emit: emit)
             takeAppend(
                 previousIndex: previousIndex, previousTerm: previousTerm, entries: entries,
                 commit: commit, round: round, from: sender, emit: emit)

@@ -41,12 +41,13 @@ extension RaftEngine {
             ? log.batch(from: progress.nextIndex, countMax: configuration.batchCountMax) : []
         guard isHeartbeat || !entries.isEmpty else { return }
         // Who gets something expects more of it.
-        if !entries.isEmpty { leading?.rest = .zero }
+        if !entries.isEmpty { leading?.quiescence = .zero }
         send(
             .append(
                 previousIndex: progress.nextIndex - 1, previousTerm: previous, entries: entries,
                 commit: commitIndex, round: round,
-                rest: progress.isSilent ? .zero : leading?.rest ?? .zero), to: peer, emit: emit)
+                quiescence: progress.isSilent ? .zero : leading?.quiescence ?? .zero), to: peer,
+            emit: emit)
         if !entries.isEmpty {
             progress.inflight.append(progress.nextIndex - 1 + UInt64(entries.count))
             if !progress.isProbing { progress.nextIndex += UInt64(entries.count) }
@@ -69,7 +70,7 @@ extension RaftEngine {
         guard let round = leading?.round else { return }
         let snapshot = log.snapshot
         leading?.progress[peer]?.snapshot = (snapshot.index, offset, round)
-        leading?.rest = .zero
+        leading?.quiescence = .zero
         let begin = min(Int(offset), snapshot.payload.count)
         let end = min(begin + configuration.chunkSizeBytes, snapshot.payload.count)
         send(

@@ -184,9 +184,9 @@ package struct RaftEngine: Sendable {
     private static let doublingsMax: UInt64 = 3
 
     /// Waits for a leader from now on, or from the end of its rest on.
-    mutating func resetElectionTimer(at now: Instant, after rest: Duration = .zero) {
+    mutating func resetElectionTimer(at now: Instant, after quiescence: Duration = .zero) {
         let timeout = patience
-        electionDeadline = now + rest + timeout + random.duration(upTo: timeout)
+        electionDeadline = now + quiescence + timeout + random.duration(upTo: timeout)
     }
 
     /// Appends to the own log, and takes note when the entry changes the members.

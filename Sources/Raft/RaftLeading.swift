@@ -49,7 +49,7 @@ struct RaftLeading: Sendable {
     var round: UInt64 = 0
     /// When the last round began, and how long it said that the leader may be silent.
     var roundBegan: Instant
-    var rest: Duration = .zero
+    var quiescence: Duration = .zero
     /// When another round must begin at the latest, for reads that gather.
     var roundDue: Instant?
     /// The round at the start of the last election time-out, and when that ends (check-quorum).

@@ -17,10 +17,10 @@ package struct RaftMessage: Hashable, Sendable {
         case voteReply(isGranted: Bool)
         /// Entries that follow (previousIndex, previousTerm); without entries, a heartbeat.
         /// `round` comes back in the answer and confirms that the leader still led when it was sent.
-        /// If there is nothing to do, the next one may take as long as `rest` says.
+        /// If there is nothing to do, the next one may take as long as `quiescence` says.
         case append(
             previousIndex: UInt64, previousTerm: UInt64, entries: [RaftEntry], commit: UInt64,
-            round: UInt64, rest: Duration = .zero)
+            round: UInt64, quiescence: Duration = .zero)
         /// The log agrees with the leader's up to `matchIndex`, and that much is on disk.
         case appendReply(matchIndex: UInt64, round: UInt64)
         /// The entry at `previousIndex` is another or missing; go on from `hintIndex` at most.
@@ -50,7 +50,7 @@ package struct RaftMessage: Hashable, Sendable {
     /// The most bytes in one part of a snapshot.
     package static let chunkSizeBytesMax = 512 << 10
     /// The longest rest that a follower grants its leader.
-    package static let restMax: Duration = .seconds(60)
+    package static let quiescenceMax: Duration = .seconds(60)
 
     /// Makes a message.
     package init(term: UInt64, _ content: Content) {
@@ -91,12 +91,12 @@ extension RaftMessage: WireCodable {
         case .voteReply(let isGranted):
             writer.byte(Kind.voteReply.rawValue)
             writer.bool(isGranted)
-        case .append(let index, let term, let entries, let commit, let round, let rest):
+        case .append(let index, let term, let entries, let commit, let round, let quiescence):
             writer.byte(Kind.append.rawValue)
             writer.numbers(index, term, commit, round)
             writer.list(entries) { $1.encode(into: &$0) }
             // Earlier versions know of none.
-            if rest > .zero { writer.varint(UInt64(clamping: rest.nanoseconds)) }
+            if quiescence > .zero { writer.varint(UInt64(clamping: quiescence.nanoseconds)) }
         case .appendReply(let matchIndex, let round):
             writer.byte(Kind.appendReply.rawValue)
             writer.numbers(matchIndex, round)
@@ -168,15 +168,16 @@ extension RaftMessage: WireCodable {
         let entries = try reader.list(max: entriesCountMax) { (reader) throws(CodecError) in
             try RaftEntry(from: &reader)
         }
-        var rest: Duration = .zero
+        var quiescence: Duration = .zero
         if reader.remaining > 0 {
-            rest = .nanoseconds(Int64(try reader.varint(max: UInt64(restMax.nanoseconds))))
+            quiescence = .nanoseconds(
+                Int64(try reader.varint(max: UInt64(quiescenceMax.nanoseconds))))
             // None is left out.
-            guard rest > .zero else { throw .notCanonical }
+            guard quiescence > .zero else { throw .notCanonical }
         }
         return .append(
             previousIndex: index, previousTerm: term, entries: entries, commit: commit,
-            round: round, rest: rest)
+            round: round, quiescence: quiescence)
     }
 
     private static func snapshot(from reader: inout ByteReader) throws(CodecError) -> Content {

@@ -68,9 +68,9 @@ package struct RaftConfiguration: Hashable, Sendable {
     /// How long a leader may be silent when there is nothing to do; zero for never longer than
     /// `heartbeatInterval`.
     ///
-    /// At most `RaftMessage.restMax`. Nobody notices for so long that a leader has failed, unless
+    /// At most `RaftMessage.quiescenceMax`. Nobody notices for so long that a leader has failed, unless
     /// somebody misses it (`RaftEvent.doubtLeader`).
-    package var restInterval: Duration
+    package var quiescenceInterval: Duration
     /// The most `append` messages with entries that wait for one follower's answer.
     package var inflightMax = 8
     /// The most entries in one `append`; 1...`RaftMessage.entriesCountMax`.
@@ -90,11 +90,11 @@ package struct RaftConfiguration: Hashable, Sendable {
 
     /// Makes a configuration.
     package init(
-        heartbeatInterval: Duration, electionTimeout: Duration, restInterval: Duration = .zero
+        heartbeatInterval: Duration, electionTimeout: Duration, quiescenceInterval: Duration = .zero
     ) {
         self.heartbeatInterval = heartbeatInterval
         self.electionTimeout = electionTimeout
-        self.restInterval = restInterval
+        self.quiescenceInterval = quiescenceInterval
     }
 
     /// The time-outs that suit a kind of network.
@@ -103,15 +103,15 @@ package struct RaftConfiguration: Hashable, Sendable {
         case .local:
             self.init(
                 heartbeatInterval: .milliseconds(60), electionTimeout: .milliseconds(400),
-                restInterval: .seconds(1))
+                quiescenceInterval: .seconds(1))
         case .lan:
             self.init(
                 heartbeatInterval: .milliseconds(150), electionTimeout: .seconds(1),
-                restInterval: .seconds(5))
+                quiescenceInterval: .seconds(5))
         case .wan:
             self.init(
                 heartbeatInterval: .milliseconds(600), electionTimeout: .seconds(4),
-                restInterval: .seconds(8))
+                quiescenceInterval: .seconds(8))
         }
     }
 }

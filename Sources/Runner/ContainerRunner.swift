@@ -4,7 +4,7 @@ package import Model
 
 /// Runs containers under `conmon` and an OCI runtime, so that they outlive the daemon.
 ///
-/// It routes commands and notices through each container's `ContainerLife` to the components.
+/// It routes commands and notices through each container's `ContainerStateMachine` to the components.
 /// Commands of one container are performed in order; containers are independent of each other.
 /// Everything that may block runs on threads of its own, never on Swift's cooperative ones.
 package final class ContainerRunner: @unchecked Sendable {
@@ -79,16 +79,16 @@ package final class ContainerRunner: @unchecked Sendable {
             processes: processes)
         workers = ContainerWorkers(processes: processes)
         watcher = try ContainerWatcher(exits: "\(run)/exits")
-        let life: @Sendable (ContainerID) -> ContainerLife = table.life
+        let lifecycle: @Sendable (ContainerID) -> ContainerStateMachine = table.lifecycle
         let packer = LogPacker(blobs: blobs, limit: storing)
-        rotator = LogRotator(configuration, packer: packer, life: life)
-        logs = ContainerLogs(configuration, rotator: rotator, packer: packer, life: life)
-        sessions = ExecSessions(runtime: runtime) { life($0).isRunning }
+        rotator = LogRotator(configuration, packer: packer, lifecycle: lifecycle)
+        logs = ContainerLogs(configuration, rotator: rotator, packer: packer, lifecycle: lifecycle)
+        sessions = ExecSessions(runtime: runtime) { lifecycle($0).isRunning }
         pauses = ContainerPauses(
             guardian: guards.pausing, runtime: runtime, table: table, sessions: sessions, tell: tell
         )
         ports = TaskPorts(processes: processes)
-        devices = DeviceClaims(runtime: runtime) { life($0).isOver }
+        devices = DeviceClaims(runtime: runtime) { lifecycle($0).isOver }
         let tasks = TaskPool(configuration, cgroups: processes.cgroups)
         let watch = ResourceWatch(configuration, processes, tasks, unpacked)
         resources = ContainerResources(
@@ -252,7 +252,8 @@ package final class ContainerRunner: @unchecked Sendable {
     /// Measures what a container's processes use, on a thread of its own.
     package func measure(_ id: ContainerID, _ handler: @escaping @Sendable (UsageSample?) -> Void) {
         pool.async { [self] in
-            handler(table.life(of: id).made == nil ? nil : runtime.processes.sample(of: paths(id)))
+            handler(
+                table.lifecycle(of: id).made == nil ? nil : runtime.processes.sample(of: paths(id)))
         }
     }
 
@@ -261,7 +262,7 @@ package final class ContainerRunner: @unchecked Sendable {
         let ids = table.running()
         meter.measure(ids.map(paths), by: runtime.processes.cgroups, on: pool) { [self] in
             // One that was removed meanwhile is not to be remembered.
-            for id in ids where table.life(of: id).isForgotten { meter.end(id) }
+            for id in ids where table.lifecycle(of: id).isForgotten { meter.end(id) }
             handler($0)
         }
     }
@@ -276,16 +277,16 @@ package final class ContainerRunner: @unchecked Sendable {
     }
 
     /// Carries a call's command out, or refuses it; answers exactly once, from any thread.
-    package func call(
+    package func execSession(
         _ id: ContainerID, _ key: ExecSessionKey, _ command: ExecSessionCommand,
         _ answer: @escaping @Sendable (ExecSessionReply) -> Void
     ) {
-        sessions.call(id, key, command, answer)
+        sessions.execSession(id, key, command, answer)
     }
 
     /// Connects to a port on a running container's loopback; the socket is the caller's to close.
     package func connect(to port: UInt16, in id: ContainerID) async throws(ForwardReply) -> Int32 {
-        guard table.life(of: id).isRunning else { throw .notRunning }
+        guard table.lifecycle(of: id).isRunning else { throw .notRunning }
         return try await ports.connect(to: port, in: paths(id))
     }
 
@@ -341,12 +342,12 @@ package final class ContainerRunner: @unchecked Sendable {
 
     private func paths(_ id: ContainerID) -> ContainerPaths { ContainerPaths(id, configuration) }
 
-    private func enqueue(_ event: ContainerLife.Event, _ id: ContainerID) {
+    private func enqueue(_ event: ContainerStateMachine.Event, _ id: ContainerID) {
         table.queue(of: id).async { [self] in handle(event, id) }
     }
 
     /// Tells a container's life of an event, and performs its action.
-    private func handle(_ event: ContainerLife.Event, _ id: ContainerID) {
+    private func handle(_ event: ContainerStateMachine.Event, _ id: ContainerID) {
         guard let action = table.handle(event, of: id) else { return }
         let paths = paths(id)
         if case .perform(let command) = action { checkpoints.willPerform(command, on: paths) }
@@ -407,7 +408,8 @@ package final class ContainerRunner: @unchecked Sendable {
             if let failure = try runtime.start(paths) {
                 runtime.destroy(paths)
                 // One whose guard died has not failed by its own doing: it may be made elsewhere.
-                let isUnguarded = guards.haveKilled(paths, table.life(of: id).made?.guardLife)
+                let isUnguarded = guards.haveKilled(
+                    paths, table.lifecycle(of: id).made?.guardInstance)
                 return end(paths, isUnguarded ? .guardDied : .failed(failure))
             }
         } catch {

@@ -57,7 +57,7 @@ package struct RunnerConfiguration: Sendable {
     /// The cgroup that systemd has delegated to that user.
     var delegatedGroup = RootlessUser.current == nil ? nil : DelegatedGroup.current
     /// How long nobody may ask for anything before a call ends by itself.
-    var callSilenceMax = ExecSessionCommand.silenceMax
+    var execSilenceMax = ExecSessionCommand.silenceMax
 
     /// How long the runtime may take to make a container; one that takes longer is as good as hung.
     var makeTimeMax = Programs.stepTimeMax
@@ -122,14 +122,14 @@ package struct RunnerConfiguration: Sendable {
     package static func runDirectory(for dataDirectory: String) -> String {
         RootlessUser.current == nil
             ? "/run/magpie/\(hash(Files.realPath(dataDirectory)))"
-            : ordinaryRunDirectory(for: dataDirectory)
+            : rootlessRunDirectory(for: dataDirectory)
     }
 
     /// The same for an ordinary user, who has no `/run`: named by the boot of the machine.
     ///
     /// Not below `$XDG_RUNTIME_DIR`, which goes when the user logs out while containers run on, and
     /// which a daemon that is started another way does not find.
-    package static func ordinaryRunDirectory(for dataDirectory: String) -> String {
+    package static func rootlessRunDirectory(for dataDirectory: String) -> String {
         "\(Files.realPath(dataDirectory))/run/\(hash(Files.bootID))"
     }
 

@@ -38,7 +38,7 @@ package struct HostIdentity: Equatable, Sendable {
     package var text: String { "\(name)\n\(machine)\n" }
 
     /// Whether the other cannot be this machine under a former name.
-    package func isStranger(to other: HostIdentity) -> Bool {
+    package func isOtherMachine(to other: HostIdentity) -> Bool {
         name != other.name && (machine != other.machine || machine.isEmpty)
     }
 }

@@ -73,7 +73,7 @@ package enum TableEffect: Sendable {
     /// This node collects a task whose results nobody has fetched.
     case resultsLapsed(TaskID, ResultLapse)
     /// Another process draws dots under this node's boot ID.
-    case cloneSuspected
+    case duplicateSuspected
     /// The peer answers, and its disk has taken nothing in for long.
     case peerStalled(NodeID)
 }

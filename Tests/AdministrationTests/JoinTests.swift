@@ -66,20 +66,22 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `the only voter is not evicted where nobody else can vote`(isForsworn: Bool) throws {
-        var pair = try JoiningPair.working(isSecondForsworn: isForsworn)
+    func `the only voter is not evicted where nobody else can vote`(isPermanentNonVoter: Bool)
+        throws
+    {
+        var pair = try JoiningPair.working(isSecondPermanentNonVoter: isPermanentNonVoter)
         pair.ask(.evict(pair.nodes[0].id, isCascading: false))
         var refusal: String?
         if case .refused(let refused)? = pair.answer { refusal = refused.message }
         let isRefused = refusal?.hasPrefix("node node0 is the lock's only voter") == true
-        #expect(isRefused == isForsworn)
+        #expect(isRefused == isPermanentNonVoter)
         // Who can vote takes over the vote first.
-        #expect((pair.answer == nil) != isForsworn)
+        #expect((pair.answer == nil) != isPermanentNonVoter)
     }
 
     @Test func `a founder whose disk refuses its cluster ends`() throws {
         let now = Instant(nanoseconds: 1_000_000_000)
-        var node = try JoiningPair.node(0, .found(nonce: 3), at: now)
+        var node = try JoiningPair.node(0, .bootstrap(nonce: 3), at: now)
         var tickets: [PersistTicket] = []
         node.handle(.wallClock(WallTime(milliseconds: 1_000)), at: now) { effect in
             if case .persist(_, let ticket) = effect { tickets.append(ticket) }

@@ -132,8 +132,8 @@ import Testing
 
     /// The founder alone votes, and the other one's disk has lost the lock's log.
     @Test(.slow) func `a node whose vote nobody can take does not leave, and goes on`() throws {
-        var pair = try JoiningPair.working(isSecondForsworn: true)
-        pair.askFounder(.leave)
+        var pair = try JoiningPair.working(isSecondPermanentNonVoter: true)
+        pair.askBootstrapNode(.leave)
         pair.run(for: Lifecycle.handoverWait)
         #expect(pair.answer == nil)
         pair.run(for: .seconds(60))

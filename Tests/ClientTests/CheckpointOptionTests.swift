@@ -85,7 +85,7 @@ import TreeFixtures
         var view = SpecView(command: ["true"])
         (view.desk, view.checkpoint) = (true, folders.first)
         let spec = try JSONDecoder().decode(SpecView.self, from: JSONEncoder().encode(view)).spec()
-        #expect(spec.checkpoint?.isDesk == true && spec.checkpoint?.folders == folders)
+        #expect(spec.checkpoint?.hasLiveSync == true && spec.checkpoint?.folders == folders)
         #expect(try TaskSpec(decoding: spec.encoded) == spec && SpecView(spec).spec() == spec)
     }
 }

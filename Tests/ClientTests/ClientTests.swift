@@ -349,27 +349,27 @@ import Testing
     }
 }
 
-@Suite(.sharesCore, .timeLimit(.minutes(30))) struct LoginBookTests {
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct LoginStoreTests {
     @Test func `logins are kept where nobody else can read them, and not read from elsewhere`()
         throws
     {
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-logins-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: folder) }
-        let book = LoginStore(["XDG_CONFIG_HOME": folder])
-        #expect(try book["a:1"] == nil)
-        try book.set(Login(token: "t", certificate: Data([1]), authorities: nil), for: "a:1")
-        try book.set(Login(token: "u", certificate: nil, authorities: ""), for: "b:2")
-        #expect(try book["a:1"]?.token == "t")
+        let store = LoginStore(["XDG_CONFIG_HOME": folder])
+        #expect(try store["a:1"] == nil)
+        try store.set(Login(token: "t", certificate: Data([1]), authorities: nil), for: "a:1")
+        try store.set(Login(token: "u", certificate: nil, authorities: ""), for: "b:2")
+        #expect(try store["a:1"]?.token == "t")
         func mode(_ path: String) throws -> Int? {
             try FileManager.default.attributesOfItem(atPath: path)[.posixPermissions] as? Int
         }
-        #expect(try mode(book.file) == 0o600)
+        #expect(try mode(store.file) == 0o600)
         #expect(try mode("\(folder)/magpie") == 0o700)
-        try book.set(nil, for: "a:1")
-        #expect(try book["a:1"] == nil)
-        #expect(try book["b:2"]?.token == "u")
-        chmod(book.file, 0o640)
-        let error = #expect(throws: InvalidInput.self) { try book["b:2"] }
+        try store.set(nil, for: "a:1")
+        #expect(try store["a:1"] == nil)
+        #expect(try store["b:2"]?.token == "u")
+        chmod(store.file, 0o640)
+        let error = #expect(throws: InvalidInput.self) { try store["b:2"] }
         #expect(error?.description.contains("chmod 600") == true)
     }
 }

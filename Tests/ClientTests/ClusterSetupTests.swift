@@ -105,14 +105,14 @@ private func refusal(_ body: () throws -> Any) -> String {
     }
 
     @Test func `a cluster is founded only when no host can have one`() throws {
-        #expect(try steps(.unfit("old"), empty, empty) == [.skip("old"), .found, .join])
+        #expect(try steps(.unfit("old"), empty, empty) == [.skip("old"), .bootstrap, .join])
         #expect(refusal { try steps(empty, .unknown("down")) }.contains("no new cluster"))
         #expect(refusal { try steps(empty, saved: [.unknown("down")]) }.contains("saved cluster"))
         #expect(try steps(empty, saved: [member("a")]) == [.join])
         #expect(try steps(empty, member("a") { $0.obstacle = "x" }) == [.join, .skip("x")])
         let neighbour = member("a") { ($0.cluster, $0.otherNodes) = (nil, ["gpu9"]) }
         #expect(refusal { try steps(neighbour) }.contains("gpu9"))
-        #expect(try steps(neighbour, isSeparate: true) == [.found])
+        #expect(try steps(neighbour, isSeparate: true) == [.bootstrap])
     }
 
     @Test func `a member is touched only if it is down or differs`() throws {
@@ -123,8 +123,8 @@ private func refusal(_ body: () throws -> Any) -> String {
     }
 
     @Test func `two clusters, or one node on two hosts, end the run`() {
-        let stranger = member("b") { $0.cluster = "d" }
-        #expect(refusal { try steps(member("a"), stranger) }.contains("different clusters"))
+        let outsider = member("b") { $0.cluster = "d" }
+        #expect(refusal { try steps(member("a"), outsider) }.contains("different clusters"))
         #expect(refusal { try steps(member("a"), member("a")) }.contains("the same node"))
     }
 

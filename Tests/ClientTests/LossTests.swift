@@ -97,11 +97,11 @@ import Testing
         ("claimed", "1.9", true), ("running", "1.9", true),
     ])
     func `a task that was told to end is not to begin anew`(
-        state: String, token: String, isAnew: Bool
+        state: String, token: String, hasMovedOn: Bool
     ) {
         var task = TaskView(id: "x", state: RunState(state), command: ["a"], submitted: "t")
         task.token = token
-        #expect(SignalForwarder.isAnew(task, after: "1.7") == isAnew)
+        #expect(SignalForwarder.hasMovedOn(task, after: "1.7") == hasMovedOn)
     }
 
     @Test func `a task that may have ended without all its input is said to have`() {

@@ -177,7 +177,7 @@ import Testing
     @Test func `every message is read as it was written`() throws {
         let container = ContainerID(task: FileCluster.task(1), token: .zero)
         let messages: [BlobMessage] = [
-            .query(1, [inputs.digest]), .holdings(2, [], isLeaving: true),
+            .query(1, [inputs.digest]), .storedTrees(2, [], isLeaving: true),
             .keep(3, BlobMessage.KeepRequest(tree: inputs.digest, diskBytes: 9, isUrgent: true)),
             .kept(4, .interrupted, receivedBytes: 5), .forgotten(ImageBench.id(1), incarnation: 7),
             .snapshotQuery(SnapshotID(5), container, path: "a"),

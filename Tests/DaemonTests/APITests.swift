@@ -26,7 +26,7 @@ import Testing
     }
 
     /// A call that might be.
-    private static let someCall =
+    private static let someExecSession =
         "1-0123456789abcdef0123456789abcdef-01900000-0000-7000-8000-000000000000.1.2"
 
     static let refused = [
@@ -90,13 +90,13 @@ import Testing
             method: .POST, path: "/v1/calls/1-2-3/input?at=0", status: 404, code: "not_found",
             words: "1-2-3"),
         Refused(
-            method: .POST, path: "/v1/calls/\(someCall)/input", status: 400, code: "invalid",
+            method: .POST, path: "/v1/calls/\(someExecSession)/input", status: 400, code: "invalid",
             words: "at:"),
         Refused(
-            method: .POST, path: "/v1/calls/\(someCall)/input?at=0&end=soon", status: 400,
+            method: .POST, path: "/v1/calls/\(someExecSession)/input?at=0&end=soon", status: 400,
             code: "invalid", words: "end:"),
         Refused(
-            method: .POST, path: "/v1/calls/\(someCall)/input?at=0",
+            method: .POST, path: "/v1/calls/\(someExecSession)/input?at=0",
             body: String(repeating: "x", count: ExecSessionCommand.chunkSizeBytesMax + 1),
             status: 400,
             code: "invalid", words: "64 KiB"),

@@ -10,7 +10,7 @@ import Testing
 @Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct AnswerTests {
     /// Opens two nodes, of which the first one has called the second, and closes them in the end.
-    private func withCall(
+    private func withExecSession(
         limits: StreamLimits = .patient,
         standing: @escaping @Sendable (NodeID) -> StreamStanding = { .member($0) },
         _ body: (_ here: StreamPeer, _ there: StreamPeer) async throws -> Void
@@ -36,7 +36,7 @@ struct AnswerTests {
     }
 
     @Test func `who has called is answered on its own connection`() async throws {
-        try await withCall { here, there in
+        try await withExecSession { here, there in
             for content in 1...3 as ClosedRange<UInt8> {
                 let answer = StreamPeer.frame(of: there.id, [content])
                 try await there.send(answer, to: here.address, of: here.id)
@@ -60,7 +60,7 @@ struct AnswerTests {
     }
 
     @Test func `a seed that was called as anybody is the same by its name`() async throws {
-        try await withCall { here, there in
+        try await withExecSession { here, there in
             let other = try await StreamPeer.open()
             try await call(other, by: here, as: NodeID.none)
             try await call(other, by: here)
@@ -74,21 +74,21 @@ struct AnswerTests {
     }
 
     @Test func `of two with one key each hears what is said to it`() async throws {
-        try await withCall { here, there in
-            let twin = try await StreamPeer.open(seed: here.seed)
-            try await call(there, by: twin)
-            for (peer, content) in [(here, 1), (twin, 2)] as [(StreamPeer, UInt8)] {
+        try await withExecSession { here, there in
+            let duplicate = try await StreamPeer.open(seed: here.seed)
+            try await call(there, by: duplicate)
+            for (peer, content) in [(here, 1), (duplicate, 2)] as [(StreamPeer, UInt8)] {
                 let answer = StreamPeer.frame(of: there.id, [content])
                 try await there.send(answer, to: peer.address, of: peer.id)
                 #expect(await peer.next()?.bytes == answer)
             }
             #expect(try await there.outgoingCount() == 0)
-            await twin.close()
+            await duplicate.close()
         }
     }
 
     @Test func `who has called twice is answered on the later connection`() async throws {
-        try await withCall { here, there in
+        try await withExecSession { here, there in
             let answer = StreamPeer.frame(of: there.id, [1])
             try await there.send(answer, to: here.address, of: here.id)
             #expect(await here.next()?.bytes == answer)
@@ -104,7 +104,7 @@ struct AnswerTests {
     }
 
     @Test func `a node with a new key answers on a connection that proves it`() async throws {
-        try await withCall { here, there in
+        try await withExecSession { here, there in
             let newer = try StreamIdentity(seed: StreamPeer.randomSeed())
             try await there.loop.submit { [transport = there.transport] in
                 transport.replaceIdentity(newer)
@@ -120,7 +120,7 @@ struct AnswerTests {
         var limits = StreamLimits.patient
         limits.idleTime = .zero
         limits.sweepTime = .hours(1)
-        try await withCall(limits: limits) { here, there in
+        try await withExecSession(limits: limits) { here, there in
             let answer = StreamPeer.frame(of: there.id, [1])
             try await there.send(answer, to: here.address, of: here.id)
             #expect(await here.next()?.bytes == answer)
@@ -132,8 +132,8 @@ struct AnswerTests {
         async throws
     {
         let sizeBytesMax = StreamPeer.frame(of: .none, [1]).count
-        try await withCall(
-            standing: { .stranger($0, frameSizeBytesMax: sizeBytesMax) }
+        try await withExecSession(
+            standing: { .unauthenticated($0, frameSizeBytesMax: sizeBytesMax) }
         ) { here, there in
             let victim = NodeKey(seed: StreamPeer.randomSeed()).id
             try await there.send(

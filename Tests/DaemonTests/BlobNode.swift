@@ -31,7 +31,7 @@ final class BlobNode: Sendable {
         var refusals: [StreamRefusal] = []
         var endedStreams = 0
         /// The keys that this node takes for strangers.
-        var strangers: Set<NodeID> = []
+        var unauthenticated: Set<NodeID> = []
     }
 
     final class Shared: Sendable {
@@ -91,8 +91,8 @@ final class BlobNode: Sendable {
         let hooks = TransportHooks(
             receive: { _, _, _ in },
             standing: { key in
-                shared.heard.withLock { $0.strangers.contains(key) }
-                    ? .stranger(key, frameSizeBytesMax: 0) : .member(key)
+                shared.heard.withLock { $0.unauthenticated.contains(key) }
+                    ? .unauthenticated(key, frameSizeBytesMax: 0) : .member(key)
             },
             refused: { refusal in shared.heard.withLock { $0.refusals.append(refusal) } },
             ended: { _ in shared.heard.withLock { $0.endedStreams += 1 } })
@@ -104,7 +104,9 @@ final class BlobNode: Sendable {
         if case .blobs(let event) = event { shared.heard.withLock { $0.events.append(event) } }
     }
 
-    func evict(_ node: BlobNode) { shared.heard.withLock { _ = $0.strangers.insert(node.id) } }
+    func evict(_ node: BlobNode) {
+        shared.heard.withLock { _ = $0.unauthenticated.insert(node.id) }
+    }
 
     func fetch(_ root: BlobRoot, from other: BlobPeer, among members: [BlobPeer] = []) async
         -> FetchResult

@@ -13,12 +13,12 @@ import Testing
     }
 
     private static func ledger(
-        handshakes: Int = 4, ofOne: Int = 4, strangers: Int = 2
+        handshakes: Int = 4, ofOne: Int = 4, unauthenticated: Int = 2
     ) -> HandshakeLedger {
         var limits = StreamLimits()
         limits.handshakesMax = handshakes
         limits.handshakesOfOneMax = ofOne
-        limits.strangersMax = strangers
+        limits.unauthenticatedMax = unauthenticated
         return HandshakeLedger(limits, at: now)
     }
 
@@ -75,7 +75,7 @@ import Testing
     }
 
     @Test func `strangers end for a newer one, or when their time is over`() throws {
-        var ledger = HandshakeLedgerTests.ledger(handshakes: 9, ofOne: 9, strangers: 2)
+        var ledger = HandshakeLedgerTests.ledger(handshakes: 9, ofOne: 9, unauthenticated: 2)
         let now = HandshakeLedgerTests.now
         let ids = try (0..<4).map { _ in try #require(begin(&ledger, 1)).id }
         #expect(ledger.complete(ids[0], isMember: false, until: now + .seconds(1)) == nil)
@@ -87,7 +87,7 @@ import Testing
         ledger.promote(ids[1])
         #expect(ledger.overdue(at: now + .seconds(3)) == [ids[3]])
         ledger.end(ids[3])
-        #expect(ledger.strangerCount == 0)
+        #expect(ledger.unauthenticatedCount == 0)
     }
 
     private func begin(

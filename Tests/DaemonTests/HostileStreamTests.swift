@@ -223,28 +223,28 @@ struct HostileStreamTests {
         async throws
     {
         var limits = StreamLimits.patient
-        limits.strangersMax = 2
-        limits.strangerTime = .milliseconds(300)
+        limits.unauthenticatedMax = 2
+        limits.unauthenticatedTime = .milliseconds(300)
         limits.sweepTime = .milliseconds(20)
         let sizeBytesMax = StreamPeer.frame(of: .none, [1]).count
         try await withPeer(
-            limits, standing: { .stranger($0, frameSizeBytesMax: sizeBytesMax) }
+            limits, standing: { .unauthenticated($0, frameSizeBytesMax: sizeBytesMax) }
         ) { peer in
-            var strangers: [StreamPeer] = []
+            var unauthenticated: [StreamPeer] = []
             for _ in 1...3 {
-                let stranger = try await StreamPeer.open()
-                let frame = StreamPeer.frame(of: stranger.id, [1])
-                try await stranger.send(frame, to: peer.address, of: peer.id)
+                let unauthenticated = try await StreamPeer.open()
+                let frame = StreamPeer.frame(of: unauthenticated.id, [1])
+                try await unauthenticated.send(frame, to: peer.address, of: peer.id)
                 #expect(await peer.next()?.bytes == frame)
-                strangers.append(stranger)
+                unauthenticated.append(unauthenticated)
             }
             // The first one for the third, the others when their time is over.
-            for _ in 1...3 { #expect(await peer.refusal() == .strangerEnded) }
+            for _ in 1...3 { #expect(await peer.refusal() == .unauthenticatedEnded) }
             try await eventually("no stream is left") { try await peer.counts() == (0, 0) }
-            let large = StreamPeer.frame(of: strangers[0].id, [1, 2])
-            try await strangers[0].send(large, to: peer.address, of: peer.id)
+            let large = StreamPeer.frame(of: unauthenticated[0].id, [1, 2])
+            try await unauthenticated[0].send(large, to: peer.address, of: peer.id)
             #expect(await peer.refusal() == .badFrame)
-            for stranger in strangers { await stranger.close() }
+            for unauthenticated in unauthenticated { await unauthenticated.close() }
         }
     }
 

@@ -19,7 +19,7 @@ private struct LockOnDisk {
         node = try LockNode(
             id: NodeID(Wide128(high: 0, low: 1)), bootID: BootID(7),
             configuration: LockConfiguration(profile: .local), restored: DurableImage(),
-            isFounder: true, seed: 5, at: now)
+            isBootstrapNode: true, seed: 5, at: now)
         handle(
             .members([LockMember(id: NodeID(Wide128(high: 0, low: 1)), state: .alive, since: now)]))
         pass(.seconds(2))

@@ -10,7 +10,7 @@ extension StreamLimits {
     /// Timeouts that no test reaches: all tests share the event loops, which may be busy for seconds.
     static var patient: StreamLimits {
         var limits = StreamLimits()
-        (limits.handshakeTime, limits.strangerTime) = (.minutes(10), .minutes(10))
+        (limits.handshakeTime, limits.unauthenticatedTime) = (.minutes(10), .minutes(10))
         return limits
     }
 }

@@ -153,7 +153,7 @@ struct TestAPI: Sendable {
             boot: NodeBoot(
                 image: try store.load(), key: NodeKey(seed: seed), bootID: BootID(random.next()),
                 seed: random.next(), wallTime: NodeDriver.wallTime),
-            configuration: configuration, origin: .found(nonce: random.next()),
+            configuration: configuration, origin: .bootstrap(nonce: random.next()),
             at: NodeDriver.now)
     }
 

@@ -18,7 +18,7 @@ struct APIAccessTests {
             ["XDG_CONFIG_HOME": folder.path, "MAGPIE_NODE": ""]
         }
 
-        var book: String { "\(folder.path)/magpie/logins.json" }
+        var store: String { "\(folder.path)/magpie/logins.json" }
 
         func client(_ arguments: String...) async throws -> ProgramResult {
             try await Program.run("client", arguments, environment: environment)
@@ -139,7 +139,7 @@ struct APIAccessTests {
             let log = try String(
                 contentsOfFile: stage.node.dataDirectory.path + ".log", encoding: .utf8)
             #expect(!log.contains(text) && !log.contains(text.suffix(20)))
-            let attributes = try FileManager.default.attributesOfItem(atPath: stage.book)
+            let attributes = try FileManager.default.attributesOfItem(atPath: stage.store)
             #expect(attributes[.posixPermissions] as? Int == 0o600)
         }
     }
@@ -166,7 +166,7 @@ struct APIAccessTests {
             let unknown = try await stage.client(
                 "login", stage.api, "--fingerprint", token.fingerprint, "--token-file", open)
             #expect(unknown.errors.contains("unknown API token"), "\(unknown.errors)")
-            #expect(!FileManager.default.fileExists(atPath: stage.book))
+            #expect(!FileManager.default.fileExists(atPath: stage.store))
             let unconfirmed = try await Program.run(
                 "/usr/bin/setsid",
                 [

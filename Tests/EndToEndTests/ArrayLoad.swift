@@ -130,10 +130,12 @@ actor ArrayLoad {
             }
         }
         // Only a drain's deadline sends SIGTERM. The guard kills without a trace.
-        let life = lines.filter { $0.task == longArray + "_1" }
-        let moves = zip(life, life.dropFirst()).filter { $1.event == "start" && $0.node != $1.node }
-        #expect(moves.contains { $0.0.event == "stopped" }, "no deadline moved it: \(life)")
-        #expect(moves.contains { $0.0.event == "start" }, "no loss moved it: \(life)")
+        let history = lines.filter { $0.task == longArray + "_1" }
+        let moves = zip(history, history.dropFirst()).filter {
+            $1.event == "start" && $0.node != $1.node
+        }
+        #expect(moves.contains { $0.0.event == "stopped" }, "no deadline moved it: \(history)")
+        #expect(moves.contains { $0.0.event == "start" }, "no loss moved it: \(history)")
     }
 
     private func submit(_ count: Int, _ work: String) async throws -> String {

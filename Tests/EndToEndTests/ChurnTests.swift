@@ -50,11 +50,11 @@ struct ChurnTests {
             for node in others { await node.kill() }
             let token = try await Program.run(
                 "daemon", ["token", "--data-dir", inviter.dataDirectory.path])
-            let newcomer = TestNode(
+            let joiner = TestNode(
                 name: "newcomer", address: LoopbackAddresses.draw(1)[0],
                 dataDirectory: cluster.folder.appendingPathComponent("newcomer"), options: [],
                 entrance: [])
-            try await newcomer.start([
+            try await joiner.start([
                 "join", inviter.address, "--token",
                 token.output.trimmingCharacters(in: .whitespacesAndNewlines),
             ])
@@ -63,14 +63,14 @@ struct ChurnTests {
             for node in others {
                 try await eventually("\(node.name) knows the newcomer") {
                     try await cluster.members(seenBy: node).contains {
-                        $0.name == newcomer.name && $0.state == "alive"
+                        $0.name == joiner.name && $0.state == "alive"
                     }
                 }
             }
-            let reply = try await newcomer.client("run", "echo", "hello")
+            let reply = try await joiner.client("run", "echo", "hello")
             #expect(reply.code == 0 && reply.output == "hello\n", "\(reply.errors)")
-            await newcomer.stop()
-            try await newcomer.purge()
+            await joiner.stop()
+            try await joiner.purge()
         }
     }
 

@@ -35,7 +35,7 @@ struct EvictionTests {
                     }
             }
             for id in moved { try await runsOnce(id, in: cluster) }
-            try await isShutOut(holder, others, copy, in: cluster)
+            try await isEvicted(holder, others, copy, in: cluster)
             for id in ids { #expect(try await others[0].client("cancel", id).code == 0) }
             try await eventually("the tasks have ended") {
                 try await cluster.tasks(seenBy: others[0]).allSatisfy { $0.state == "canceled" }
@@ -131,7 +131,7 @@ struct EvictionTests {
     }
 
     /// Neither the daemon, nor a restart, nor its key with a good token, nor a copy of its disk.
-    private func isShutOut(
+    private func isEvicted(
         _ node: TestNode, _ others: [TestNode], _ copy: URL, in cluster: TestCluster
     ) async throws {
         let refused = try await node.client("run", "-d", "true")

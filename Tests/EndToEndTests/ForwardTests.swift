@@ -31,11 +31,11 @@ struct ForwardTests {
                     try await node.descriptorCount() < 100
                 }
             }
-            let stranger = try await Program.run(
+            let outsider = try await Program.run(
                 "client", ["forward", task, "0:8000"],
                 environment: try await self.login(to: api, as: "user", entry))
-            #expect(stranger.code == 1 && stranger.output.isEmpty)
-            #expect(stranger.errors.contains(task), "\(stranger.errors)")
+            #expect(outsider.code == 1 && outsider.output.isEmpty)
+            #expect(outsider.errors.contains(task), "\(outsider.errors)")
         }
     }
 

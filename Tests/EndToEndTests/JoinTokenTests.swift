@@ -30,8 +30,8 @@ struct JoinTokenTests {
         async throws
     {
         try await TestCluster.run(of: 1) { cluster in
-            let maker = cluster.nodes[0]
-            let made = try await token("--uses", "1", of: maker)
+            let issuer = cluster.nodes[0]
+            let made = try await token("--uses", "1", of: issuer)
             let single = made.output.trimmingCharacters(in: .newlines)
             #expect(single.hasPrefix("mgp1-") && !single.contains("\n"))
             #expect(made.errors.contains("for one machine"))
@@ -39,25 +39,25 @@ struct JoinTokenTests {
                 name: "second", address: LoopbackAddresses.draw(1)[0],
                 dataDirectory: cluster.folder.appendingPathComponent("second"), options: [],
                 entrance: [])
-            try await second.start(["join", maker.address, "--token", single])
+            try await second.start(["join", issuer.address, "--token", single])
             let late = try await join(second, single, in: cluster)
             #expect(late.code == 1)
             #expect(late.errors.contains("has no uses left"), "\(late.errors)")
 
-            let leaked = try await token(of: maker).output.trimmingCharacters(in: .newlines)
-            _ = try await token("revoke", leaked, of: maker)
+            let leaked = try await token(of: issuer).output.trimmingCharacters(in: .newlines)
+            _ = try await token("revoke", leaked, of: issuer)
             let refused = try await join(second, leaked, in: cluster)
             #expect(refused.code == 1)
             #expect(refused.errors.contains("was revoked"), "\(refused.errors)")
-            let list = try await token("list", of: maker).output
+            let list = try await token("list", of: issuer).output
             #expect(list.contains("1 of 1") && list.contains("used up"))
             #expect(list.contains("revoked") && !list.contains("mgp1-"))
             // By its name, too.
-            let third = try await token("--ttl", "10m", of: maker).errors
+            let third = try await token("--ttl", "10m", of: issuer).errors
             let name = String(
                 try #require(third.split(separator: " ").dropFirst().first).dropLast())
-            _ = try await token("revoke", name, of: maker)
-            let line = try await token("list", of: maker).output.split(separator: "\n")
+            _ = try await token("revoke", name, of: issuer)
+            let line = try await token("list", of: issuer).output.split(separator: "\n")
                 .first { $0.hasPrefix(name) }
             #expect(line?.hasSuffix("revoked") == true)
             await second.stop()
@@ -71,8 +71,8 @@ struct JoinTokenTests {
     @Test(arguments: Way.allCases)
     func `no log and no running daemon's command line shows a token`(way: Way) async throws {
         try await TestCluster.run(of: 1) { cluster in
-            let maker = cluster.nodes[0]
-            let secret = try await token(of: maker).output.trimmingCharacters(in: .newlines)
+            let issuer = cluster.nodes[0]
+            let secret = try await token(of: issuer).output.trimmingCharacters(in: .newlines)
             let file = cluster.folder.appendingPathComponent("token").path
             try #require(
                 FileManager.default.createFile(
@@ -88,18 +88,18 @@ struct JoinTokenTests {
                 name: "second", address: LoopbackAddresses.draw(1)[0],
                 dataDirectory: cluster.folder.appendingPathComponent("second"),
                 options: ["--no-tasks"], entrance: [])
-            try await second.start(["join", maker.address] + words)
+            try await second.start(["join", issuer.address] + words)
             let shown = Leftovers.find(mentioning: second.dataDirectory.path, groups: []).joined()
             await second.stop()
             #expect(shown.contains("--token") && !shown.contains("mgp1-"), "\(shown)")
-            let logs = try [maker, second].map {
+            let logs = try [issuer, second].map {
                 try String(contentsOfFile: $0.dataDirectory.path + ".log", encoding: .utf8)
             }
-            #expect(logs[0].contains("daemon join \(maker.address)\n"))
+            #expect(logs[0].contains("daemon join \(issuer.address)\n"))
             #expect(!logs.joined().contains("mgp1-"))
             // A member needs its file no more.
             try FileManager.default.removeItem(atPath: file)
-            try await second.start(["join", maker.address] + words)
+            try await second.start(["join", issuer.address] + words)
             await second.stop()
         }
     }
@@ -114,8 +114,8 @@ struct JoinTokenTests {
         let options = addresses.enumerated().map { number, address in
             ["--no-tasks", "--bind", address, "--data-dir", "\(folder.path)/\(number)"]
         }
-        try await TestTerminal.runDaemon(["start"] + options[0]) { founder in
-            let secret = try await founder.line(from: "mgp1-")
+        try await TestTerminal.runDaemon(["start"] + options[0]) { bootstrapNode in
+            let secret = try await bootstrapNode.line(from: "mgp1-")
             try await TestTerminal.runDaemon(["join", addresses[0]] + options[1]) { joiner in
                 try await eventually("it asks") { joiner.screen.contains("join token: ") }
                 try joiner.type(secret + "\n")

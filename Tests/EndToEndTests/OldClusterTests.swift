@@ -15,44 +15,44 @@ struct OldClusterTests {
         async throws
     {
         try await TestCluster.run(of: 1) { cluster in
-            let founder = cluster.nodes[0]
+            let bootstrapNode = cluster.nodes[0]
             let token = try await Program.run(
-                "daemon", ["token", "--data-dir", founder.dataDirectory.path]
+                "daemon", ["token", "--data-dir", bootstrapNode.dataDirectory.path]
             )
             .output.trimmingCharacters(in: .whitespacesAndNewlines)
-            await founder.stop()
-            try addVisitors(to: founder.dataDirectory, by: #require(JoinToken(token)))
-            try await founder.start(["start"])
-            let newcomer = TestNode(
+            await bootstrapNode.stop()
+            try addVisitors(to: bootstrapNode.dataDirectory, by: #require(JoinToken(token)))
+            try await bootstrapNode.start(["start"])
+            let joiner = TestNode(
                 name: "newcomer", address: LoopbackAddresses.draw(1)[0],
                 dataDirectory: cluster.folder.appendingPathComponent("newcomer"), options: [],
                 entrance: [])
             let outcome = await Task {
-                try await newcomer.start(["join", founder.address, "--token", token])
-                try await expectAtHome(newcomer, in: cluster)
+                try await joiner.start(["join", bootstrapNode.address, "--token", token])
+                try await expectAtHome(joiner, in: cluster)
             }.result
-            await newcomer.stop()
-            try await newcomer.purge()
+            await joiner.stop()
+            try await joiner.purge()
             try outcome.get()
         }
     }
 
-    private func expectAtHome(_ newcomer: TestNode, in cluster: TestCluster) async throws {
+    private func expectAtHome(_ joiner: TestNode, in cluster: TestCluster) async throws {
         try await eventually("the newcomer knows all") {
-            try await cluster.members(seenBy: newcomer).count { $0.state == "left" } == visitorCount
+            try await cluster.members(seenBy: joiner).count { $0.state == "left" } == visitorCount
         }
-        let reply = try await newcomer.client("run", "echo", "hello")
+        let reply = try await joiner.client("run", "echo", "hello")
         #expect(reply.code == 0 && reply.output == "hello\n", "\(reply.errors)")
-        let log = try String(contentsOfFile: newcomer.dataDirectory.path + ".log", encoding: .utf8)
+        let log = try String(contentsOfFile: joiner.dataDirectory.path + ".log", encoding: .utf8)
         let lines = log.split(separator: "\n").filter { $0.contains("name=visitor") }
         #expect(Set(lines.map { $0.contains("state=left") }) == [true])
     }
 
     private func addVisitors(to folder: URL, by token: JoinToken) throws {
-        let host = NodeKey(
+        let sponsor = NodeKey(
             seed: Array(try Data(contentsOf: folder.appendingPathComponent("node.key"))))
         let rows = (0..<visitorCount).flatMap {
-            PastVisitor.rows($0, by: token, host: host, scheme: Ed25519())
+            PastVisitor.rows($0, by: token, sponsor: sponsor, scheme: Ed25519())
         }
         let store = try DurableStore(path: folder.appendingPathComponent("state.sqlite").path) {
             _ in

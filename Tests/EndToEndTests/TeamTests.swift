@@ -51,9 +51,9 @@ struct TeamTests {
         let bob = Member(
             groups: ["--regid", "4242", "--groups", "\(group),4243"], socket: sockets[1])
         try await TestCluster.run(of: 2, ownOptions: [0: options[0], 1: options[1]]) { cluster in
-            let stranger = Member(
+            let outsider = Member(
                 groups: ["--regid", "4242", "--clear-groups"], socket: sockets[0])
-            try await stranger.expectRefusal("client list", "members of the group \(group)")
+            try await outsider.expectRefusal("client list", "members of the group \(group)")
             let second = try await Program.run(
                 "daemon",
                 [

@@ -51,15 +51,15 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `a desk is stored every ten seconds, whatever its interval`(isDesk: Bool) throws {
+    func `a desk is stored every ten seconds, whatever its interval`(hasLiveSync: Bool) throws {
         let (cluster, attempt, _) = try running {
             $0.checkpoint?.interval = CheckpointSpec.intervalDefault
-            $0.checkpoint?.isDesk = isDesk
+            $0.checkpoint?.hasLiveSync = hasLiveSync
         }
         for count in 1...2 {
             cluster.run(for: .seconds(11))
-            try #require(cluster.checkpointRequests(of: attempt).count == (isDesk ? count : 0))
-            if isDesk { try cluster.answer(attempt, .unchanged) }
+            try #require(cluster.checkpointRequests(of: attempt).count == (hasLiveSync ? count : 0))
+            if hasLiveSync { try cluster.answer(attempt, .unchanged) }
         }
     }
 

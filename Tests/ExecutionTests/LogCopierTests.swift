@@ -46,19 +46,19 @@ import Testing
         let step4 = copier.read(id, first, targets: peers, at: start)
         #expect(step4 == .send(peers))
         let step5 = copier.kept(id, by: peers[0], upTo: first.next, at: start)
-        #expect(step5 == .rest)
-        let rested = start + LogCopier.interval
+        #expect(step5 == .idle)
+        let afterPause = start + LogCopier.interval
         let step6 = copier.kept(id, by: peers[1], upTo: first.next, at: start)
-        #expect(step6 == .wait(until: rested))
+        #expect(step6 == .wait(until: afterPause))
         let step7 = copier.due(id, targets: peers, at: start)
-        #expect(step7 == .rest)
-        let step8 = copier.due(id, targets: peers, at: rested)
+        #expect(step7 == .idle)
+        let step8 = copier.due(id, targets: peers, at: afterPause)
         #expect(step8 == .read(.newest(after: first.next)))
         let last = chunk(from: 50, to: 90, isEnd: true)
-        let step9 = copier.read(id, last, targets: peers, at: rested)
+        let step9 = copier.read(id, last, targets: peers, at: afterPause)
         #expect(step9 == .send(peers))
-        _ = copier.kept(id, by: peers[1], upTo: last.next, at: rested)
-        _ = copier.kept(id, by: peers[0], upTo: last.next, at: rested)
+        _ = copier.kept(id, by: peers[1], upTo: last.next, at: afterPause)
+        _ = copier.kept(id, by: peers[0], upTo: last.next, at: afterPause)
         #expect(copier.count == 0)
     }
 
@@ -83,12 +83,12 @@ import Testing
         _ = copier.read(id, chunk(from: 0, to: 50), targets: [peers[0]], at: start)
         let other = LogCursor(segment: 0, offset: 99)
         let step11 = copier.kept(id, by: peers[0], upTo: other, at: start)
-        #expect(step11 == .rest)
+        #expect(step11 == .idle)
         let next = LogCursor(segment: 0, offset: 50)
         let step12 = copier.kept(id, by: peers[1], upTo: next, at: start)
-        #expect(step12 == .rest)
+        #expect(step12 == .idle)
         let step13 = copier.kept(container(2), by: peers[0], upTo: next, at: start)
-        #expect(step13 == .rest)
+        #expect(step13 == .idle)
         #expect(copier.answersDue(id) != nil)
     }
 
@@ -105,7 +105,7 @@ import Testing
             now = until
         }
         let step14 = copier.due(id, targets: [], at: now)
-        #expect(step14 == .rest)
+        #expect(step14 == .idle)
         #expect(copier.count == 0)
     }
 

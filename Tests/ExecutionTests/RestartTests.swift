@@ -194,7 +194,7 @@ import Testing
     func `rests grow with quick failures, up to their bound`(isMade: Bool) throws {
         var rig = try NodeRig()
         _ = rig.submit(spec(.onFailure(restartsMax: nil)), id: RestartTests.task)
-        var rests: [Int64] = []
+        var backoffs: [Int64] = []
         for number in 1...9 {
             let id = try #require(rig.creates(of: RestartTests.task).last)
             if isMade {
@@ -208,9 +208,9 @@ import Testing
             for _ in 0..<700 where rig.creates(of: RestartTests.task).count == number {
                 rig.run(for: .milliseconds(100))
             }
-            rests.append((rig.now - begin).nanoseconds / 1_000_000_000)
+            backoffs.append((rig.now - begin).nanoseconds / 1_000_000_000)
         }
-        #expect(rests == [1, 2, 4, 8, 16, 32, 60, 60, 60])
+        #expect(backoffs == [1, 2, 4, 8, 16, 32, 60, 60, 60])
     }
 
     /// Its disk can't be written to, say: with room again at once it would take task after task.
@@ -222,10 +222,10 @@ import Testing
             rig.step(.container(id, .vanished("its disk takes nothing in")))
         }
         _ = rig.submit(spec(.onNodeLoss), id: ids[0])
-        for (index, rest) in [1, 2].enumerated() {
+        for (index, backoff) in [1, 2].enumerated() {
             try fail(index)
             _ = rig.ask(.submit(spec(.onNodeLoss), id: ids[index + 1], ack: .copies(1)))
-            rig.run(for: .seconds(rest) - .milliseconds(100))
+            rig.run(for: .seconds(backoff) - .milliseconds(100))
             #expect(rig.creates(of: ids[index + 1]).isEmpty)
             rig.run(for: .milliseconds(200))
             #expect(rig.creates(of: ids[index + 1]).count == 1)
@@ -248,13 +248,13 @@ import Testing
         var work = TaskSpec(command: ["sleep", "1000"])
         work.constraints = ["at=there"]
         work.resources = Resources(cpuMillis: 900, memoryBytes: 1 << 20)
-        pair.askFounder(.submit(work, id: TaskID(Wide128(high: 1, low: 1)), ack: .copies(1)))
+        pair.askBootstrapNode(.submit(work, id: TaskID(Wide128(high: 1, low: 1)), ack: .copies(1)))
         pair.run(for: .seconds(10))
         pair.unableToMake = [0]
         var small = spec(restart)
         small.resources = Resources(cpuMillis: 10, memoryBytes: 1 << 20)
         let ids = (2...5).map { TaskID(Wide128(high: 1, low: $0)) }
-        for id in ids { pair.askFounder(.submit(small, id: id, ack: .copies(1))) }
+        for id in ids { pair.askBootstrapNode(.submit(small, id: id, ack: .copies(1))) }
         pair.run(for: .seconds(10))
         for id in ids {
             let status = try #require(pair.nodes[0].task(id))
@@ -267,7 +267,7 @@ import Testing
     }
 
     @Test func `others know from the table how long a task rests`() throws {
-        for (ends, rest) in [(1, 1), (2, 2), (3, 4)] {
+        for (ends, backoff) in [(1, 1), (2, 2), (3, 4)] {
             var rig = try NodeRig()
             _ = rig.submit(spec(.always), id: RestartTests.task)
             for _ in 0..<ends {
@@ -278,7 +278,7 @@ import Testing
                 rig.step(.container(id, RestartTests.success))
             }
             let record = try #require(rig.node.table.record(RestartTests.task))
-            #expect(RestartBackoff.delay(before: record) == .seconds(rest))
+            #expect(RestartBackoff.delay(before: record) == .seconds(backoff))
         }
         var rig = try NodeRig()
         #expect(try run(spec(.never), ending: [RestartTests.failure], in: &rig) == 1)

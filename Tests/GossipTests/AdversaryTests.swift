@@ -164,11 +164,11 @@ import Testing
         let before = try State(network, 0)
         let cluster = try #require(network.machines[0].membership?.clusterID)
         let plain = Samples.messages[index].encoded
-        let veiled = try #require(
+        let encrypted = try #require(
             Envelope.payload(
                 of: packet(plain, in: network, boot: boot, counter: 4_000_000, via: .datagram)))
         // As it is, veiled for another counter, and cut within the tag.
-        let wrong = [plain, Array(veiled)] + (1...16).map { Array(veiled.dropLast($0)) }
+        let wrong = [plain, Array(encrypted)] + (1...16).map { Array(encrypted.dropLast($0)) }
         for (number, payload) in wrong.enumerated() where payload.count <= 1_295 {
             let bytes = Envelope.seal(
                 payload, by: network.machines[1].key, boot: boot,
@@ -207,8 +207,8 @@ import Testing
                 network.tell(
                     0,
                     .received(packet.bytes, from: VirtualNetwork.address(1), via: packet.channel))
-                let veiled = try #require(Envelope.payload(of: packet.bytes))
-                let payload = veiled.dropLast(DatagramCipher.overheadSizeBytes)
+                let encrypted = try #require(Envelope.payload(of: packet.bytes))
+                let payload = encrypted.dropLast(DatagramCipher.overheadSizeBytes)
                 network.speak(as: 1, boot: boot, to: 0, bytes: Array(payload))
             }
         }
@@ -220,7 +220,7 @@ import Testing
     @Test func `no kind of packet from a stranger is answered to where it came from`() throws {
         let network = VirtualNetwork(seed: 45, count: 2)
         try network.form()
-        let stranger = NodeKey(
+        let outsider = NodeKey(
             seed: [UInt8](repeating: 8, count: 32), scheme: network.scheme)
         let cluster = try #require(network.machines[0].membership?.clusterID)
         let source = PeerAddress(ip: [9, 9, 9, 9], port: 1)
@@ -228,7 +228,7 @@ import Testing
         for (number, message) in Samples.messages.enumerated() {
             for receiver in [network.id(0), .none] {
                 let bytes = Envelope.seal(
-                    message.encoded, by: stranger, boot: BootID(7), counter: UInt64(number + 1),
+                    message.encoded, by: outsider, boot: BootID(7), counter: UInt64(number + 1),
                     cluster: cluster, to: receiver, via: .datagram)
                 var membership = try #require(network.machines[0].membership)
                 membership.handle(
@@ -244,17 +244,17 @@ import Testing
     @Test func `what one member's unknown lives say takes no more room than it may`() throws {
         let (network, _) = try cluster(seed: 46)
         let payload = GossipMessage.application([UInt8](repeating: 1, count: 1_000)[...]).encoded
-        for life in 0..<(3 * PeerSession.pendingMax) {
+        for instance in 0..<(3 * PeerSession.pendingMax) {
             for counter in 1...UInt64(2 * PeerSession.heldMax) {
                 let bytes = try packet(
-                    payload, in: network, boot: BootID(UInt64(life)), counter: counter,
+                    payload, in: network, boot: BootID(UInt64(instance)), counter: counter,
                     via: .datagram)
                 network.tell(0, .received(bytes, from: VirtualNetwork.address(1), via: .datagram))
             }
         }
-        let life = try #require(network.machines[0].membership?.sessions[network.id(1)])
-        #expect(life.pending.count == PeerSession.pendingMax)
-        #expect(life.pending.allSatisfy { $0.held.count == PeerSession.heldMax })
+        let instance = try #require(network.machines[0].membership?.sessions[network.id(1)])
+        #expect(instance.pending.count == PeerSession.pendingMax)
+        #expect(instance.pending.allSatisfy { $0.held.count == PeerSession.heldMax })
         #expect(network.machines[0].notes.delivered.isEmpty)
     }
 }

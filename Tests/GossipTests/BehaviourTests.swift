@@ -12,7 +12,7 @@ import Testing
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func `twenty nodes that join at once are complete within a second`(seed: UInt64) throws {
         let network = VirtualNetwork(seed: seed, count: 20)
-        try network.found()
+        try network.bootstrap()
         network.run(for: .seconds(3))
         let token = try network.token()
         for number in 1..<20 { try network.join(number, by: token) }
@@ -23,7 +23,7 @@ import Testing
 
     @Test func `a newcomer does not tell on what it was shown`() throws {
         let network = VirtualNetwork(seed: 5, count: 12)
-        try network.found()
+        try network.bootstrap()
         let token = try network.token()
         for number in 1..<11 { try network.join(number, by: token) }
         network.run(for: .seconds(10))
@@ -35,7 +35,7 @@ import Testing
 
     @Test func `any member lets others in, and any seed that lives will do`() throws {
         let network = VirtualNetwork(seed: 5, count: 5)
-        try network.found()
+        try network.bootstrap()
         try network.join(1, by: network.token())
         network.run(for: .seconds(2))
         // The founder invites, the other one admits; the first seed does not exist.
@@ -48,7 +48,7 @@ import Testing
 
     @Test func `a lost join request is said again`() throws {
         let network = VirtualNetwork(seed: 6, count: 2)
-        try network.found()
+        try network.bootstrap()
         network.isOpen = { _, _, _ in false }
         try network.join(1, by: network.token())
         network.run(for: .seconds(3))
@@ -59,7 +59,7 @@ import Testing
 
     @Test func `an unreachable seed ends in an answer after bounded tries`() throws {
         let network = VirtualNetwork(seed: 7, count: 2)
-        try network.found()
+        try network.bootstrap()
         let token = try network.token()
         network.kill(0)
         try network.join(1, by: token)
@@ -73,7 +73,7 @@ import Testing
 
     @Test func `refusals say why`() throws {
         let network = VirtualNetwork(seed: 8, count: 4)
-        try network.found()
+        try network.bootstrap()
         let brief = try network.token(lifetime: .seconds(1))
         network.run(for: .milliseconds(1_500))
         try network.join(1, by: brief)
@@ -81,7 +81,7 @@ import Testing
         forged.seed = [UInt8](repeating: 1, count: 32)
         try network.join(2, by: forged)
         let other = VirtualNetwork(seed: 9, count: 1)
-        try other.found(nonce: 77)
+        try other.bootstrap(nonce: 77)
         try network.join(3, by: other.token())
         network.run(for: .seconds(5))
         #expect(network.machines[1].notes.refusal == .expiredToken)
@@ -97,7 +97,7 @@ import Testing
         silence: Duration
     ) throws {
         let network = VirtualNetwork(seed: 31, count: 4)
-        try network.found()
+        try network.bootstrap()
         for number in 1...2 { try network.join(number, by: network.token()) }
         network.run(for: .seconds(20))
         // 0 and 3 hear each other, and so do 1 and 2.
@@ -115,7 +115,7 @@ import Testing
     @Test(.slow) func `a newcomer shows its nearest ancestors, and no more than have room`() throws
     {
         let network = VirtualNetwork(seed: 32, count: 61)
-        try network.found()
+        try network.bootstrap()
         for number in 1..<61 {
             let inviter = number - 1
             try network.join(number, by: network.token(from: inviter), seeds: [inviter])
@@ -158,7 +158,7 @@ import Testing
         let network = VirtualNetwork(seed: 35, count: 3, scheme: scheme)
         try network.form()
         let genuine = try #require(network.machines[1].membership?.ring?.admissions.first)
-        let stranger = NodeKey(seed: [UInt8](repeating: 8, count: 32), scheme: scheme)
+        let outsider = NodeKey(seed: [UInt8](repeating: 8, count: 32), scheme: scheme)
         let forged = (0..<GossipMessage.admissionsShownMax).map { number in
             var admission = genuine
             admission.nodeKey =
@@ -167,9 +167,9 @@ import Testing
                 ).publicKey
             return Rumour.admission(admission)
         }
-        let payload = GossipMessage.introduction(key: stranger.publicKey, forged).encoded
+        let payload = GossipMessage.introduction(key: outsider.publicKey, forged).encoded
         let bytes = network.packet(
-            payload, by: stranger, boot: BootID(7), counter: 1, to: 0, via: .stream)
+            payload, by: outsider, boot: BootID(7), counter: 1, to: 0, via: .stream)
         let before = scheme.verified
         network.tell(
             0, .received(bytes, from: VirtualNetwork.address(2), via: .stream))
@@ -192,9 +192,9 @@ import Testing
     }
 
     @Test func `so many strangers are answered in a second, and not one more`() throws {
-        let max = GossipConfiguration.strangersPerSecondMax
+        let max = GossipConfiguration.unauthenticatedPerSecondMax
         let network = VirtualNetwork(seed: 10, count: 2)
-        try network.found()
+        try network.bootstrap()
         let token = try network.token(lifetime: .seconds(-1))
         network.recorded = []
         try network.join(1, by: token)
@@ -306,14 +306,15 @@ import Testing
         let network = VirtualNetwork(seed: 10, count: 3)
         try network.form()
         let sender = try #require(network.machines[1].membership)
-        let view = ViewPages.all(table: sender.table, identity: sender.identity)
+        let memberList = MemberListPages.all(table: sender.table, identity: sender.identity)
         let boot = try #require(network.machines[1].membership?.boot)
         network.kill(1)
         network.tell(2, .leave)
         network.run(for: .seconds(2))
         network.kill(2)
         #expect(network.state(of: 2, at: 0) == .left)
-        network.speak(as: 1, boot: boot, to: 0, .exchange(view[0], wantsReply: false), via: .stream)
+        network.speak(
+            as: 1, boot: boot, to: 0, .exchange(memberList[0], wantsReply: false), via: .stream)
         #expect(network.state(of: 2, at: 0) == .left)
     }
 
@@ -443,12 +444,12 @@ import Testing
             admitted.append(admission)
         }
         _ = membership.identity.add(admitted)
-        let pages = ViewPages.all(table: membership.table, identity: membership.identity)
+        let pages = MemberListPages.all(table: membership.table, identity: membership.identity)
         #expect(pages.count > 1)
         var copy = KeyRing(genesis: ring.genesis, scheme: network.scheme)
         for page in pages {
             let size = page.reduce(0) { $0 + $1.encoded.count }
-            #expect(size <= GossipConfiguration.viewPageSizeBytesMax)
+            #expect(size <= GossipConfiguration.memberListPageSizeBytesMax)
             let admissions = page.compactMap { rumour in
                 if case .admission(let admission) = rumour { admission } else { nil }
             }

@@ -10,7 +10,7 @@ enum Samples {
     static let key = NodeKey(seed: [UInt8](repeating: 1, count: 32), scheme: CheapSignatures())
     static let other = NodeKey(seed: [UInt8](repeating: 2, count: 32), scheme: CheapSignatures())
     static let signature = [UInt8](repeating: 0xA5, count: Signature.sizeBytes)
-    static let cluster = Genesis(founder: key.publicKey, nonce: 1).clusterID
+    static let cluster = Genesis(bootstrapNode: key.publicKey, nonce: 1).clusterID
 
     static let alive = AliveStatement(
         subject: key.id, incarnation: 300, boot: BootID(0x0123_4567_89AB_CDEF),
@@ -26,42 +26,43 @@ enum Samples {
     static let admission = Admission(
         nodeKey: other.publicKey, invitation: invitation, tokenSignature: signature,
         admitter: key.id, signature: signature)
-    static let eviction = Amendment(
+    static let eviction = KeyRingChange(
         mark: FencingToken(generation: 1, index: 9),
-        change: .eviction(
+        kind: .eviction(
             Eviction(
                 nodes: [key.id], spared: [other.id], author: other.id,
                 time: WallTime(milliseconds: 5))))
-    static var succession: Amendment {
-        var succession = Succession(
+    static var rotation: KeyRingChange {
+        var rotation = RotationStatement(
             node: key.id, serial: 1, newKey: other.publicKey.bytes, spared: [other.id])
-        succession.signature = signature
-        return Amendment(
-            mark: FencingToken(generation: 2, index: 3), change: .succession(succession))
+        rotation.signature = signature
+        return KeyRingChange(
+            mark: FencingToken(generation: 2, index: 3), kind: .rotation(rotation))
     }
-    static let certificates = [eviction, succession].map {
-        AmendmentCertificate(amendment: $0, signer: other.id, signature: signature)
+    static let certificates = [eviction, rotation].map {
+        KeyRingChangeCertificate(ringChange: $0, signer: other.id, signature: signature)
     }
     static let rumours: [Rumour] =
         [.alive(alive), .leave(leave), .suspect(suspect), .admission(admission)]
-        + certificates.map(Rumour.amendment)
+        + certificates.map(Rumour.ringChange)
 
     static let messages: [GossipMessage] = [
-        .ping(number: .max, view: 5, rumours), .ack(number: 1, view: .max, []),
+        .ping(number: .max, memberList: 5, rumours), .ack(number: 1, memberList: .max, []),
         .pingRequest(number: 2, target: key.id),
         .indirectPing(number: 3, origin: key.id, rumours),
         .indirectAck(number: 4, origin: key.id, packet: [1, 2, 3]), .nack(number: 5),
         .rumours(rumours), .exchange(rumours, wantsReply: true),
         .challenge(number: 6, boot: BootID(9)), .challengeAnswer(number: 7, floor: 8),
-        .lifeQuestion(number: 8, ageMilliseconds: 9), .lifeAnswer(number: .max, ageMilliseconds: 0),
-        .refusal(of: BootID(1), elder: BootID(2), at: alive.address),
+        .instanceQuestion(number: 8, ageMilliseconds: 9),
+        .instanceAnswer(number: .max, ageMilliseconds: 0),
+        .refusal(of: BootID(1), original: BootID(2), at: alive.address),
         .wantAdmission(other.id), .application([1, 2, 3][...]),
         .joinRequest(
             GossipMessage.JoinRequest(
                 key: key.publicKey, number: 1, invitation: invitation, tokenSignature: signature,
                 alive: alive)),
         .joinReply(
-            key: key.publicKey, number: 2, Genesis(founder: key.publicKey, nonce: 1), rumours),
+            key: key.publicKey, number: 2, Genesis(bootstrapNode: key.publicKey, nonce: 1), rumours),
         .joinRefused(key: key.publicKey, number: 3, .expiredToken),
         .passedOn([4, 5, 6][...]), .introduction(key: key.publicKey, rumours),
     ]
@@ -131,27 +132,28 @@ enum Samples {
     }
 
     @Test func `the answer to a challenge is no larger than the challenge, nor that than a ping`() {
-        let ping = GossipMessage.ping(number: 1, view: 1, []).encoded.count
+        let ping = GossipMessage.ping(number: 1, memberList: 1, []).encoded.count
         let challenge = GossipMessage.challenge(number: 1, boot: BootID(1)).encoded.count
         let answer = GossipMessage.challengeAnswer(number: 1, floor: 1).encoded.count
         #expect(answer <= challenge)
         #expect(challenge <= ping)
-        let question = GossipMessage.lifeQuestion(number: 1, ageMilliseconds: 1).encoded.count
-        let reply = GossipMessage.lifeAnswer(number: 1, ageMilliseconds: 1).encoded.count
+        let question = GossipMessage.instanceQuestion(number: 1, ageMilliseconds: 1).encoded.count
+        let reply = GossipMessage.instanceAnswer(number: 1, ageMilliseconds: 1).encoded.count
         #expect(reply <= question)
     }
 
     @Test func `a probe's rider is bounded, and none is left out`() throws {
         func ping(_ sizeBytes: Int) -> GossipMessage {
             .ping(
-                number: 1, view: 2, Samples.rumours, rider: Array(repeating: 7, count: sizeBytes))
+                number: 1, memberList: 2, Samples.rumours,
+                piggyback: Array(repeating: 7, count: sizeBytes))
         }
-        for size in [0, 1, GossipMessage.riderSizeBytesMax] {
+        for size in [0, 1, GossipMessage.piggybackSizeBytesMax] {
             let bytes = ping(size).encoded
             #expect(try GossipMessage(decoding: bytes).encoded == bytes)
         }
         #expect(throws: CodecError.outOfBounds) {
-            _ = try GossipMessage(decoding: ping(GossipMessage.riderSizeBytesMax + 1).encoded)
+            _ = try GossipMessage(decoding: ping(GossipMessage.piggybackSizeBytesMax + 1).encoded)
         }
         #expect(throws: CodecError.notCanonical) {
             _ = try GossipMessage(decoding: ping(0).encoded + [0])

@@ -10,7 +10,7 @@ import Testing
     /// So many members; machine 5 is empty, and gets the copies.
     private func cluster(of count: Int, seed: UInt64) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: seed, count: 6)
-        try network.found()
+        try network.bootstrap()
         for number in 1..<count {
             try network.join(number, by: network.token())
             network.run(for: .milliseconds(20))
@@ -30,9 +30,9 @@ import Testing
         network.machines[5].notes = VirtualNetwork.Notes()
         try network.start(5, key: network.machines[member].key)
         func isBelieved() -> Bool {
-            let life = network.machines[other].membership?.sessions[network.id(member)]
+            let instance = network.machines[other].membership?.sessions[network.id(member)]
             return knows(other, member, at: 5, in: network)
-                && life?.boot == network.machines[5].membership?.boot
+                && instance?.boot == network.machines[5].membership?.boot
         }
         network.run(for: .seconds(60)) { isBelieved() }
         #expect(isBelieved())
@@ -56,7 +56,7 @@ import Testing
         }
         network.run(for: .seconds(120)) { isReunited() }
         #expect(isReunited())
-        #expect(members.allSatisfy { network.machines[$0].notes.elder == nil })
+        #expect(members.allSatisfy { network.machines[$0].notes.original == nil })
     }
 
     /// Found with `simulate run --nodes 5 --tasks 200 --seed 31433`.

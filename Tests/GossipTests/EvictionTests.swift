@@ -12,7 +12,7 @@ import Testing
         seed: UInt64 = 1, mutation: GossipMutation? = nil
     ) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: seed, count: 7, mutation: mutation)
-        try network.found()
+        try network.bootstrap()
         for number in 1..<5 {
             try network.join(number, by: network.token(from: number == 4 ? 3 : 0))
             network.run(for: .seconds(2))
@@ -36,14 +36,14 @@ import Testing
         network.run(for: .seconds(3))
         #expect(everybody(network, sees: .evicted, of: 3))
         #expect(network.allSee([0, 1, 2, 4]))
-        #expect(network.machines[3].notes.isShutOut)
+        #expect(network.machines[3].notes.isEvicted)
         let sent = network.machines[3].packetsSent
         network.run(for: .seconds(60))
         #expect(network.machines[3].packetsSent == sent)
         // It knows it after a restart, too, and so do the others.
         for number in 0..<4 { network.kill(number) }
         for number in 0..<4 { try network.start(number) }
-        #expect(network.machines[3].membership?.shutOut != nil)
+        #expect(network.machines[3].membership?.ownEviction != nil)
         network.run(for: .seconds(30))
         #expect(everybody(network, sees: .evicted, of: 3))
         #expect(network.allSee([0, 1, 2, 4]))
@@ -68,7 +68,7 @@ import Testing
         network.machines[2].notes.delivered = []
         for channel in [Channel.datagram, .stream] {
             for message in [
-                .application([1, 2, 3]), .ping(number: 7, view: 0, []),
+                .application([1, 2, 3]), .ping(number: 7, memberList: 0, []),
                 .rumours([network.accusation(of: 1, incarnation: 1, by: 3), .alive(alive)]),
                 .exchange([], wantsReply: true), .wantAdmission(network.id(1)),
             ] as [GossipMessage] {
@@ -173,12 +173,12 @@ import Testing
             network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])
         }
         network.isOpen = { _, _, _ in true }
-        network.run(for: .seconds(60)) { network.machines[5].notes.isShutOut }
-        #expect(network.machines[5].notes.isShutOut)
+        network.run(for: .seconds(60)) { network.machines[5].notes.isEvicted }
+        #expect(network.machines[5].notes.isEvicted)
         #expect(network.allSee([0, 1, 2, 4]))
         network.kill(5)
         try network.start(5)
-        #expect(network.machines[5].membership?.shutOut != nil)
+        #expect(network.machines[5].membership?.ownEviction != nil)
     }
 
     @Test(.slow, arguments: 1...30 as ClosedRange<UInt64>)
@@ -196,7 +196,7 @@ import Testing
         try #require(network.machines[2].disk[space]?[key] != nil)
         network.store([.delete(space, key: key)], 2)
         try network.start(2)
-        #expect(network.machines[2].membership?.shutOut == nil)
+        #expect(network.machines[2].membership?.ownEviction == nil)
         network.run(for: .seconds(30))
         #expect(network.allSee([0, 1, 2, 4]))
         // It has it back.
@@ -228,11 +228,11 @@ import Testing
         network.evict([3], by: 0, sparing: [4], toldTo: [0, 1])
         network.run(for: .seconds(5))
         try network.start(3)
-        network.run(for: .seconds(5)) { network.machines[3].notes.isShutOut }
-        #expect(network.machines[3].notes.isShutOut)
+        network.run(for: .seconds(5)) { network.machines[3].notes.isEvicted }
+        #expect(network.machines[3].notes.isEvicted)
         network.kill(3)
         try network.start(3)
-        #expect(network.machines[3].membership?.shutOut != nil)
+        #expect(network.machines[3].membership?.ownEviction != nil)
     }
 
     /// Found by a soak: all others had heard of it from a voter that it did not know.
@@ -244,8 +244,8 @@ import Testing
         network.run(for: .seconds(5))
         #expect(everybody(network, sees: .evicted, of: 3))
         try network.start(3)
-        network.run(for: .seconds(60)) { network.machines[3].notes.isShutOut }
-        #expect(network.machines[3].notes.isShutOut)
+        network.run(for: .seconds(60)) { network.machines[3].notes.isEvicted }
+        #expect(network.machines[3].notes.isEvicted)
     }
 
     /// Found by a soak: it was told where its node had been, and went on elsewhere.
@@ -257,8 +257,8 @@ import Testing
         network.machines[5].key = network.machines[3].key
         network.machines[5].disk = network.machines[3].disk
         try network.start(5)
-        network.run(for: .seconds(10)) { network.machines[5].notes.isShutOut }
-        #expect(network.machines[5].notes.isShutOut)
+        network.run(for: .seconds(10)) { network.machines[5].notes.isEvicted }
+        #expect(network.machines[5].notes.isEvicted)
         #expect(everybody(network, sees: .evicted, of: 3))
     }
 
@@ -282,17 +282,17 @@ import Testing
         network.freeze(2)
         var certificate = network.certificate(
             of: network.eviction(of: [0], by: 1, sparing: [1, 2, 3, 4]), signedBy: 2)
-        network.speak(as: 2, boot: boot, to: 4, .rumours([.amendment(certificate)]))
-        #expect(network.machines[4].membership?.amendments.isEmpty == true)
+        network.speak(as: 2, boot: boot, to: 4, .rumours([.ringChange(certificate)]))
+        #expect(network.machines[4].membership?.ringChanges.isEmpty == true)
         certificate.signer = network.id(1)
-        network.speak(as: 2, boot: boot, to: 4, .rumours([.amendment(certificate)]))
-        #expect(network.machines[4].membership?.amendments.isEmpty == true)
+        network.speak(as: 2, boot: boot, to: 4, .rumours([.ringChange(certificate)]))
+        #expect(network.machines[4].membership?.ringChanges.isEmpty == true)
         #expect(network.machines[4].notes.dropped["forged statement"] == 1)
         // A voter may say so by way of anybody.
         certificate = network.certificate(
             of: network.eviction(of: [3], by: 1, sparing: [4]), signedBy: 1)
-        network.speak(as: 2, boot: boot, to: 4, .rumours([.amendment(certificate)]))
-        #expect(network.machines[4].membership?.amendments.count == 1)
+        network.speak(as: 2, boot: boot, to: 4, .rumours([.ringChange(certificate)]))
+        #expect(network.machines[4].membership?.ringChanges.count == 1)
     }
 
     @Test func `a newcomer believes any member that it is out itself, and nothing else`() throws {
@@ -304,9 +304,9 @@ import Testing
         for (spared, isOut) in [([4, 5], false), ([4], true)] {
             let certificate = network.certificate(
                 of: network.eviction(of: [3], by: 2, sparing: spared), signedBy: 2)
-            network.speak(as: 3, boot: boot, to: 5, .rumours([.amendment(certificate)]))
-            #expect(network.machines[5].membership?.amendments.isEmpty == !isOut)
-            #expect(network.machines[5].notes.isShutOut == isOut)
+            network.speak(as: 3, boot: boot, to: 5, .rumours([.ringChange(certificate)]))
+            #expect(network.machines[5].membership?.ringChanges.isEmpty == !isOut)
+            #expect(network.machines[5].notes.isEvicted == isOut)
         }
     }
 
@@ -331,7 +331,7 @@ import Testing
             network.speak(as: 3, boot: boot, to: 2, .application([1]), via: .stream)
         }
         let answers = (network.recorded ?? []).count { $0.from == 2 && $0.to == 3 }
-        #expect(answers == GossipConfiguration.lastWordsPerSecondMax)
+        #expect(answers == GossipConfiguration.evictionNoticesPerSecondMax)
     }
 }
 
@@ -343,13 +343,13 @@ extension VirtualNetwork {
 
     func eviction(
         of numbers: [Int], by author: Int, sparing spared: [Int], andSparing more: Int = 0
-    ) -> Amendment {
-        let strangers = (0..<more).map { NodeID(Wide128(high: 99, low: UInt64($0))) }
-        return Amendment(
+    ) -> KeyRingChange {
+        let unauthenticated = (0..<more).map { NodeID(Wide128(high: 99, low: UInt64($0))) }
+        return KeyRingChange(
             mark: FencingToken(generation: 1, index: 50 + UInt64(numbers[0])),
-            change: .eviction(
+            kind: .eviction(
                 Eviction(
-                    nodes: numbers.map(id), spared: spared.map(id) + strangers,
+                    nodes: numbers.map(id), spared: spared.map(id) + unauthenticated,
                     author: id(author), time: wallTime)))
     }
 
@@ -358,15 +358,16 @@ extension VirtualNetwork {
         _ numbers: [Int], by author: Int, sparing spared: [Int], andSparing more: Int = 0,
         toldTo voters: [Int], isTold: Bool = true
     ) {
-        let amendment = eviction(of: numbers, by: author, sparing: spared, andSparing: more)
+        let ringChange = eviction(of: numbers, by: author, sparing: spared, andSparing: more)
         let isOpen = self.isOpen
         if !isTold { self.isOpen = { !numbers.contains($1) && isOpen($0, $1, $2) } }
-        for voter in voters { tell(voter, .amend(amendment)) }
+        for voter in voters { tell(voter, .changeRing(ringChange)) }
         self.isOpen = isOpen
     }
 
-    func certificate(of amendment: Amendment, signedBy signer: Int) -> AmendmentCertificate {
-        var certificate = AmendmentCertificate(amendment: amendment, signer: id(signer))
+    func certificate(of ringChange: KeyRingChange, signedBy signer: Int) -> KeyRingChangeCertificate
+    {
+        var certificate = KeyRingChangeCertificate(ringChange: ringChange, signer: id(signer))
         if let cluster = machines[0].membership?.clusterID {
             certificate.signature = machines[signer].key.sign(certificate.statement(in: cluster))
         }

@@ -65,11 +65,11 @@ import Testing
         // The last byte of the veil's tag.
         forged[forged.count - Signature.sizeBytes - 1] ^= 1
         let before = scheme.verified
-        for number in 0..<(GossipConfiguration.wrongVeilsPerSecondMax + excess) {
+        for number in 0..<(GossipConfiguration.undecryptablePerSecondMax + excess) {
             let source = PeerAddress(ip: [192, 168, 0, UInt8(number % 16)], port: 9)
             network.tell(0, .received(forged, from: source, via: .datagram))
         }
-        #expect(scheme.verified - before == GossipConfiguration.wrongVeilsPerSecondMax)
+        #expect(scheme.verified - before == GossipConfiguration.undecryptablePerSecondMax)
         #expect(network.machines[0].notes.dropped["wrong veil", default: 0] == excess)
         network.speak(as: 1, boot: boot, to: 0, .application([42]))
         #expect(network.machines[0].notes.delivered.map(\.payload) == [[42]])
@@ -122,7 +122,7 @@ import Testing
     {
         let network = VirtualNetwork(seed: 5, count: 4)
         try network.form()
-        let max = GossipConfiguration.wordsPerSecondMax
+        let max = GossipConfiguration.aliveMessagesPerSecondMax
         let begin = network.now
         for change in 0..<500 {
             let metadata = VirtualNetwork.metadata(3, labels: ["change=\(change)"])
@@ -151,11 +151,11 @@ import Testing
     @Test func `one member is shown the view so often in a second, and not once more`() throws {
         let (network, boot) = try clusterWithThief(seed: 6, count: 3)
         network.recorded = []
-        for _ in 0..<(5 * PeerSession.viewsPerSecondMax) {
+        for _ in 0..<(5 * PeerSession.memberListsPerSecondMax) {
             network.speak(as: 2, boot: boot, to: 0, .exchange([], wantsReply: true), via: .stream)
         }
         let shown = network.recorded?.count { $0.from == 0 && $0.to == 2 && $0.channel == .stream }
-        #expect(shown == PeerSession.viewsPerSecondMax)
+        #expect(shown == PeerSession.memberListsPerSecondMax)
         // The others do not suffer for it.
         network.tell(0, .updateMetadata(VirtualNetwork.metadata(0, labels: ["new=1"])))
         network.run(for: .seconds(5))

@@ -27,9 +27,9 @@ import Testing
             var sender = try #require(network.machines[from].membership)
             defer { network.machines[from].membership = sender }
             let ping = GossipMessage.ping(
-                number: 7, view: sender.fingerprint ^ (difference == .view ? 1 : 0),
+                number: 7, memberList: sender.fingerprint ^ (difference == .memberList ? 1 : 0),
                 difference == .news ? [.alive(sender.own)] : [],
-                rider: difference == .rider ? [1] : [])
+                piggyback: difference == .piggyback ? [1] : [])
             if difference == .boot {
                 return network.packet(
                     ping.encoded, by: network.machines[from].key, boot: BootID(1), counter: 1,
@@ -55,7 +55,7 @@ import Testing
     }
 
     /// What makes a probe more than a greeting.
-    enum Difference: CaseIterable { case view, news, rider, boot, address }
+    enum Difference: CaseIterable { case memberList, news, piggyback, boot, address }
 
     @Test(.slow, arguments: [20, 40, 100])
     func `a cluster of any size is quiet before all its members have met`(count: Int) throws {

@@ -10,7 +10,7 @@ import Testing
     /// A cluster of machines 0, 1 and 2; the others are outside.
     private func network(of count: Int, seed: UInt64 = 1) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: seed, count: count)
-        try network.found()
+        try network.bootstrap()
         for number in 1..<3 { try network.join(number, by: network.token()) }
         network.run(for: .seconds(10))
         return network

@@ -14,7 +14,7 @@ import Testing
         return NodeKey(seed: seed, scheme: scheme)
     }
 
-    private var genesis: Genesis { Genesis(founder: key(0).publicKey, nonce: 1) }
+    private var genesis: Genesis { Genesis(bootstrapNode: key(0).publicKey, nonce: 1) }
 
     private func admission(
         of number: Int, by admitter: Int, invitedBy inviter: Int, cluster: ClusterID? = nil
@@ -70,7 +70,7 @@ import Testing
         case .token: damaged.tokenSignature[0] ^= 1
         case .invitation: damaged.invitation.expiry = WallTime(milliseconds: .max)
         case .cluster:
-            let other = Genesis(founder: key(0).publicKey, nonce: 2).clusterID
+            let other = Genesis(bootstrapNode: key(0).publicKey, nonce: 2).clusterID
             damaged = admission(of: 1, by: 0, invitedBy: 0, cluster: other)
         case .key: damaged.nodeKey = key(2).publicKey
         }
@@ -117,7 +117,7 @@ import Testing
                 key: key, bootID: BootID(1), scheme: Ed25519(),
                 configuration: GossipConfiguration(profile: .lan),
                 metadata: VirtualNetwork.metadata(1), advertise: VirtualNetwork.address(1),
-                genesis: Genesis(founder: key.publicKey, nonce: 1), restored: DurableImage(),
+                genesis: Genesis(bootstrapNode: key.publicKey, nonce: 1), restored: DurableImage(),
                 seed: 42, wallTime: WallTime(milliseconds: 0), at: .zero)
             return try membership.issueToken(lifetime: .seconds(1), at: .zero).token.seed
         }
@@ -127,7 +127,7 @@ import Testing
 
     @Test func `no two tokens are alike, not even of two lives`() throws {
         let network = VirtualNetwork(seed: 1, count: 1)
-        try network.found()
+        try network.bootstrap()
         var seeds: Set<[UInt8]> = []
         for _ in 0..<3 {
             seeds.insert(try network.token().seed)
@@ -140,7 +140,7 @@ import Testing
 
     @Test func `a token's secret never travels`() throws {
         let network = VirtualNetwork(seed: 2, count: 2)
-        try network.found()
+        try network.bootstrap()
         network.recorded = []
         let token = try network.token()
         try network.join(1, by: token)

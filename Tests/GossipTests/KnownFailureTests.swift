@@ -26,7 +26,7 @@ import Testing
         network.thaw(11)
         // It tells everybody its old view, again and again, and a newcomer learns from it.
         for _ in 0..<30 {
-            for other in rest { tellOldView(of: 11, to: other, in: network) }
+            for other in rest { tellOldMemberList(of: 11, to: other, in: network) }
             network.run(for: .seconds(1))
         }
         for observer in rest {
@@ -40,14 +40,14 @@ import Testing
         #expect(network.deaths(of: rest, seenBy: rest, since: begin) == 0)
     }
 
-    private func tellOldView(of teller: Int, to other: Int, in network: VirtualNetwork) {
+    private func tellOldMemberList(of teller: Int, to other: Int, in network: VirtualNetwork) {
         guard var membership = network.machines[teller].membership else {
             Issue.record("machine \(teller) is not running")
             return
         }
         let target = network.id(other)
         var frames: [[UInt8]] = []
-        membership.sendView(to: target, wantsReply: true) { effect in
+        membership.sendMemberList(to: target, wantsReply: true) { effect in
             if case .send(let bytes, _, _, .stream) = effect { frames.append(bytes) }
         }
         network.machines[teller].membership = membership
@@ -58,7 +58,7 @@ import Testing
 
     @Test func `a newcomer does not bring back the dead of whom it is told`() throws {
         let network = VirtualNetwork(seed: 2, count: 6)
-        try network.found()
+        try network.bootstrap()
         for number in 1..<5 { try network.join(number, by: network.token()) }
         network.run(for: .seconds(10))
         network.kill(4)
@@ -163,7 +163,7 @@ import Testing
     /// The inviter joined a moment ago, and the seed has not heard of it.
     @Test func `a token of a member that the seed does not know yet is good in a moment`() throws {
         let network = VirtualNetwork(seed: 8, count: 4)
-        try network.found()
+        try network.bootstrap()
         try network.join(1, by: network.token())
         network.run(for: .seconds(5))
         network.isOpen = { from, to, _ in from != 1 && to != 1 }
@@ -216,7 +216,7 @@ import Testing
 
     @Test func `a token whose inviter nobody knows is refused in the end`() throws {
         let network = VirtualNetwork(seed: 9, count: 3)
-        try network.found()
+        try network.bootstrap()
         try network.join(1, by: network.token())
         network.run(for: .seconds(5))
         var token = try network.token()

@@ -117,7 +117,7 @@ import Testing
         let bench = GossipBench(seed: 9)
         try bench.form(1)
         let other = GossipBench(seed: 10)
-        try other.start(1, genesis: Genesis(founder: GossipBench.key(1).publicKey, nonce: 77))
+        try other.start(1, genesis: Genesis(bootstrapNode: GossipBench.key(1).publicKey, nonce: 77))
         let token = try other.token()
         try bench.start(3)
         try bench.join(3, token: token)
@@ -223,9 +223,9 @@ import Testing
         let bench = GossipBench(seed: 16)
         try bench.form(2)
         let cluster = try #require(bench.nodes[address(1)]?.clusterID)
-        let stranger = GossipBench.key(99)
+        let outsider = GossipBench.key(99)
         let bytes = Envelope.seal(
-            GossipMessage.ping(number: 1, view: 0, []).encoded, by: stranger, boot: BootID(1),
+            GossipMessage.ping(number: 1, memberList: 0, []).encoded, by: outsider, boot: BootID(1),
             counter: 1,
             cluster: cluster, to: id(1), via: .datagram)
         bench.packets = []
@@ -236,7 +236,8 @@ import Testing
         // A flood of strangers makes one question to a member, not more.
         for counter in 2..<50 as Range<UInt64> {
             let more = Envelope.seal(
-                GossipMessage.ping(number: 1, view: 0, []).encoded, by: stranger, boot: BootID(1),
+                GossipMessage.ping(number: 1, memberList: 0, []).encoded, by: outsider,
+                boot: BootID(1),
                 counter: counter, cluster: cluster, to: id(1), via: .datagram)
             bench.step(address(1), .received(more, from: address(99), via: .datagram))
         }

@@ -61,7 +61,7 @@ import Testing
         let certificate = network.certificate(
             of: network.eviction(of: [2], by: 4, sparing: []), signedBy: 4)
         network.freeze(4)
-        network.speak(as: 4, boot: boot, to: 1, .rumours([.amendment(certificate)]))
+        network.speak(as: 4, boot: boot, to: 1, .rumours([.ringChange(certificate)]))
         return network.state(of: 2, at: 1) == .evicted ? "a member shuts out another one" : nil
     }
 
@@ -107,7 +107,7 @@ import Testing
     /// Two strangers show one token for a single use at two members that do not hear each other.
     private func leakedToken(_ bug: GossipMutation?) throws -> String? {
         let network = VirtualNetwork(seed: 6, count: 5, mutation: bug)
-        try network.found()
+        try network.bootstrap()
         for number in 1..<3 { try network.join(number, by: network.token()) }
         network.run(for: .seconds(10))
         network.isOpen = { from, to, _ in Set([from, to]).intersection([0, 1, 2]).count < 2 }
@@ -231,9 +231,9 @@ import Testing
         network.kill(3)
         network.speak(
             as: 3, boot: boot, to: 2,
-            .refusal(of: victim, elder: BootID(1), at: VirtualNetwork.address(4)))
+            .refusal(of: victim, original: BootID(1), at: VirtualNetwork.address(4)))
         network.run(for: .seconds(5))
-        return network.machines[2].notes.elder == nil ? nil : "a member has stopped another one"
+        return network.machines[2].notes.original == nil ? nil : "a member has stopped another one"
     }
 
     /// A member is cut off until all others have given it up, and hears of that.

@@ -82,7 +82,7 @@ import Testing
         network.recorded = []
         network.speak(as: 1, boot: boot, to: 0, .challengeAnswer(number: 7, floor: 0))
         #expect(network.recorded?.isEmpty == true)
-        network.speak(as: 1, boot: boot, to: 0, .ping(number: 7, view: 0, []))
+        network.speak(as: 1, boot: boot, to: 0, .ping(number: 7, memberList: 0, []))
         #expect(network.recorded?.count == 1)
     }
 }

@@ -24,10 +24,10 @@ import Testing
     @Test func `each probe brings the riders of both`() throws {
         let network = VirtualNetwork(seed: 17, count: 2)
         try network.form(settling: .seconds(5))
-        for number in 0..<2 { network.machines[number].membership?.rider = [UInt8(number), 9] }
+        for number in 0..<2 { network.machines[number].membership?.piggyback = [UInt8(number), 9] }
         network.run(for: .seconds(10))
-        let heard = network.machines[0].notes.riders.filter { $0.from == network.id(1) }
-        #expect(heard.allSatisfy { $0.rider == [1, 9] })
+        let heard = network.machines[0].notes.piggybacks.filter { $0.from == network.id(1) }
+        #expect(heard.allSatisfy { $0.piggyback == [1, 9] })
         // One probe a second in each direction; those of the first second may have had no rider yet.
         #expect(heard.count { $0.isAnswer } >= 9)
         #expect(heard.count { !$0.isAnswer } >= 9)

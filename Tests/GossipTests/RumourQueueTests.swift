@@ -72,12 +72,12 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
     }
 
     @Test func `a state goes with its admission, as long as both are news`() {
-        var goodbye = Samples.leave
-        goodbye.subject = Samples.other.id
+        var leaveMessage = Samples.leave
+        leaveMessage.subject = Samples.other.id
         var queue = RumourQueue()
         queue.insert(.admission(Samples.admission))
-        queue.insert(.leave(goodbye))
-        let both = [Rumour.admission(Samples.admission), .leave(goodbye)]
+        queue.insert(.leave(leaveMessage))
+        let both = [Rumour.admission(Samples.admission), .leave(leaveMessage)]
         let sizeBytes = both.reduce(0) { $0 + $1.encoded.count }
         // Room for either is not room for the state.
         #expect(queue.take(sizeBytesMax: sizeBytes - 1, tellingsMax: 4) == [both[0]])

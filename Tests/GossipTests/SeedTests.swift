@@ -10,7 +10,7 @@ import Testing
     /// Forms a cluster on the first `count` machines, and moves its disks to the next `count`.
     private func movedCluster(seed: UInt64, count: Int) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: seed, count: 2 * count + 1)
-        try network.found()
+        try network.bootstrap()
         for number in 1..<count { try network.join(number, by: network.token()) }
         network.run(for: .seconds(20))
         try #require(network.allSee(0..<count))
@@ -74,7 +74,7 @@ import Testing
             return isHealed(moved, in: network)
         }
         #expect(isHealed(moved, in: network))
-        for number in moved { #expect(network.machines[number].notes.elder == nil) }
+        for number in moved { #expect(network.machines[number].notes.original == nil) }
     }
 
     @Test func `seeds are contacted with backoff, and not at all once nobody is missing`() throws {
@@ -95,7 +95,8 @@ import Testing
 
     @Test func `a seed in another cluster learns nothing`() throws {
         let network = try movedCluster(seed: 3, count: 3)
-        try network.start(6, genesis: Genesis(founder: network.machines[6].key.publicKey, nonce: 1))
+        try network.start(
+            6, genesis: Genesis(bootstrapNode: network.machines[6].key.publicKey, nonce: 1))
         try start(3, seeds: [6], in: network)
         network.run(for: .seconds(30))
         #expect(network.machines[6].notes.dropped["foreign", default: 0] > 0)
@@ -114,6 +115,6 @@ import Testing
         try start(4, seeds: [0], in: network)
         network.run(for: .seconds(120))
         #expect(isHealed(0..<3, in: network))
-        #expect(network.machines[1].notes.elder == nil)
+        #expect(network.machines[1].notes.original == nil)
     }
 }

@@ -69,7 +69,7 @@ import Testing
         #expect(reminders.count == SuspicionRules.remindersMax)
         let longest = network.accusation(of: 19, incarnation: .max, by: 0).encoded.count
         #expect(
-            reminders.count * longest + GossipMessage.riderSizeBytesMax
+            reminders.count * longest + GossipMessage.piggybackSizeBytesMax
                 < Disseminator.newsSizeBytesMax)
     }
 

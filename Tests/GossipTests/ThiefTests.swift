@@ -107,7 +107,8 @@ import Testing
             for probe in network.machines[0].membership?.detector.probes.due(at: .distantFuture)
                 ?? []
             {
-                network.speak(as: 2, boot: boot, to: 0, .ack(number: probe.number, view: 0, []))
+                network.speak(
+                    as: 2, boot: boot, to: 0, .ack(number: probe.number, memberList: 0, []))
                 network.speak(
                     as: 2, boot: boot, to: 0,
                     .indirectAck(number: probe.number, origin: network.id(0), packet: [1, 2]))
@@ -119,8 +120,8 @@ import Testing
     @Test func `a helper asks members only, and answers come from their target only`() throws {
         let (network, boot) = try clusterWithThief(seed: 7, count: 4)
         network.recorded = []
-        let stranger = NodeID(Wide128(high: 1, low: 1))
-        network.speak(as: 3, boot: boot, to: 0, .pingRequest(number: 5, target: stranger))
+        let outsider = NodeID(Wide128(high: 1, low: 1))
+        network.speak(as: 3, boot: boot, to: 0, .pingRequest(number: 5, target: outsider))
         network.speak(as: 3, boot: boot, to: 0, .pingRequest(number: 5, target: network.id(0)))
         network.speak(as: 3, boot: boot, to: 0, .pingRequest(number: 5, target: network.id(3)))
         #expect(network.recorded?.isEmpty == true)

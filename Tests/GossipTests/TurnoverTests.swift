@@ -22,7 +22,9 @@ import Testing
         let tokens = try staying.map { try network.token(from: $0, lifetime: .seconds(86_400)) }
         for first in stride(from: visitors.lowerBound, to: visitors.upperBound, by: staying.count) {
             let wave = first..<first + staying.count
-            for host in staying { try network.join(first + host, by: tokens[host], seeds: [host]) }
+            for sponsor in staying {
+                try network.join(first + sponsor, by: tokens[sponsor], seeds: [sponsor])
+            }
             // Rumours miss a node now and then; an exchange of views mends that.
             let present = Array(staying) + wave
             let isComplete = {
@@ -114,12 +116,14 @@ import Testing
         let thief = try #require(network.machines[4].membership)
         network.kill(4)
         try network.start(3)
-        let word = try #require(network.machines[3].membership?.own)
-        var goodbye = LeaveStatement(subject: word.subject, incarnation: word.incarnation)
-        goodbye.signature = thief.identity.key.sign(
-            goodbye.statement(in: try #require(thief.clusterID)))
-        network.speak(as: 4, boot: thief.boot, to: 0, .rumours([.alive(word), .leave(goodbye)]))
-        #expect(network.machines[0].membership?.table[word.subject]?.alive == word)
+        let aliveMessage = try #require(network.machines[3].membership?.own)
+        var leaveMessage = LeaveStatement(
+            subject: aliveMessage.subject, incarnation: aliveMessage.incarnation)
+        leaveMessage.signature = thief.identity.key.sign(
+            leaveMessage.statement(in: try #require(thief.clusterID)))
+        network.speak(
+            as: 4, boot: thief.boot, to: 0, .rumours([.alive(aliveMessage), .leave(leaveMessage)]))
+        #expect(network.machines[0].membership?.table[aliveMessage.subject]?.alive == aliveMessage)
         #expect(network.state(of: 3, at: 0) == .alive)
         #expect(network.machines[0].notes.dropped["forged statement"] == 1)
     }
@@ -131,7 +135,7 @@ import Testing
 
     private func form(count: Int) throws -> VirtualNetwork {
         let network = VirtualNetwork(seed: 1, count: count)
-        try network.found()
+        try network.bootstrap()
         for number in staying.dropFirst() { try network.join(number, by: network.token()) }
         network.run(for: .seconds(10))
         return network
@@ -143,7 +147,7 @@ import Testing
         let token = try network.token()
         let rows = (0..<10_000).flatMap { number in
             PastVisitor.rows(
-                number, by: token, host: network.machines[0].key, scheme: network.scheme)
+                number, by: token, sponsor: network.machines[0].key, scheme: network.scheme)
         }
         for number in staying {
             network.store(rows, number)

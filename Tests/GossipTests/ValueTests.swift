@@ -36,7 +36,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
     }
 }
 
-@Suite struct PeerLifeTests {
+@Suite struct PeerInstanceTests {
     private func packet(_ size: Int) -> Packet {
         Packet(
             bytes: [UInt8](repeating: 0, count: size), source: VirtualNetwork.address(1),
@@ -44,27 +44,27 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
     }
 
     @Test func `each channel has its own window`() {
-        var life = PeerSession()
-        _ = life.settle(BootID(1), above: 0)
-        life.take(5_000, via: .datagram)
-        let isStreamFresh = life.admits(BootID(1), 1, via: .stream, at: .zero)
-        let isDatagramFresh = life.admits(BootID(1), 1, via: .datagram, at: .zero)
+        var instance = PeerSession()
+        _ = instance.settle(BootID(1), above: 0)
+        instance.take(5_000, via: .datagram)
+        let isStreamFresh = instance.admits(BootID(1), 1, via: .stream, at: .zero)
+        let isDatagramFresh = instance.admits(BootID(1), 1, via: .datagram, at: .zero)
         #expect(isStreamFresh)
         #expect(!isDatagramFresh)
     }
 
     @Test func `a former boot ID stays former, and few of its packets are looked at`() {
-        var life = PeerSession()
-        _ = life.settle(BootID(1), above: 0)
-        _ = life.settle(BootID(2), above: 0)
-        #expect(life.isRetired(BootID(1)) && !life.isRetired(BootID(2)))
+        var instance = PeerSession()
+        _ = instance.settle(BootID(1), above: 0)
+        _ = instance.settle(BootID(2), above: 0)
+        #expect(instance.isRetired(BootID(1)) && !instance.isRetired(BootID(2)))
         let looks = (1...100 as ClosedRange<UInt64>).filter {
-            life.admits(BootID(1), $0, via: .datagram, at: .zero)
+            instance.admits(BootID(1), $0, via: .datagram, at: .zero)
         }
         #expect(looks.count == PeerSession.formerPerSecondMax)
         // Found with `simulate run --nodes 3 --faults clone,…`: the frames of a former life that goes on
         // used up what its datagrams may, and it was never heard again.
-        var other = life
+        var other = instance
         let later = Instant.zero + .seconds(2)
         for counter in 1...100 as ClosedRange<UInt64> {
             let isLookedAt = other.admits(BootID(1), counter, via: .stream, at: later)
@@ -75,45 +75,48 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
     }
 
     @Test func `former boot IDs are remembered up to the bound`() {
-        var life = PeerSession()
-        for boot in 0...PeerSession.retiredMax { _ = life.settle(BootID(UInt64(boot)), above: 0) }
-        #expect(life.retired.count == PeerSession.retiredMax)
-        #expect(life.isRetired(BootID(0)))
-        _ = life.settle(BootID(99), above: 0)
-        #expect(life.retired.count == PeerSession.retiredMax)
-        #expect(!life.isRetired(BootID(0)) && life.isRetired(BootID(1)))
+        var instance = PeerSession()
+        for boot in 0...PeerSession.retiredMax {
+            _ = instance.settle(BootID(UInt64(boot)), above: 0)
+        }
+        #expect(instance.retired.count == PeerSession.retiredMax)
+        #expect(instance.isRetired(BootID(0)))
+        _ = instance.settle(BootID(99), above: 0)
+        #expect(instance.retired.count == PeerSession.retiredMax)
+        #expect(!instance.isRetired(BootID(0)) && instance.isRetired(BootID(1)))
     }
 
     @Test func `unproven boot IDs are asked at intervals, up to the bound`() {
-        var life = PeerSession()
-        let first = life.asks(BootID(1), via: .datagram, at: .zero)
-        let early = life.asks(BootID(1), via: .datagram, at: .zero + .milliseconds(99))
-        let again = life.asks(BootID(1), via: .datagram, at: .zero + PeerSession.challengeInterval)
+        var instance = PeerSession()
+        let first = instance.asks(BootID(1), via: .datagram, at: .zero)
+        let early = instance.asks(BootID(1), via: .datagram, at: .zero + .milliseconds(99))
+        let again = instance.asks(
+            BootID(1), via: .datagram, at: .zero + PeerSession.challengeInterval)
         #expect(first && !early && again)
         for boot in 2...9 as ClosedRange<UInt64> {
-            _ = life.asks(BootID(boot), via: .datagram, at: .zero + .seconds(Int64(boot)))
+            _ = instance.asks(BootID(boot), via: .datagram, at: .zero + .seconds(Int64(boot)))
         }
-        #expect(life.pending.count == PeerSession.pendingMax)
-        #expect(life.pending.map(\.boot.value) == [6, 7, 8, 9])
+        #expect(instance.pending.count == PeerSession.pendingMax)
+        #expect(instance.pending.map(\.boot.value) == [6, 7, 8, 9])
     }
 
     @Test func `packets wait for proof up to the bounds, and come back when it is given`() {
-        var life = PeerSession()
-        _ = life.asks(BootID(1), via: .datagram, at: .zero)
+        var instance = PeerSession()
+        _ = instance.asks(BootID(1), via: .datagram, at: .zero)
         for _ in 0..<PeerSession.heldMax {
-            let isHeld = life.hold(packet(10), of: BootID(1))
+            let isHeld = instance.hold(packet(10), of: BootID(1))
             #expect(isHeld)
         }
-        let isOneTooMany = life.hold(packet(10), of: BootID(1))
+        let isOneTooMany = instance.hold(packet(10), of: BootID(1))
         #expect(!isOneTooMany)
-        let ofAnother = life.hold(packet(10), of: BootID(2))
+        let ofAnother = instance.hold(packet(10), of: BootID(2))
         #expect(!ofAnother)
-        let held = life.settle(BootID(1), above: 0)
+        let held = instance.settle(BootID(1), above: 0)
         #expect(held.count == PeerSession.heldMax)
 
-        _ = life.asks(BootID(3), via: .datagram, at: .zero)
-        let isLargest = life.hold(packet(PeerSession.heldSizeBytesMax), of: BootID(3))
-        let isOneByteMore = life.hold(packet(1), of: BootID(3))
+        _ = instance.asks(BootID(3), via: .datagram, at: .zero)
+        let isLargest = instance.hold(packet(PeerSession.heldSizeBytesMax), of: BootID(3))
+        let isOneByteMore = instance.hold(packet(1), of: BootID(3))
         #expect(isLargest && !isOneByteMore)
     }
 }
@@ -192,7 +195,7 @@ private func node(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64
     func `suspicions last by the size of the cluster`(index: Int) throws {
         let size = SuspicionTimingTests.sizes[index]
         let network = VirtualNetwork(seed: 1, count: 1)
-        try network.found()
+        try network.bootstrap()
         let membership = try #require(network.machines[0].membership)
         let suspicion = SuspicionRules.suspicion(among: size.count, context: membership.context)
         let shortest = suspicion.shortest.nanoseconds / 1_000_000

@@ -153,11 +153,11 @@ import Testing
     /// After it was cut off, such a member sends its view and waits for everybody's refutation.
     @Test(arguments: [(false, 1), (true, 2)] as [(Bool, UInt64)])
     func `a single accusation is refuted only when it comes in a view`(
-        isView: Bool, incarnation: UInt64
+        isMemberList: Bool, incarnation: UInt64
     ) throws {
         let network = try quietNetwork(of: 10)
         let accusation = network.accusation(of: 1, incarnation: 1, by: 9)
-        network.machines[0].membership?.merge([accusation], from: nil, isView: isView) {
+        network.machines[0].membership?.merge([accusation], from: nil, isMemberList: isMemberList) {
             _ in
         }
         network.tell(0, .deadlineReached)

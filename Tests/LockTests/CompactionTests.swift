@@ -19,7 +19,7 @@ import Testing
 
     @Test(.slow) func `many claims and compactions leave a short log and a small snapshot`() {
         let bench = LockBench(seed: 61)
-        bench.found(3)
+        bench.bootstrap(3)
         var task = 0
         var mostRows = 0
         // Two entries each: the log is cut twice.
@@ -66,7 +66,7 @@ import Testing
     @Test(.slow, arguments: [0, 1])
     func `who has heard of more collected tasks than it remembers asks again`(excess: Int) {
         let bench = LockBench(seed: 62)
-        bench.found(1)
+        bench.bootstrap(1)
         let births = (1...CollectionBacklog.countMax + excess).map {
             BirthDot(origin: BootID(99), sequence: UInt64($0))
         }

@@ -7,7 +7,7 @@ import Testing
 @Suite struct EntryTableTests {
     /// The states of an entry, from the point of view of node 1.
     enum State: String, CaseIterable {
-        case absent, held, heldByOther, waiting, open, resting, closed, collected
+        case absent, held, heldByOther, waiting, open, backingOff, closed, collected
     }
 
     enum Command: String, CaseIterable {
@@ -46,7 +46,7 @@ import Testing
             "granted", "done", "done", "noSession", "noSession", "closed", "done", "opened",
             "opened", "alive", "done",
         ],
-        .resting: [
+        .backingOff: [
             "resting", "done", "done", "noSession", "noSession", "closed", "done", "opened",
             "opened", "alive", "done",
         ],
@@ -66,7 +66,7 @@ import Testing
             .absent, .collected,
         ],
         .held: [
-            .held, .resting, .held, .closed, .held, .held, .open, .open, .held, .held, .held,
+            .held, .backingOff, .held, .closed, .held, .held, .open, .open, .held, .held, .held,
         ],
         .heldByOther: Array(repeating: .heldByOther, count: 11),
         .waiting: [
@@ -76,9 +76,10 @@ import Testing
         .open: [
             .held, .open, .open, .open, .open, .closed, .open, .open, .open, .open, .collected,
         ],
-        .resting: [
-            .resting, .resting, .resting, .resting, .resting, .closed, .resting, .resting,
-            .resting, .resting, .collected,
+        .backingOff: [
+            .backingOff, .backingOff, .backingOff, .backingOff, .backingOff, .closed, .backingOff,
+            .backingOff,
+            .backingOff, .backingOff, .collected,
         ],
         .closed: Array(repeating: .closed, count: 10) + [.collected],
         .collected: Array(repeating: .collected, count: 11),
@@ -124,7 +125,7 @@ private struct EntryWorld {
         let waits = state == .waiting
         switch state {
         case .absent: break
-        case .held, .open, .resting, .closed, .waiting:
+        case .held, .open, .backingOff, .closed, .waiting:
             claim(for: session, of: node, waits: waits)
             finish(state)
         case .heldByOther: claim(for: SessionID(2), of: other, waits: false)
@@ -146,7 +147,7 @@ private struct EntryWorld {
         let claim = ContainerID(task: task, token: token)
         switch state {
         case .open: driver.apply([.release(claim, notBefore: .zero)], of: node)
-        case .resting: driver.apply([.release(claim, notBefore: .seconds(1))], of: node)
+        case .backingOff: driver.apply([.release(claim, notBefore: .seconds(1))], of: node)
         case .closed:
             driver.apply([.close(task, token, EntryWorld.outcome, birth: nil)], of: node)
         case .waiting:
@@ -192,7 +193,7 @@ private struct EntryWorld {
         case .granted: "granted"
         case .held: "held"
         case .closed: "closed"
-        case .resting: "resting"
+        case .backingOff: "resting"
         case .collected: "collected"
         case .noSession: "noSession"
         case .alive: "alive"
@@ -209,7 +210,7 @@ private struct EntryWorld {
             if claim.formerHolder != nil { return .waiting }
             return driver.table.sessions[claim.session]?.node == node ? .held : .heldByOther
         case .open(_, _, _, let notBefore):
-            return notBefore > driver.table.clock ? .resting : .open
+            return notBefore > driver.table.clock ? .backingOff : .open
         case .closed: return .closed
         }
     }

@@ -18,7 +18,7 @@ import Testing
         throws
     {
         let bench = LockBench(seed: 64)
-        bench.found(4)
+        bench.bootstrap(4)
         bench.acquire(4, [1])
         bench.run(for: .milliseconds(300))
         let holder = try #require(bench.machines[4])

@@ -53,17 +53,17 @@ import Testing
 
     @Test func `requests of earlier lives are old, as far back as lives are remembered`() {
         var driver = TableDriver()
-        let lives = UInt64(LockTable.Client.earlierMax)
-        for boot in 0...lives { _ = driver.replay(request(1, boot: boot, 3)) }
-        for boot in 0..<lives {
+        let instances = UInt64(LockTable.Client.earlierMax)
+        for boot in 0...instances { _ = driver.replay(request(1, boot: boot, 3)) }
+        for boot in 0..<instances {
             // The last one is answered as it was, and not applied again.
             #expect(isRepetition(request(1, boot: boot, 3), in: driver.table))
             #expect(driver.replay(request(1, boot: boot, 3)) == [.done])
             #expect(driver.replay(request(1, boot: boot, 2)) == nil)
         }
-        #expect(driver.replay(request(1, boot: lives, 3)) != nil)
+        #expect(driver.replay(request(1, boot: instances, 3)) != nil)
         // One life more, and the first one is forgotten.
-        _ = driver.replay(request(1, boot: lives + 1, 1))
+        _ = driver.replay(request(1, boot: instances + 1, 1))
         #expect(driver.replay(request(1, boot: 0, 3)) != nil)
     }
 
@@ -113,14 +113,14 @@ import Testing
                 elsewhere: .max),
             .succeeds(SessionID(.max)), .granted(token, AttemptCount(used: .max, failures: .max)),
             .held(node, token, SessionID(.max)),
-            .closed(outcome, token), .resting(.seconds(3_600)), .collected, .noSession, .alive,
+            .closed(outcome, token), .backingOff(.seconds(3_600)), .collected, .noSession, .alive,
         ]
         for result in results { #expect(result.encoded.count <= result.sizeBytes) }
-        let life = LockTable.Client.Life(
+        let instance = LockTable.Client.Instance(
             boot: BootID(.max), sequence: .max, results: results)
         let client = LockTable.Client(
             boot: BootID(.max), sequence: .max, results: results, index: .max,
-            earlier: Array(repeating: life, count: LockTable.Client.earlierMax))
+            earlier: Array(repeating: instance, count: LockTable.Client.earlierMax))
         #expect(client.encoded.count + 16 <= client.sizeBytes)
         var births = BirthIntervals()
         for sequence in 0..<100 as Range<UInt64> {
@@ -140,7 +140,7 @@ import Testing
                 task: task, birth: LockBench.birth(task), restart: .onNodeLoss, onPartition: .rerun),
             SessionID(1))
         driver.table.sizeBytesMax = driver.table.sizeBytes
-        #expect(driver.apply([acquire], of: node) == [.resting(LockTable.fullRest)])
+        #expect(driver.apply([acquire], of: node) == [.backingOff(LockTable.fullTableBackoff)])
         driver.table.sizeBytesMax = driver.table.sizeBytes + 1
         guard case .granted? = driver.apply([acquire], of: node).first else {
             Issue.record("one byte is left")
@@ -152,7 +152,7 @@ import Testing
 
     @Test func `a disk that refuses writes does not make the node remember them all`() throws {
         let bench = LockBench(seed: 5)
-        bench.found(4)
+        bench.bootstrap(4)
         let number = leader(of: bench) == 2 ? 3 : 2
         let machine = try #require(bench.machines[number])
         machine.refusesWrites = true
@@ -175,7 +175,7 @@ import Testing
 
     @Test(.slow) func `a leader whose disk takes nothing in gives way`() throws {
         let bench = LockBench(seed: 5)
-        bench.found(4)
+        bench.bootstrap(4)
         let old = leader(of: bench)
         let machine = try #require(bench.machines[old])
         machine.refusesWrites = true
@@ -203,38 +203,38 @@ import Testing
             (2, LockBench.signature, true), (5, LockBench.signature, false), (2, [8], false),
         ] {
             let bench = LockBench(seed: 6)
-            bench.found(5)
+            bench.bootstrap(5)
             let lie = CommitWatermark(
                 mark: FencingToken(generation: 1, index: 1_000), signer: LockBench.id(signer),
                 signature: signature)
-            bench.step(4, .received(LockMessage.floor(lie).encoded, from: LockBench.id(5)))
+            bench.step(4, .received(LockMessage.watermark(lie).encoded, from: LockBench.id(5)))
             #expect((bench.machines[4]?.node?.rollback.watermark == lie) == isBelieved)
         }
     }
 
     /// A member that is no voter by this node's log may have led since; two must say so.
     @Test func `who starts asks a member that led later, but not on that one's word alone`() {
-        func floor(by signer: Int, _ signature: [UInt8] = LockBench.signature) -> [UInt8] {
+        func watermark(by signer: Int, _ signature: [UInt8] = LockBench.signature) -> [UInt8] {
             let mark = FencingToken(generation: 1, index: 1_000)
-            return LockMessage.floor(
+            return LockMessage.watermark(
                 CommitWatermark(mark: mark, signer: LockBench.id(signer), signature: signature)
             ).encoded
         }
         let bench = LockBench(seed: 6)
-        bench.found(6)
+        bench.bootstrap(6)
         bench.crash(2)
         bench.isolate(2)
         bench.start(2)
         func laterLeaders() -> [NodeID]? {
             bench.machines[2]?.node.map { $0.rollback.laterLeaders(view: $0.view) }
         }
-        bench.step(2, .received(floor(by: 5), from: LockBench.id(5)))
+        bench.step(2, .received(watermark(by: 5), from: LockBench.id(5)))
         #expect(laterLeaders() == [])
-        bench.step(2, .received(floor(by: 6, [8]), from: LockBench.id(5)))
-        bench.step(2, .received(floor(by: 9), from: LockBench.id(5)))
+        bench.step(2, .received(watermark(by: 6, [8]), from: LockBench.id(5)))
+        bench.step(2, .received(watermark(by: 9), from: LockBench.id(5)))
         #expect(laterLeaders() == [])
         #expect(bench.machines[2]?.node?.rollback.relayedSigners == [LockBench.id(6)])
-        bench.step(2, .received(floor(by: 5), from: LockBench.id(4)))
+        bench.step(2, .received(watermark(by: 5), from: LockBench.id(4)))
         #expect(laterLeaders() == [LockBench.id(5)])
         // After a lease nobody's word counts but the voters'.
         bench.run(for: .seconds(6))
@@ -244,7 +244,7 @@ import Testing
 
     @Test func `a floor of another generation, or a lower one, changes nothing`() {
         let bench = LockBench(seed: 6)
-        bench.found(4)
+        bench.bootstrap(4)
         bench.acquire(4, [1])
         bench.run(for: .seconds(2))
         let known = bench.machines[4]?.node?.rollback.watermark
@@ -252,8 +252,8 @@ import Testing
         for mark in [FencingToken(generation: 2, index: 1_000), .init(generation: 1, index: 1)] {
             let other = CommitWatermark(
                 mark: mark, signer: LockBench.id(2), signature: LockBench.signature)
-            bench.step(4, .received(LockMessage.floor(other).encoded, from: LockBench.id(2)))
-            bench.step(4, .floorChecked(other))
+            bench.step(4, .received(LockMessage.watermark(other).encoded, from: LockBench.id(2)))
+            bench.step(4, .watermarkChecked(other))
         }
         #expect(bench.machines[4]?.node?.rollback.watermark == known)
         // It outlives the daemon.
@@ -263,22 +263,22 @@ import Testing
     }
 
     @Test func `a signature is as long as its bound, and not a byte longer`() throws {
-        func floor(_ count: Int) -> LockMessage {
-            .floor(
+        func watermark(_ count: Int) -> LockMessage {
+            .watermark(
                 CommitWatermark(
                     mark: FencingToken(generation: 1, index: 1), signer: LockBench.id(1),
                     signature: Array(repeating: 1, count: count)))
         }
-        let longest = floor(CommitWatermark.signatureSizeBytesMax)
+        let longest = watermark(CommitWatermark.signatureSizeBytesMax)
         #expect(try LockMessage(decoding: longest.encoded) == longest)
         #expect(throws: CodecError.self) {
-            try LockMessage(decoding: floor(CommitWatermark.signatureSizeBytesMax + 1).encoded)
+            try LockMessage(decoding: watermark(CommitWatermark.signatureSizeBytesMax + 1).encoded)
         }
     }
 
     @Test func `a voter that has just started waits for what others know, and then votes`() {
         let bench = LockBench(seed: 6)
-        bench.found(3)
+        bench.bootstrap(3)
         for number in 1...3 { bench.crash(number, survivors: .max) }
         bench.run(for: .seconds(1))
         for number in 1...3 { bench.start(number) }
@@ -291,7 +291,7 @@ import Testing
 
     @Test func `who starts calls on the voters that it knows, and writes to all others`() throws {
         let bench = LockBench(seed: 8)
-        bench.found(5)
+        bench.bootstrap(5)
         let members = try #require(bench.machines[1]?.node?.members.all)
         let number = try #require(
             (2...5).first { bench.machines[1]?.node?.voters.contains(LockBench.id($0)) == true })
@@ -300,12 +300,12 @@ import Testing
             id: LockBench.id(number), bootID: BootID(99), machine: MachineID(UInt64(number)),
             machineBoot: try #require(bench.machines[number]?.boot),
             configuration: bench.configuration,
-            restored: try #require(bench.machines[number]?.disk.image), isFounder: false,
+            restored: try #require(bench.machines[number]?.disk.image), isBootstrapNode: false,
             hasLostLog: false, seed: 1, at: .zero)
         var calls: [NodeID: Channel] = [:]
         node.handle(.members(members), at: .zero) { effect in
             guard case .send(let bytes, let peer, let channel) = effect,
-                (try? LockMessage(decoding: bytes)) == .askFloor
+                (try? LockMessage(decoding: bytes)) == .askWatermark
             else { return }
             calls[peer] = channel
         }
@@ -317,11 +317,12 @@ import Testing
     @Test(arguments: [true, false])
     func `who has a key that nobody knew has nobody to ask`(isNewborn: Bool) throws {
         let bench = LockBench(seed: 8)
-        bench.found(3)
+        bench.bootstrap(3)
         let members = try #require(bench.machines[1]?.node?.members.all)
         var node = try LockNode(
             id: LockBench.id(9), bootID: BootID(99), configuration: bench.configuration,
-            restored: DurableImage(), isFounder: false, isNewborn: isNewborn, seed: 1, at: .zero)
+            restored: DurableImage(), isBootstrapNode: false, isNewborn: isNewborn, seed: 1,
+            at: .zero)
         var asked = 0
         node.handle(.members(members), at: .zero) { effect in
             if case .send = effect { asked += 1 }
@@ -331,7 +332,7 @@ import Testing
 
     @Test func `who does not vote has no log, and does not say that it lacks entries`() {
         let bench = LockBench(seed: 7)
-        bench.found(5)
+        bench.bootstrap(5)
         bench.acquire(5, [1])
         bench.run(for: .seconds(1))
         #expect(bench.machines[5]?.node?.voters.count == 3)
@@ -344,7 +345,7 @@ import Testing
 
     @Test func `a voter whose disk is an old copy says so`() {
         let bench = LockBench(seed: 8)
-        bench.found(3)
+        bench.bootstrap(3)
         let old = leader(of: bench)
         let copied = [1, 2, 3].first { $0 != old } ?? 0
         let copy = bench.machines[copied]?.disk
@@ -363,7 +364,7 @@ import Testing
 
     @Test func `a voter that is behind and was replaced finds the new leader`() throws {
         let bench = LockBench(seed: 6)
-        bench.found(5)
+        bench.bootstrap(5)
         let old = leader(of: bench)
         let away = [1, 2, 3].first { $0 != old } ?? 0
         bench.isolate(away)
@@ -375,7 +376,7 @@ import Testing
         let node = try #require(bench.machines[leader(of: bench)]?.node)
         #expect(!node.engine.members.isVoter(LockBench.id(away)))
         // It hears how far the log is, but gets none of it.
-        bench.step(away, .floorChecked(try #require(node.rollback.watermark)))
+        bench.step(away, .watermarkChecked(try #require(node.rollback.watermark)))
         #expect(bench.machines[away]?.node?.isBehind == true)
         bench.heal()
         #expect(bench.run(atMost: .seconds(6)) { bench.machines[away]?.node?.mayAcquire == true })
@@ -385,7 +386,7 @@ import Testing
 
     @Test func `a halted voter is silent, and the others go on`() throws {
         let bench = LockBench(seed: 5)
-        bench.found(4)
+        bench.bootstrap(4)
         let old = leader(of: bench)
         bench.step(old, .halt)
         let isReplaced = bench.run(atMost: .seconds(6)) {
@@ -406,7 +407,7 @@ import Testing
 
     @Test func `a refusal that an earlier life asked for does not end this one's session`() throws {
         let bench = LockBench(seed: 5)
-        bench.found(4)
+        bench.bootstrap(4)
         bench.acquire(4, [1])
         bench.run(for: .milliseconds(300))
         let machine = try #require(bench.machines[4])

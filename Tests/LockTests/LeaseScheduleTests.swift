@@ -17,7 +17,7 @@ import Testing
         var configuration = LockConfiguration(profile: .local)
         configuration.mutation = mutation
         let bench = LockBench(seed: 11, configuration: configuration)
-        bench.found(count)
+        bench.bootstrap(count)
         return bench
     }
 
@@ -187,7 +187,7 @@ import Testing
         // The expiry is proposed, and can't be committed: followers get no entries any more.
         bench.filter = { _, message in
             guard case .raft(let raft) = message,
-                case .append(let index, let term, _, let commit, let round, let rest) =
+                case .append(let index, let term, _, let commit, let round, let quiescence) =
                     raft.content
             else { return message }
             return .raft(
@@ -195,7 +195,7 @@ import Testing
                     term: raft.term,
                     .append(
                         previousIndex: index, previousTerm: term, entries: [], commit: commit,
-                        round: round, rest: rest)))
+                        round: round, quiescence: quiescence)))
         }
         let isProposed = bench.run(atMost: .seconds(8)) {
             bench.machines[leader]?.node?.leadership?.leases.isExpiring(session) == true

@@ -21,7 +21,7 @@ import Testing
     @Test func `it runs as fast as its leader's, however many entries are under way`() throws {
         let bench = LockBench(seed: 17)
         bench.delay = .milliseconds(5)
-        bench.found(3)
+        bench.bootstrap(3)
         let leader = leader(of: bench)
         let before = try (clock: clock(of: leader, in: bench), time: bench.now)
         for step in 0..<100 {
@@ -40,7 +40,7 @@ import Testing
         hasEntriesToApply: Bool
     ) throws {
         let bench = LockBench(seed: 18)
-        bench.found(3)
+        bench.bootstrap(3)
         let leader = leader(of: bench)
         let next = leader % 3 + 1
         bench.acquire(leader, [1])
@@ -53,16 +53,16 @@ import Testing
             guard case .raft(var raft) = message else { return message }
             switch raft.content {
             case .preVoteRequest where wire.from != next: return nil
-            case .append(let index, let term, let entries, let commit, let round, let rest)
+            case .append(let index, let term, let entries, let commit, let round, let quiescence)
             where wire.to == next && hasEntriesToApply:
                 raft.content = .append(
                     previousIndex: index, previousTerm: term, entries: entries,
-                    commit: min(commit, known), round: round, rest: rest)
+                    commit: min(commit, known), round: round, quiescence: quiescence)
                 return .raft(raft)
             default: return message
             }
         }
-        bench.release(leader, LockClockTests.task, rest: .seconds(30))
+        bench.release(leader, LockClockTests.task, quiescence: .seconds(30))
         bench.run(for: .seconds(2))
         #expect((machine.node?.engine.commitIndex == known) == hasEntriesToApply)
         bench.crash(leader)
@@ -73,10 +73,10 @@ import Testing
         bench.acquire(next, [1])
         bench.run(for: .seconds(1))
         #expect(machine.running[LockClockTests.task] == nil)
-        let isResting = bench.record.denials.contains { denial in
-            if case .notBefore(let rest) = denial { rest > .seconds(10) } else { false }
+        let isQuiescent = bench.record.denials.contains { denial in
+            if case .notBefore(let quiescence) = denial { quiescence > .seconds(10) } else { false }
         }
-        #expect(isResting)
+        #expect(isQuiescent)
         bench.run(for: .seconds(45))
         bench.acquire(next, [1])
         bench.run(for: .seconds(2))
@@ -86,7 +86,7 @@ import Testing
     /// What waits for the first machine is free when the node is given up and has no session.
     @Test func `a session lasts as long as the lease of the one that it replaces`() throws {
         let bench = LockBench(seed: 19)
-        bench.found(3)
+        bench.bootstrap(3)
         let leader = try #require(bench.machines[leader(of: bench)])
         let holder = leader.number % 3 + 1
         let last = try #require(bench.machines[holder]?.session)

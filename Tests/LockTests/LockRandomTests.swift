@@ -69,7 +69,7 @@ import Testing
             bench.claim(machine.number, Array(wanted.prefix(count)))
         case 6..<9:
             bench.release(
-                machine.number, task, rest: bench.random.duration(upTo: .milliseconds(500)))
+                machine.number, task, backoff: bench.random.duration(upTo: .milliseconds(500)))
         default: bench.openSession(machine.number)
         }
     }

@@ -126,7 +126,7 @@ import Testing
         driver.apply(
             [.release(ContainerID(task: task, token: token), notBefore: .seconds(2))], of: node)
         let answer10 = driver.apply([acquire(2)], of: other)
-        #expect(answer10 == [.resting(.seconds(2))])
+        #expect(answer10 == [.backingOff(.seconds(2))])
         driver.clock = 2_000_000_000
         guard case .granted? = driver.apply([acquire(2)], of: other).first else {
             Issue.record("the rest is over")

@@ -22,7 +22,7 @@ import Testing
     /// All three voters have stopped, with all that they had written.
     private func stopped(seed: UInt64) -> LockBench {
         let bench = LockBench(seed: seed)
-        bench.found(3)
+        bench.bootstrap(3)
         for number in 1...3 { bench.crash(number, survivors: .max) }
         return bench
     }
@@ -42,7 +42,7 @@ import Testing
 
     @Test func `when all start at once, the one with the longest log leads at once`() {
         let bench = LockBench(seed: 9)
-        bench.found(3)
+        bench.bootstrap(3)
         let old = leader(of: bench)
         // It takes in what none of the others gets.
         bench.filter = { wire, message in
@@ -75,7 +75,7 @@ import Testing
 
     @Test func `only members are heard, and only for a lease after the start`() {
         let bench = LockBench(seed: 11)
-        bench.found(5)
+        bench.bootstrap(5)
         bench.crash(2)
         bench.isolate(2)
         bench.start(2)
@@ -93,7 +93,7 @@ import Testing
 
     @Test func `logs of a lost generation count no more`() {
         let bench = LockBench(seed: 12)
-        bench.found(3)
+        bench.bootstrap(3)
         bench.crash(2, isReboot: true)
         bench.isolate(2)
         bench.start(2)

@@ -15,7 +15,7 @@ import Testing
         throws
     {
         let bench = LockBench(seed: 11)
-        bench.found(4)
+        bench.bootstrap(4)
         let leader = try #require(self.leader(of: bench))
         let members = try #require(bench.machines[leader]?.node).engine.members
         let victim = try #require(
@@ -23,7 +23,7 @@ import Testing
         bench.crash(victim)
         bench.lostLogs = [victim]
         bench.start(victim)
-        #expect(bench.machines[victim]?.node?.isForsworn == true)
+        #expect(bench.machines[victim]?.node?.isPermanentNonVoter == true)
         let isReplaced = bench.run(atMost: .seconds(30)) {
             bench.machines.values.contains { machine in
                 guard let node = machine.node, node.isLeader else { return false }
@@ -39,7 +39,7 @@ import Testing
         // The next start finds nothing damaged any more, and remembers.
         bench.crash(victim)
         bench.start(victim)
-        #expect(bench.machines[victim]?.node?.isForsworn == true)
+        #expect(bench.machines[victim]?.node?.isPermanentNonVoter == true)
         bench.run(for: .seconds(10))
         for machine in bench.machines.values {
             #expect(machine.node?.engine.members.isVoter(LockBench.id(victim)) == false)
@@ -49,7 +49,7 @@ import Testing
 
     @Test func `what is left of a damaged log is not believed`() throws {
         let bench = LockBench(seed: 12)
-        bench.found(3)
+        bench.bootstrap(3)
         bench.acquire(1, [1])
         bench.run(for: .seconds(1))
         bench.crash(2)
@@ -64,7 +64,7 @@ import Testing
     @Test func `a lone node that has lost its log begins a generation above all its tokens`() throws
     {
         let bench = LockBench(seed: 13)
-        bench.found(1)
+        bench.bootstrap(1)
         bench.crash(1)
         bench.lostLogs = [1]
         bench.start(1)
@@ -83,9 +83,9 @@ import Testing
         let generation = try #require(bench.machines[1]?.node?.generation)
         #expect(generation >= 4 + ForcedGeneration.lostLogStep)
         #expect(generation < 4 + ForcedGeneration.lostLogStep + ForcedGeneration.spread)
-        #expect(bench.machines[1]?.node?.isForsworn == false)
+        #expect(bench.machines[1]?.node?.isPermanentNonVoter == false)
         bench.crash(1)
         bench.start(1)
-        #expect(bench.machines[1]?.node?.isForsworn == false)
+        #expect(bench.machines[1]?.node?.isPermanentNonVoter == false)
     }
 }

@@ -14,7 +14,7 @@ import Testing
         let bench = LockBench(seed: seed, configuration: QuietLockTests.configuration)
         // As long as membership takes among twenty nodes.
         bench.deathAfter = .seconds(6)
-        bench.found(count, settle: .seconds(40))
+        bench.bootstrap(count, settle: .seconds(40))
         return bench
     }
 
@@ -106,9 +106,9 @@ import Testing
     @Test func `newcomers' first sessions share appends, and claims wait for none`() {
         let bench = bench(5)
         let follower = leader(of: bench) == 5 ? 4 : 5
-        let newcomers = 6...11
+        let joiners = 6...11
         bench.opensSessions = false
-        for number in newcomers { bench.add(number) }
+        for number in joiners { bench.add(number) }
         bench.run(for: .seconds(5))
         // All requests reach the leader before the first append is answered.
         bench.syncTime = .milliseconds(20)
@@ -121,13 +121,13 @@ import Testing
             }
             return message
         }
-        for number in newcomers { bench.openSession(number) }
+        for number in joiners { bench.openSession(number) }
         bench.run(for: .seconds(1))
         #expect(appends == [1, 5])
         appends = []
         // Appends that overtake each other would be sent again.
         bench.delay = .zero
-        for number in newcomers { bench.acquire(number, [number]) }
+        for number in joiners { bench.acquire(number, [number]) }
         bench.run(for: .seconds(1))
         #expect(appends == [1, 1, 1, 1, 1, 1])
     }

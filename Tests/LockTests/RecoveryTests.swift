@@ -38,7 +38,7 @@ import Testing
         let bench = LockBench(seed: 51)
         for task in [4, 5] { bench.partitionPolicies[LockBench.task(task)] = .wait }
         bench.restartPolicies[LockBench.task(2)] = .never
-        bench.found(5)
+        bench.bootstrap(5)
         bench.acquire(4, [4])
         bench.acquire(5, [5])
         bench.acquire(3, [1, 2, 3])
@@ -174,7 +174,7 @@ import Testing
     @Test func `a later generation is entered only by those who have lost the earlier one`() throws
     {
         let bench = LockBench(seed: 52)
-        bench.found(4)
+        bench.bootstrap(4)
         bench.acquire(4, [1])
         bench.run(for: .milliseconds(300))
         let lie = LockMessage.ofGeneration(9, .redirect(leader: LockBench.id(2))).encoded
@@ -187,11 +187,11 @@ import Testing
 
     @Test func `who restarts goes back to its own lock, not to a later one beside it`() {
         let bench = LockBench(seed: 57)
-        bench.found(3)
+        bench.bootstrap(3)
         bench.crash(2, isReboot: true)
         bench.start(2)
-        let word = LockMessage.ofGeneration(9, .redirect(leader: LockBench.id(3))).encoded
-        bench.step(2, .received(word, from: LockBench.id(3)))
+        let encoded = LockMessage.ofGeneration(9, .redirect(leader: LockBench.id(3))).encoded
+        bench.step(2, .received(encoded, from: LockBench.id(3)))
         bench.run(for: RecoveryTests.lease)
         #expect(bench.machines[2]?.node?.generation == 1)
         #expect(bench.machines[2]?.node?.mayAcquire == true)
@@ -202,7 +202,7 @@ import Testing
         throws
     {
         let bench = LockBench(seed: 56)
-        bench.found(3, settle: .seconds(8))
+        bench.bootstrap(3, settle: .seconds(8))
         try #require(bench.machines[3]?.node?.voters.count == 3)
         bench.crash(3, isReboot: true)
         bench.machines[3]?.offset += Duration.seconds(30 * 86_400).nanoseconds
@@ -225,14 +225,14 @@ import Testing
         bench.run(for: RecoveryTests.lease * 2)
         bench.step(3, .recover(LockRecovery()))
         #expect(bench.run(atMost: .seconds(10)) { bench.machines[3]?.node?.mayAcquire == true })
-        #expect(bench.record.hindrances.isEmpty)
+        #expect(bench.record.recoveryRefusals.isEmpty)
         #expect(bench.record.violations.isEmpty)
     }
 
     /// Behind the last generation the lock could never be begun anew.
     @Test func `nobody is led to the last generation by a word`() {
         let bench = LockBench(seed: 56)
-        bench.found(3)
+        bench.bootstrap(3)
         bench.crash(2, isReboot: true)
         bench.isolate(2)
         bench.start(2)
@@ -252,7 +252,7 @@ import Testing
         bench.run(for: bench.configuration.requestTimeout)
         #expect(generation(after: furthest + 1) == furthest + 1)
         bench.machines[2]?.node?.log.enter(generation: .max, isForcedHere: false)
-        #expect(hindrance(2, in: bench) == .noGenerationLeft)
+        #expect(refusal(2, in: bench) == .noGenerationLeft)
     }
 
     @Test func `a token of a generation that can't be does not count`() throws {
@@ -266,9 +266,9 @@ import Testing
         #expect(LockRecovery().generation(upTo: 9) == 0)
     }
 
-    private func hindrance(_ number: Int, in bench: LockBench) -> RecoveryRefusal? {
+    private func refusal(_ number: Int, in bench: LockBench) -> RecoveryRefusal? {
         guard let machine = bench.machines[number] else { return nil }
-        return machine.node?.hindranceToRecovery(at: machine.local(bench.now))
+        return machine.node?.recoveryRefusal(at: machine.local(bench.now))
     }
 
     /// The disks of two voters have lost their logs: they answer, and never vote again.
@@ -276,17 +276,17 @@ import Testing
         throws
     {
         let bench = LockBench(seed: 53)
-        bench.found(3, settle: .seconds(8))
+        bench.bootstrap(3, settle: .seconds(8))
         try #require(bench.machines[3]?.node?.voters.count == 3)
         for voter in [1, 2] { bench.crash(voter) }
         bench.lostLogs = [1, 2]
         for voter in [1, 2] { bench.start(voter) }
         // Its lease was good for a moment.
         bench.run(for: QuorumRecovery.idleVoterTimeout)
-        #expect(hindrance(3, in: bench) == .voters(inReach: 3, of: 3))
-        #expect(hindrance(1, in: bench) == .lostLog)
+        #expect(refusal(3, in: bench) == .voters(inReach: 3, of: 3))
+        #expect(refusal(1, in: bench) == .lostLog)
         let mayBegin = bench.run(atMost: QuorumRecovery.idleVoterTimeout) {
-            hindrance(3, in: bench) == nil
+            refusal(3, in: bench) == nil
         }
         #expect(mayBegin)
         bench.step(3, .recover(LockRecovery()))
@@ -298,7 +298,7 @@ import Testing
     /// All voters have started anew, and know no leader yet; then only gossip gets through to one.
     @Test func `voters that have fallen silent are not taken for such without a vote`() throws {
         let bench = LockBench(seed: 56)
-        bench.found(3, settle: .seconds(8))
+        bench.bootstrap(3, settle: .seconds(8))
         try #require(bench.machines[3]?.node?.voters.count == 3)
         for number in 1...3 { bench.crash(number, isReboot: true) }
         for number in 1...3 { bench.start(number) }
@@ -309,12 +309,12 @@ import Testing
         bench.filter = { wire, message in wire.from == 3 || wire.to == 3 ? nil : message }
         bench.run(for: QuorumRecovery.idleVoterTimeout + .seconds(1))
         #expect([1, 2].contains(leader(of: bench)))
-        #expect(hindrance(3, in: bench) == .voters(inReach: 3, of: 3))
+        #expect(refusal(3, in: bench) == .voters(inReach: 3, of: 3))
     }
 
     @Test func `voters that can't agree for long are waited for as long as they try`() throws {
         let bench = LockBench(seed: 54)
-        bench.found(3, settle: .seconds(8))
+        bench.bootstrap(3, settle: .seconds(8))
         try #require(bench.machines[3]?.node?.voters.count == 3)
         // Nobody gets a vote.
         bench.filter = { _, message in
@@ -326,13 +326,13 @@ import Testing
         bench.run(for: QuorumRecovery.idleVoterTimeout * 2)
         #expect(leader(of: bench) == 0)
         for number in 1...3 {
-            #expect(hindrance(number, in: bench) == .voters(inReach: 3, of: 3))
+            #expect(refusal(number, in: bench) == .voters(inReach: 3, of: 3))
         }
     }
 
     @Test func `of those that survive one begins anew, a voter if there is any`() throws {
         let bench = LockBench(seed: 55)
-        bench.found(7)
+        bench.bootstrap(7)
         let isGrown = bench.run(atMost: .seconds(20)) {
             bench.machines[leader(of: bench)]?.node?.voters.count == 5
         }
@@ -345,9 +345,9 @@ import Testing
         func expectFirst(of survivors: [Int]) {
             bench.run(for: RecoveryTests.lease * 2)
             let first = LockBench.id(survivors[0])
-            #expect(hindrance(survivors[0], in: bench) == nil)
+            #expect(refusal(survivors[0], in: bench) == nil)
             for number in survivors.dropFirst() {
-                #expect(hindrance(number, in: bench) == .survivor(first))
+                #expect(refusal(number, in: bench) == .survivor(first))
             }
         }
         for voter in voters.suffix(3) { bench.crash(voter) }

@@ -10,7 +10,7 @@ extension RuleSchedules {
     /// itself is cut off.
     func clonedDirectory() -> [String] {
         let bench = bench(4, claimer: 4)
-        let opening = openingOfClone(in: bench)
+        let opening = openingOfDuplicate(in: bench)
         bench.isolate(4)
         let other = leader(of: bench)
         deliver(opening, to: other, in: bench)
@@ -51,7 +51,7 @@ extension RuleSchedules {
         // So long that no lease ends by itself.
         let bench = LockBench(seed: 31, configuration: configuration(leaseLength: .seconds(60)))
         bench.knowsCopies = true
-        bench.found(3)
+        bench.bootstrap(3)
         let original = leader(of: bench)
         let copy = original + 100
         bench.isolate(original)
@@ -116,12 +116,12 @@ extension RuleSchedules {
     private func copyDuringTheLastAttempt(isCutOff: Bool) -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration())
         bench.restartPolicies[RuleSchedules.task] = .never
-        bench.found(4)
+        bench.bootstrap(4)
         claim(bench, 4)
         guard let holder = bench.machines[4], bench.isLive(RuleSchedules.task, on: holder) else {
             return ["nothing was claimed"]
         }
-        let opening = openingOfClone(in: bench)
+        let opening = openingOfDuplicate(in: bench)
         if isCutOff { bench.isolate(4) }
         deliver(opening, to: leader(of: bench), in: bench)
         let isLost = bench.run(atMost: RuleSchedules.lease * 2) {
@@ -135,7 +135,7 @@ extension RuleSchedules {
     private func waitingCopy(after span: Duration) -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration())
         bench.partitionPolicies[RuleSchedules.task] = .wait
-        bench.found(4)
+        bench.bootstrap(4)
         claim(bench, 4)
         bench.isolate(4)
         bench.run(for: span)
@@ -202,7 +202,7 @@ extension RuleSchedules {
     }
 
     /// A second machine with the identity of the fourth; what it asks for does not arrive by itself.
-    func openingOfClone(in bench: LockBench) -> [LockBench.Wire] {
+    func openingOfDuplicate(in bench: LockBench) -> [LockBench.Wire] {
         let requests = capture(bench, letsPass: false) { $0.from == 104 && isRequest($1) }
         bench.clone(4)
         bench.run(for: .milliseconds(5))

@@ -5,7 +5,7 @@ import Model
 
 /// Nodes that are shut out for good.
 extension RuleSchedules {
-    static func eviction(of number: Int, by author: Int) -> Amendment.Change {
+    static func eviction(of number: Int, by author: Int) -> KeyRingChange.Kind {
         .eviction(
             Eviction(
                 nodes: [LockBench.id(number)], spared: [], author: LockBench.id(author),
@@ -19,18 +19,18 @@ extension RuleSchedules {
         let holder = (1...4).first { $0 != leader } ?? 0
         claim(bench, holder)
         bench.opensSessions = false
-        bench.step(leader, .amend(RuleSchedules.eviction(of: holder, by: leader)))
+        bench.step(leader, .changeRing(RuleSchedules.eviction(of: holder, by: leader)))
         bench.run(for: .seconds(20))
-        guard bench.record.amendmentAnswers.contains(where: { $0.answer == .agreed }) else {
+        guard bench.record.ringChangeAnswers.contains(where: { $0.answer == .agreed }) else {
             return ["the eviction is not agreed on"]
         }
         var problems = bench.record.violations
         if bench.machines[holder]?.node?.session != nil {
             problems.append("who was shut out keeps its lease")
         }
-        bench.step(holder, .amend(RuleSchedules.eviction(of: leader, by: holder)))
+        bench.step(holder, .changeRing(RuleSchedules.eviction(of: leader, by: holder)))
         bench.run(for: .seconds(2))
-        if bench.machines[leader]?.node?.amendments.count != 1 {
+        if bench.machines[leader]?.node?.ringChanges.count != 1 {
             problems.append("who was shut out shuts out others")
         }
         bench.acquire(leader, [1])
@@ -46,10 +46,10 @@ extension RuleSchedules {
         let others = (1...3).filter { $0 != leader }
         bench.crash(others[0])
         bench.run(for: .seconds(3))
-        bench.step(leader, .amend(RuleSchedules.eviction(of: others[1], by: leader)))
+        bench.step(leader, .changeRing(RuleSchedules.eviction(of: others[1], by: leader)))
         for _ in 0..<100 {
             bench.run(for: .milliseconds(100))
-            guard bench.machines[leader]?.node?.amendments.isEmpty == false else { continue }
+            guard bench.machines[leader]?.node?.ringChanges.isEmpty == false else { continue }
             bench.cuts = [
                 LockBench.Cut(from: leader, to: others[1]),
                 LockBench.Cut(from: others[1], to: leader),
@@ -66,14 +66,15 @@ extension RuleSchedules {
         let bench = bench(3)
         let number = (1...3).first { $0 != leader(of: bench) } ?? 0
         for key in [1, 2] as [UInt8] {
-            var succession = Succession(
+            var rotation = RotationStatement(
                 node: LockBench.id(number), serial: 1,
-                newKey: [UInt8](repeating: key, count: Succession.keySizeBytes), spared: [])
-            succession.signature = [UInt8](repeating: key, count: Succession.signatureSizeBytes)
-            bench.step(number, .amend(.succession(succession)))
+                newKey: [UInt8](repeating: key, count: RotationStatement.keySizeBytes), spared: [])
+            rotation.signature = [UInt8](
+                repeating: key, count: RotationStatement.signatureSizeBytes)
+            bench.step(number, .changeRing(.rotation(rotation)))
         }
         bench.run(for: .seconds(2))
-        let answers = bench.record.amendmentAnswers.map(\.answer)
+        let answers = bench.record.ringChangeAnswers.map(\.answer)
         guard answers.first == .agreed, answers.count == 2 else {
             return ["the lock does not answer"]
         }

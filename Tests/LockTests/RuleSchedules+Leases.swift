@@ -33,7 +33,7 @@ extension RuleSchedules {
     func mixedLengths() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration(leaseLength: .seconds(3)))
         bench.otherConfigurations[1] = configuration(leaseLength: .seconds(12))
-        bench.found(4)
+        bench.bootstrap(4)
         guard leader(of: bench) == 1 else { return ["the founder does not lead"] }
         claim(bench, 4)
         bench.run(for: .seconds(4))
@@ -78,7 +78,7 @@ extension RuleSchedules {
             return machine.node?.client.renewals.isAwaited == false
                 && due - machine.local(bench.now) < .milliseconds(70)
         }
-        let opening = openingOfClone(in: bench)
+        let opening = openingOfDuplicate(in: bench)
         bench.filter = { withoutEntries($1) }
         deliver(opening, to: leader(of: bench), in: bench)
         bench.run(for: .milliseconds(100))
@@ -93,7 +93,7 @@ extension RuleSchedules {
     ///
     /// The copy is one from a moment before, or from before its node had a vote.
     func rolledBackVoter() -> [String] {
-        rolledBackVoter(isEarly: false) + rolledBackVoter(isEarly: true) + rolledBackFounder()
+        rolledBackVoter(isEarly: false) + rolledBackVoter(isEarly: true) + rolledBackBootstrapNode()
             + rolledBackWithoutItsVote() + rolledBackLeader()
     }
 
@@ -102,14 +102,14 @@ extension RuleSchedules {
     /// One voter has all of it, and is slow; the other one lags, and asks for votes first.
     func rolledBackLeader() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration(leaseLength: .seconds(20)))
-        bench.found(5)
+        bench.bootstrap(5)
         bench.deathAfter = .seconds(60)
         let old = leader(of: bench)
         let others = [1, 2, 3].filter { $0 != old }
         let (whole, lagging) = (others[0], others[1])
         let copy = bench.machines[old]?.disk ?? Machine.Disk()
         bench.isolate(lagging)
-        bench.filter = { _, message in if case .floor = message { nil } else { message } }
+        bench.filter = { _, message in if case .watermark = message { nil } else { message } }
         claim(bench, 4)
         guard bench.machines[4]?.running[RuleSchedules.task] != nil else {
             return ["nobody ever held the task"]
@@ -118,7 +118,7 @@ extension RuleSchedules {
         bench.machines[old]?.disk = copy
         bench.filter = { wire, message in
             switch message {
-            case .floor: nil
+            case .watermark: nil
             case .raft: wire.from == whole || wire.to == whole ? nil : message
             default: message
             }
@@ -165,9 +165,9 @@ extension RuleSchedules {
     }
 
     /// The founder's disk comes back from when it voted alone, and no log reaches it at first.
-    private func rolledBackFounder() -> [String] {
+    private func rolledBackBootstrapNode() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration(leaseLength: .seconds(60)))
-        bench.found(2)
+        bench.bootstrap(2)
         let copy = bench.machines[1]?.disk ?? Machine.Disk()
         bench.add(3)
         bench.run(for: .seconds(6))

@@ -40,7 +40,7 @@ extension RuleSchedules {
     func dropBesideACopy() -> [String] {
         let bench = pausingBench(4)
         claim(bench, 4)
-        let opening = openingOfClone(in: bench)
+        let opening = openingOfDuplicate(in: bench)
         bench.isolate(4)
         deliver(opening, to: leader(of: bench), in: bench)
         return dropWithoutPatience(in: bench)
@@ -96,7 +96,7 @@ extension RuleSchedules {
     private func pausingBench(_ count: Int) -> LockBench {
         let bench = LockBench(seed: 31, configuration: configuration())
         bench.partitionPolicies[Self.task] = .pause
-        bench.found(count)
+        bench.bootstrap(count)
         return bench
     }
 

@@ -119,7 +119,7 @@ extension RuleSchedules {
         configuration.leaseLengthWithFewVoters = Self.longLease
         let bench = LockBench(seed: 31, configuration: configuration)
         bench.partitionPolicies[Self.task] = onPartition
-        bench.found(2)
+        bench.bootstrap(2)
         claim(bench, 2)
         return bench
     }

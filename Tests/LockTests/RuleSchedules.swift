@@ -17,12 +17,12 @@ struct RuleSchedules {
         case .repeatsToken: givenBackAndTakenAgain()
         case .grantsHeldTasks: twoAskAtOnce()
         case .appliesRepetitions: lateCopyOfAcquire()
-        case .forgetsEarlierLives: lateForgetOfAnEarlierLife()
+        case .forgetsEarlierLives: lateForgetOfAnEarlierInstance()
         case .reopensClosed: cancelAfterTheEnd()
         case .grantsCollected: claimAfterCollection()
         case .freesWaiting: waitingHolderIsCutOff()
         case .forgetsLiving: forgetWhileItLives()
-        case .opensUnnamed: lateOpeningOfAnEarlierLife()
+        case .opensUnnamed: lateOpeningOfAnEarlierInstance()
         case .renewsTwice: twoRenewOneKey()
         case .servesEvicted: evictedHolder()
         case .evictsSeated: evictedVoterBesideADeadOne()
@@ -75,7 +75,7 @@ struct RuleSchedules {
     /// Settled machines; the first `claimer` holds the task.
     func bench(_ count: Int, claimer: Int? = nil) -> LockBench {
         let bench = LockBench(seed: 31, configuration: configuration())
-        bench.found(count)
+        bench.bootstrap(count)
         if let claimer { claim(bench, claimer) }
         return bench
     }
@@ -125,7 +125,7 @@ struct RuleSchedules {
     /// Heartbeats pass, entries don't: nothing is committed, and the leader stays.
     func withoutEntries(_ message: LockMessage) -> LockMessage {
         guard case .raft(let raft) = message,
-            case .append(let index, let term, _, let commit, let round, let rest) =
+            case .append(let index, let term, _, let commit, let round, let quiescence) =
                 raft.content
         else { return message }
         return .raft(
@@ -133,7 +133,7 @@ struct RuleSchedules {
                 term: raft.term,
                 .append(
                     previousIndex: index, previousTerm: term, entries: [], commit: commit,
-                    round: round, rest: rest)))
+                    round: round, quiescence: quiescence)))
     }
 }
 
@@ -171,10 +171,10 @@ extension RuleSchedules {
 
     /// A person declares a node gone, which comes back and takes the task again; then a copy of
     /// the person's word arrives, and the node is cut off.
-    private func lateForgetOfAnEarlierLife() -> [String] {
+    private func lateForgetOfAnEarlierInstance() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration())
         bench.partitionPolicies[RuleSchedules.task] = .wait
-        bench.found(5)
+        bench.bootstrap(5)
         claim(bench, 5)
         bench.isolate(5)
         bench.run(for: RuleSchedules.lease * 2)
@@ -218,7 +218,7 @@ extension RuleSchedules {
     private func waitingHolderIsCutOff() -> [String] {
         let bench = LockBench(seed: 31, configuration: configuration())
         bench.partitionPolicies[RuleSchedules.task] = .wait
-        bench.found(4)
+        bench.bootstrap(4)
         claim(bench, 4)
         bench.isolate(4)
         bench.run(for: RuleSchedules.lease * 3)
@@ -236,7 +236,7 @@ extension RuleSchedules {
         return bench.record.violations + (isRefused ? [] : ["the asker was not told"])
     }
 
-    private func lateOpeningOfAnEarlierLife() -> [String] {
+    private func lateOpeningOfAnEarlierInstance() -> [String] {
         let bench = bench(4)
         bench.crash(4)
         let late = capture(bench, letsPass: false) { $0.from == 4 && isRequest($1) }
@@ -260,7 +260,8 @@ extension RuleSchedules {
         let reader = leader(of: bench) == 3 ? 2 : 3
         bench.filter = { wire, message in
             guard wire.to == reader, case .raft(let raft) = message,
-                case .append(let index, let term, let entries, let commit, let round, let rest) =
+                case .append(
+                    let index, let term, let entries, let commit, let round, let quiescence) =
                     raft.content
             else { return message }
             let foreign = entries.map { entry -> RaftEntry in
@@ -272,7 +273,7 @@ extension RuleSchedules {
                     term: raft.term,
                     .append(
                         previousIndex: index, previousTerm: term, entries: foreign, commit: commit,
-                        round: round, rest: rest)))
+                        round: round, quiescence: quiescence)))
         }
         claim(bench, 1)
         bench.run(for: .seconds(1))

@@ -12,7 +12,7 @@ import Testing
 
     private func bench(_ count: Int, claiming tasks: [Int] = [], on number: Int = 1) -> LockBench {
         let bench = LockBench(seed: 21)
-        bench.found(count)
+        bench.bootstrap(count)
         bench.acquire(number, tasks)
         bench.run(for: .milliseconds(300))
         return bench
@@ -136,7 +136,7 @@ import Testing
     @Test func `a claim that waits outlives its session, until its node is back`() throws {
         let bench = LockBench(seed: 21)
         bench.partitionPolicies[SessionScheduleTests.task] = .wait
-        bench.found(4)
+        bench.bootstrap(4)
         bench.acquire(4, [1])
         bench.run(for: .milliseconds(300))
         let token = try #require(bench.machines[4]?.running[SessionScheduleTests.task])
@@ -161,7 +161,7 @@ import Testing
     @Test func `forgetting a node frees what waits for it, and is refused while it lives`() {
         let bench = LockBench(seed: 21)
         bench.partitionPolicies[SessionScheduleTests.task] = .wait
-        bench.found(4)
+        bench.bootstrap(4)
         bench.acquire(4, [1])
         bench.run(for: .milliseconds(300))
         let asker = leader(of: bench) == 2 ? 3 : 2
@@ -183,7 +183,7 @@ import Testing
     @Test func `a task that may not run again ends as lost when its node is`() {
         let bench = LockBench(seed: 21)
         bench.restartPolicies[SessionScheduleTests.task] = .never
-        bench.found(4)
+        bench.bootstrap(4)
         bench.acquire(4, [1])
         bench.run(for: .milliseconds(300))
         bench.crash(4, isReboot: true)
@@ -243,11 +243,11 @@ import Testing
         let author = leader(of: bench)
         bench.acquire(author, [1])
         for number in 4...5 {
-            bench.step(author, .amend(RuleSchedules.eviction(of: number, by: author)))
+            bench.step(author, .changeRing(RuleSchedules.eviction(of: number, by: author)))
         }
         bench.run(for: .seconds(1))
-        #expect(bench.record.amendmentAnswers.map(\.answer) == [.agreed, .agreed])
-        #expect(bench.machines[author]?.node?.amendments.count == 2)
+        #expect(bench.record.ringChangeAnswers.map(\.answer) == [.agreed, .agreed])
+        #expect(bench.machines[author]?.node?.ringChanges.count == 2)
     }
 
     @Test func `sixty-four claims are one entry, and one more are two`() throws {
@@ -265,7 +265,7 @@ import Testing
     @Test func `a batch of more than sixty-four tasks is our own bug`() async {
         await #expect(processExitsWith: .failure) {
             let bench = LockBench(seed: 1)
-            bench.found(1)
+            bench.bootstrap(1)
             bench.acquire(1, Array(1...65))
         }
     }
@@ -361,7 +361,7 @@ import Testing
         let members = try #require(bench.machines[1]?.node?.members.all)
         var node = try LockNode(
             id: LockBench.id(9), bootID: BootID(99), configuration: bench.configuration,
-            restored: DurableImage(), isFounder: false, isNewborn: true, seed: 1, at: .zero)
+            restored: DurableImage(), isBootstrapNode: false, isNewborn: true, seed: 1, at: .zero)
         var asked: [NodeID] = []
         func step(_ event: LockEvent, at now: Instant) {
             node.handle(event, at: now) { effect in

@@ -13,7 +13,7 @@ import Testing
         victim: Int
     ) throws {
         let bench = LockBench(seed: 58, configuration: LockConfiguration(profile: .lan))
-        bench.found(2)
+        bench.bootstrap(2)
         if victim < 3 { bench.acquire(victim, [1]) }
         bench.add(3)
         bench.run(for: .seconds(2))
@@ -37,7 +37,7 @@ import Testing
         configuration.leaseLengthWithFewVoters = .seconds(60)
         configuration.mutation = mutation
         let bench = LockBench(seed: seed, configuration: configuration)
-        bench.found(2, settle: .seconds(2))
+        bench.bootstrap(2, settle: .seconds(2))
         let victim = 1 + Int(seed % 2)
         bench.machines[victim]?.isGuardFrozen = seed % 4 < 2
         (bench.loss, bench.doubling, bench.lateness) = (0.1, 0.1, 0.1)

@@ -9,7 +9,7 @@ import Testing
     @Test(arguments: [1, 3, 7])
     func `leases outlast syncs that are longer than a lease, and claims wait`(count: Int) throws {
         let bench = LockBench(seed: 9)
-        bench.found(count)
+        bench.bootstrap(count)
         bench.acquire(1, [1])
         bench.run(for: .seconds(1))
         let leader = try #require(bench.machines.values.first { $0.node?.isLeader == true })
@@ -29,7 +29,7 @@ import Testing
     @Test(arguments: 1...5 as ClosedRange<UInt64>)
     func `voters whose syncs take a second elect a new leader`(seed: UInt64) throws {
         let bench = LockBench(seed: seed, configuration: LockConfiguration(profile: .lan))
-        bench.found(3, settle: .seconds(20))
+        bench.bootstrap(3, settle: .seconds(20))
         let leader = try #require(bench.machines.values.first { $0.node?.isLeader == true })
         bench.syncTime = .seconds(1)
         bench.crash(leader.number)

@@ -80,7 +80,7 @@ import Testing
 
         private mutating func eviction(by node: NodeID) -> LockOperation {
             let gone = nodes.randomElement(using: &random) ?? .none
-            return .amend(
+            return .changeRing(
                 .eviction(
                     Eviction(
                         nodes: [gone], spared: [], author: node, time: WallTime(milliseconds: 1))))
@@ -88,7 +88,7 @@ import Testing
     }
 
     /// The lock as it is begun anew when only its holders are left.
-    private func begunAnew(after lost: LockTable) -> LockTable {
+    private func withForcedQuorum(after lost: LockTable) -> LockTable {
         var recovery = LockRecovery()
         for (task, entry) in lost.entries.sorted(by: { $0.key < $1.key }) {
             guard case .held(let claim) = entry,
@@ -116,7 +116,7 @@ import Testing
         var second = TableDriver()
         for step in 0..<300 {
             if step == 150 {
-                first.table = begunAnew(after: first.table)
+                first.table = withForcedQuorum(after: first.table)
                 second.table = first.table
                 source.lastSessions = [:]
             }
@@ -193,7 +193,7 @@ import Testing
                 acquire(task), .release(ContainerID(task: task, token: guess), notBefore: .zero),
                 acquire(task),
             ], of: node)
-        #expect(answers == [.granted(guess, .first), .done, .resting(.zero)])
+        #expect(answers == [.granted(guess, .first), .done, .backingOff(.zero)])
     }
 
     private func acquire(_ task: TaskID) -> LockOperation {
@@ -216,11 +216,12 @@ import Testing
         let token = FencingToken(generation: 1, index: driver.index)
         #expect(
             answers == [
-                .granted(token, .first), .granted(token, .first), .resting(LockTable.fullRest),
+                .granted(token, .first), .granted(token, .first),
+                .backingOff(LockTable.fullTableBackoff),
             ])
         let outcome = TaskOutcome(kind: .canceled)
         let canceled = driver.apply([.close(tasks[2], nil, outcome, birth: nil)], of: node)
-        #expect(canceled == [.resting(LockTable.fullRest)])
+        #expect(canceled == [.backingOff(LockTable.fullTableBackoff)])
         let closed = driver.apply([.close(tasks[0], token, outcome, birth: nil)], of: node)
         #expect(closed == [.closed(outcome, token)])
         driver.apply([.collect([BirthDot(origin: BootID(9), sequence: 1)])], of: .none)
@@ -252,8 +253,8 @@ import Testing
 
     @Test func `a rest is as long as its bound at most`() {
         for (asked, given) in [
-            (LockTable.restMax, LockTable.restMax),
-            (LockTable.restMax + .nanoseconds(1), LockTable.restMax), (.seconds(-1), .zero),
+            (LockTable.backoffMax, LockTable.backoffMax),
+            (LockTable.backoffMax + .nanoseconds(1), LockTable.backoffMax), (.seconds(-1), .zero),
         ] {
             var driver = TableDriver()
             let node = NodeID(Wide128(high: 1, low: 1))
@@ -268,7 +269,7 @@ import Testing
                 let next = FencingToken(generation: 1, index: driver.index)
                 #expect(answer == .granted(next, AttemptCount(used: 2, failures: 0)))
             } else {
-                #expect(answer == .resting(given))
+                #expect(answer == .backingOff(given))
             }
         }
     }

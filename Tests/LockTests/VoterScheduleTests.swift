@@ -62,7 +62,7 @@ import Testing
 
     @Test func `a dead voter is replaced without anybody's help`() {
         let bench = LockBench(seed: 42)
-        bench.found(5)
+        bench.bootstrap(5)
         let before = voters(of: bench)
         let dead = before.first { $0 != leader(of: bench) } ?? 0
         bench.crash(dead)
@@ -84,7 +84,7 @@ import Testing
 
     @Test func `a voter that is alive but silent is replaced`() {
         let bench = LockBench(seed: 43)
-        bench.found(4)
+        bench.bootstrap(4)
         let silent = voters(of: bench).first { $0 != leader(of: bench) } ?? 0
         bench.step(silent, .halt)
         let isReplaced = bench.run(atMost: .seconds(15)) {
@@ -96,7 +96,7 @@ import Testing
 
     @Test func `a newcomer that never catches up is passed over`() {
         let bench = LockBench(seed: 44)
-        bench.found(5)
+        bench.bootstrap(5)
         let outside = [1, 2, 3, 4, 5].filter { !voters(of: bench).contains($0) }
         let dead = voters(of: bench).first { $0 != leader(of: bench) } ?? 0
         // The log does not reach the first candidate, though it looks alive.
@@ -112,7 +112,7 @@ import Testing
     }
 
     /// Three machines; the log does not reach the third one, though it looks alive.
-    private func benchWithADeafNewcomer() -> LockBench {
+    private func benchWithADeafJoiner() -> LockBench {
         let bench = LockBench(seed: 50)
         bench.filter = { wire, message in
             if wire.to == 3, case .raft = message { nil } else { message }
@@ -124,13 +124,13 @@ import Testing
     }
 
     @Test func `a newcomer that never catches up is not held against the others`() {
-        let bench = benchWithADeafNewcomer()
+        let bench = benchWithADeafJoiner()
         bench.add(4)
         #expect(bench.run(atMost: .seconds(5)) { voters(of: bench) == [1, 2, 4] })
     }
 
     @Test func `a newcomer that was passed over votes once it has caught up`() {
-        let bench = benchWithADeafNewcomer()
+        let bench = benchWithADeafJoiner()
         bench.filter = nil
         #expect(bench.run(atMost: .seconds(5)) { voters(of: bench) == [1, 2, 3] })
     }
@@ -154,7 +154,7 @@ import Testing
 
     @Test func `a voter that was replaced for its silence may vote again later`() {
         let bench = LockBench(seed: 51)
-        bench.found(4)
+        bench.bootstrap(4)
         replaceSilentVoter(in: bench)
         bench.crash(4)
         #expect(bench.run(atMost: .seconds(45)) { voters(of: bench) == [1, 2, 3] })
@@ -163,7 +163,7 @@ import Testing
     /// A voter that was away for a moment longer than a silent one is waited for.
     @Test func `a voter that is back before it is replaced keeps its vote`() throws {
         let bench = LockBench(seed: 52)
-        bench.found(4)
+        bench.bootstrap(4)
         let before = voters(of: bench)
         let others = before.filter { $0 != leader(of: bench) }
         try #require(others.count == 2)
@@ -182,7 +182,7 @@ import Testing
 
     @Test func `a voter that was replaced for its silence may vote again once it has restarted`() {
         let bench = LockBench(seed: 53)
-        bench.found(4)
+        bench.bootstrap(4)
         let silent = replaceSilentVoter(in: bench)
         bench.crash(silent)
         bench.run(for: .seconds(2))
@@ -194,7 +194,7 @@ import Testing
 
     @Test func `a voter that was replaced while it was away blames no disk`() {
         let bench = LockBench(seed: 54)
-        bench.found(4)
+        bench.bootstrap(4)
         let absent = voters(of: bench).first { $0 != leader(of: bench) } ?? 0
         bench.crash(absent, survivors: .max)
         bench.run(for: bench.configuration.leaseLength * 3)
@@ -213,7 +213,7 @@ import Testing
         bench.filter = { wire, message in
             if wire.to == count, case .raft = message { nil } else { message }
         }
-        bench.found(count)
+        bench.bootstrap(count)
         return bench
     }
 
@@ -221,27 +221,27 @@ import Testing
         let bench = bench(of: 4, seed: 55)
         try #require(voters(of: bench) == [1, 2, 3])
         let others = voters(of: bench).filter { $0 != leader(of: bench) }
-        bench.step(others[0], .amend(RuleSchedules.eviction(of: others[1], by: others[0])))
+        bench.step(others[0], .changeRing(RuleSchedules.eviction(of: others[1], by: others[0])))
         bench.acquire(others[0], [1])
         #expect(bench.run(atMost: .seconds(2)) { bench.record.grants == 1 })
-        #expect(bench.record.amendmentAnswers.isEmpty)
+        #expect(bench.record.ringChangeAnswers.isEmpty)
         // It is done as soon as somebody can take the seat.
         bench.filter = nil
-        #expect(bench.run(atMost: .seconds(5)) { !bench.record.amendmentAnswers.isEmpty })
-        #expect(bench.record.amendmentAnswers.map(\.answer) == [.agreed])
+        #expect(bench.run(atMost: .seconds(5)) { !bench.record.ringChangeAnswers.isEmpty })
+        #expect(bench.record.ringChangeAnswers.map(\.answer) == [.agreed])
         #expect(!voters(of: bench).contains(others[1]))
         #expect(bench.record.violations.isEmpty)
     }
 
     @Test func `an eviction that can never be done holds up nothing else`() {
         let bench = bench(of: 2, seed: 56)
-        bench.step(2, .amend(RuleSchedules.eviction(of: 1, by: 2)))
+        bench.step(2, .changeRing(RuleSchedules.eviction(of: 1, by: 2)))
         for task in 1...3 {
             bench.acquire(2, [task])
             #expect(bench.run(atMost: .seconds(2)) { bench.record.grants == task })
             bench.run(for: bench.configuration.replaceAfter * 2)
         }
-        #expect(bench.record.amendmentAnswers.isEmpty)
+        #expect(bench.record.ringChangeAnswers.isEmpty)
         #expect(bench.record.lapses == 0)
         #expect(bench.record.violations.isEmpty)
     }
@@ -249,7 +249,7 @@ import Testing
     @Test func `voters spread over the zones that their operators name`() {
         let bench = LockBench(seed: 45)
         bench.zones = [1: "a", 2: "a", 3: "a", 4: "b", 5: "c"]
-        bench.found(3)
+        bench.bootstrap(3)
         #expect(voters(of: bench) == [1, 2, 3])
         bench.add(4)
         bench.add(5)
@@ -267,7 +267,7 @@ import Testing
 
     @Test func `a leader that leaves hands over before it goes`() {
         let bench = LockBench(seed: 46)
-        bench.found(4)
+        bench.bootstrap(4)
         let old = leader(of: bench)
         bench.step(old, .leaveVoters)
         #expect(bench.run(atMost: VoterScheduleTests.handOver) { leads(bench, anybodyBut: old) })
@@ -279,7 +279,7 @@ import Testing
 
     @Test func `a leader that leaves while nobody can take over leaves as a leader`() {
         let bench = LockBench(seed: 47)
-        bench.found(4)
+        bench.bootstrap(4)
         let old = leader(of: bench)
         bench.filter = { _, message in
             if case .raft(let raft) = message, case .timeoutNow = raft.content { return nil }
@@ -292,7 +292,7 @@ import Testing
 
     @Test func `who stays after all keeps its vote, and votes on`() {
         let bench = LockBench(seed: 52)
-        bench.found(3)
+        bench.bootstrap(3)
         let old = leader(of: bench) == 3 ? 2 : 3
         bench.isolate(old)
         bench.step(old, .leaveVoters)
@@ -308,7 +308,7 @@ import Testing
     /// Found with `simulate run --faults leave,…`: nobody had told it that it votes no more.
     @Test func `who was replaced finds the leader to leave, though it has no session`() {
         let bench = LockBench(seed: 53)
-        bench.found(4)
+        bench.bootstrap(4)
         let old = replaceSilentVoter(in: bench)
         bench.opensSessions = false
         bench.filter = { wire, message in
@@ -326,7 +326,7 @@ import Testing
 
     @Test func `a leader that stops for a while hands over, and a follower does nothing`() {
         let bench = LockBench(seed: 48)
-        bench.found(3)
+        bench.bootstrap(3)
         let old = leader(of: bench)
         bench.step(old == 2 ? 3 : 2, .yieldLeadership)
         bench.run(for: .seconds(1))
@@ -339,7 +339,7 @@ import Testing
 
     @Test func `a rolling restart of all nodes loses no lease and no claim`() {
         let bench = LockBench(seed: 49)
-        bench.found(5)
+        bench.bootstrap(5)
         for number in 1...5 { bench.acquire(number, [number]) }
         bench.run(for: .seconds(1))
         let before = (1...5).map { bench.machines[$0]?.running }

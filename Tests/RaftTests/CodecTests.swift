@@ -37,16 +37,16 @@ import Testing
     ]
 
     @Test func `a leader's rest is bounded, and none is left out`() throws {
-        func heartbeat(_ rest: Duration) -> RaftMessage {
+        func heartbeat(_ quiescence: Duration) -> RaftMessage {
             RaftMessage(
                 term: 7,
                 .append(
                     previousIndex: 1, previousTerm: 1, entries: [], commit: 1, round: 3,
-                    rest: rest))
+                    quiescence: quiescence))
         }
-        let longest = heartbeat(RaftMessage.restMax)
+        let longest = heartbeat(RaftMessage.quiescenceMax)
         #expect(try RaftMessage(decoding: longest.encoded) == longest)
-        let longer = heartbeat(RaftMessage.restMax + .nanoseconds(1)).encoded
+        let longer = heartbeat(RaftMessage.quiescenceMax + .nanoseconds(1)).encoded
         #expect(throws: CodecError.self) { try RaftMessage(decoding: longer) }
         // As versions without rest write it.
         let plain = heartbeat(.zero)

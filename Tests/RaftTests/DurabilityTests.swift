@@ -7,7 +7,7 @@ import Testing
 @Suite struct DurabilityTests {
     private func led(_ count: Int) -> RaftBench {
         let bench = RaftBench(seed: 3)
-        bench.found(Array(1...count))
+        bench.bootstrap(Array(1...count))
         bench.tick(1)
         bench.exchange(Set(1...count))
         return bench

@@ -12,7 +12,7 @@ import Testing
     static func suffer(_ messages: [RaftMessage]) {
         for role in [RaftEngine.Role.follower, .leader] {
             let bench = RaftBench(seed: 6)
-            bench.found([1, 2, 3])
+            bench.bootstrap([1, 2, 3])
             if role == .leader {
                 bench.tick(1)
                 bench.exchange([1, 2, 3])
@@ -69,7 +69,7 @@ import Testing
 
     @Test func `the last terms of the range are no terms`() {
         let bench = RaftBench(seed: 1)
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         bench.step(
             1,
             .received(
@@ -90,7 +90,7 @@ import Testing
     @Test func `entries whose terms fall, or exceed the leader's, are not taken`() {
         for terms in [[3, 2], [2, 4], [1, 0]] as [[UInt64]] {
             let bench = RaftBench(seed: 1)
-            bench.found([1, 2, 3])
+            bench.bootstrap([1, 2, 3])
             bench.step(
                 1,
                 .received(
@@ -106,7 +106,7 @@ import Testing
 
     @Test func `a snapshot of a term that the leader has not reached is not taken`() {
         let bench = RaftBench(seed: 1)
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         let voters = RaftMembers(voters: [RaftBench.id(1)])
         bench.step(
             1,
@@ -121,7 +121,7 @@ import Testing
 
     @Test func `only the leader can make a voter campaign at once`() {
         let bench = RaftBench(seed: 1)
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         bench.tick(1)
         bench.exchange([1, 2, 3])
         let term = bench.engines[1]?.term ?? 0
@@ -134,7 +134,7 @@ import Testing
     /// Until then it leads, and may have the only complete log.
     @Test func `who loses its part in the log has it until that is committed`() {
         let bench = RaftBench(seed: 1)
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         let voters = [2, 3].map(RaftBench.id)
         for (commit, isNamed) in [(1, true), (2, false)] as [(UInt64, Bool)] {
             let entry = RaftEntry(term: 2, content: .members(RaftMembers(voters: voters)))
@@ -151,7 +151,7 @@ import Testing
 
     @Test func `entries that contradict what is committed change nothing`() {
         let bench = RaftBench(seed: 1)
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         bench.tick(1)
         bench.exchange([1, 2, 3])
         bench.tick(1)

@@ -64,7 +64,7 @@ import Testing
         _ mutation: RaftMutation?
     ) -> (acknowledged: UInt64?, committed: UInt64?) {
         let bench = RaftBench(seed: 1, mutation: mutation)
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         bench.tick(1)
         bench.exchange([1, 2, 3])
         for context in 1...2 as ClosedRange<UInt64> {

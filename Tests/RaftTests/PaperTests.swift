@@ -11,7 +11,7 @@ import Testing
 @Suite struct PaperTests {
     private func led(_ count: Int = 3) -> RaftBench {
         let bench = RaftBench(seed: 2)
-        bench.found(Array(1...count))
+        bench.bootstrap(Array(1...count))
         bench.tick(1)
         bench.exchange(Set(1...count))
         return bench
@@ -24,7 +24,7 @@ import Testing
     @Test(arguments: [RaftEngine.Role.follower, .candidate, .leader])
     func `5.1: whoever sees a newer term becomes a follower in it`(role: RaftEngine.Role) {
         let bench = RaftBench(seed: 2)
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         if role != .follower { bench.tick(1) }
         bench.exchange([1, 2]) { role == .leader || $0.message.content.isPreVote }
         #expect(bench.engines[1]?.role == role)
@@ -50,7 +50,7 @@ import Testing
 
     @Test func `5.2: a candidate follows a leader of its term`() {
         let bench = RaftBench(seed: 2)
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         bench.tick(1)
         bench.exchange([1, 2]) { $0.message.content.isPreVote }
         #expect(bench.engines[1]?.role == .candidate)
@@ -65,7 +65,7 @@ import Testing
     @Test func `5.2: time-outs differ, so split votes end`() {
         var waits: Set<Duration> = []
         let bench = RaftBench(seed: 2)
-        bench.found(Array(1...5))
+        bench.bootstrap(Array(1...5))
         for number in 1...5 {
             guard let due = bench.engines[number]?.nextDeadline else { continue }
             let wait = due - Instant(nanoseconds: 1)

@@ -32,14 +32,14 @@ final class RaftBench {
         random = SeededGenerator(seed: seed)
         configuration.mutation = mutation
         // Schedules in which nobody rests are easier to read; others say so.
-        configuration.restInterval = .zero
+        configuration.quiescenceInterval = .zero
     }
 
     static func id(_ number: Int) -> NodeID { NodeID(Wide128(high: 0, low: UInt64(number))) }
     static func number(_ id: NodeID) -> Int { Int(truncatingIfNeeded: id.value.low) }
 
     /// Makes nodes that all know the first log entry: the voters.
-    func found(_ numbers: [Int]) {
+    func bootstrap(_ numbers: [Int]) {
         for number in numbers { start(number) }
         let voters = numbers.map(RaftBench.id)
         for number in numbers { step(number, .bootstrap(voters: voters)) }

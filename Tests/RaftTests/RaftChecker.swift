@@ -18,7 +18,7 @@ struct RaftChecker {
     }
 
     /// What one life of a node has done so far.
-    private struct Life {
+    private struct Instance {
         var commitIndex: UInt64
         var appliedIndex: UInt64
         var state: UInt64
@@ -35,7 +35,7 @@ struct RaftChecker {
     private var leaders: [UInt64: Int] = [:]
     private var written: [Place: (entry: RaftEntry, previousTerm: UInt64)] = [:]
     private var ballots: [Ballot: NodeID] = [:]
-    private var lives: [Int: Life] = [:]
+    private var instances: [Int: Instance] = [:]
     private var askedReads: [UInt64: UInt64] = [:]
 
     mutating func fail(_ violation: String) {
@@ -46,10 +46,10 @@ struct RaftChecker {
 
     mutating func started(_ number: Int, from image: RaftImage, members: RaftMembers) {
         let index = image.snapshot.index
-        lives[number] = Life(
+        instances[number] = Instance(
             commitIndex: index, appliedIndex: index,
             state: RaftChecker.state(in: image.snapshot.payload), members: members)
-        if index > 0, states[index] != lives[number]?.state {
+        if index > 0, states[index] != instances[number]?.state {
             fail("node \(number) starts from a state that \(index) never had")
         }
         if let last = image.entries.last, last.term > image.hardState.term {
@@ -74,14 +74,14 @@ struct RaftChecker {
 
     mutating func check(_ number: Int, _ engine: RaftEngine, disks: [Int: RaftDisk]) {
         if engine.role == .leader { checkLeader(number, engine) }
-        guard let life = lives[number] else { return }
-        lives[number]?.members = engine.members
-        guard engine.commitIndex >= life.commitIndex else {
+        guard let instance = instances[number] else { return }
+        instances[number]?.members = engine.members
+        guard engine.commitIndex >= instance.commitIndex else {
             return fail("node \(number) takes back what it committed")
         }
-        guard engine.commitIndex > life.commitIndex else { return }
-        lives[number]?.commitIndex = engine.commitIndex
-        let first = max(life.commitIndex, engine.firstIndex - 1) + 1
+        guard engine.commitIndex > instance.commitIndex else { return }
+        instances[number]?.commitIndex = engine.commitIndex
+        let first = max(instance.commitIndex, engine.firstIndex - 1) + 1
         for index in first..<engine.commitIndex + 1 {
             guard let entry = engine.log.entry(at: index) else { continue }
             if let known = committed[index], known != entry {
@@ -90,7 +90,7 @@ struct RaftChecker {
             committed[index] = entry
         }
         commitMax = max(commitMax, engine.commitIndex)
-        if engine.role == .leader { checkDurable(number, engine, life.members, disks) }
+        if engine.role == .leader { checkDurable(number, engine, instance.members, disks) }
     }
 
     /// Election safety, and leader completeness.
@@ -167,37 +167,37 @@ struct RaftChecker {
     }
 
     mutating func applied(_ number: Int, _ index: UInt64, _ term: UInt64, _ payload: [UInt8]) {
-        guard var life = lives[number] else { return }
-        pass(index - 1, &life, number)
-        if index <= life.appliedIndex { fail("node \(number) applies \(index) again") }
-        var state = life.state ^ (index &* 0x9E37_79B9_7F4A_7C15)
+        guard var instance = instances[number] else { return }
+        pass(index - 1, &instance, number)
+        if index <= instance.appliedIndex { fail("node \(number) applies \(index) again") }
+        var state = instance.state ^ (index &* 0x9E37_79B9_7F4A_7C15)
         for byte in payload.prefix(64) { state = (state ^ UInt64(byte)) &* 0x0100_0000_01B3 }
-        life.state = state &+ UInt64(payload.count)
-        pass(index, &life, number)
-        lives[number] = life
+        instance.state = state &+ UInt64(payload.count)
+        pass(index, &instance, number)
+        instances[number] = instance
     }
 
     mutating func applied(_ number: Int, upTo index: UInt64) {
-        guard var life = lives[number] else { return }
-        pass(index, &life, number)
-        lives[number] = life
+        guard var instance = instances[number] else { return }
+        pass(index, &instance, number)
+        instances[number] = instance
     }
 
     /// The state machine's safety: all have the same state at the same place of the log.
-    private mutating func pass(_ index: UInt64, _ life: inout Life, _ number: Int) {
-        while life.appliedIndex < index {
-            life.appliedIndex += 1
-            if let known = states[life.appliedIndex], known != life.state {
-                fail("node \(number) has another state at \(life.appliedIndex)")
+    private mutating func pass(_ index: UInt64, _ instance: inout Instance, _ number: Int) {
+        while instance.appliedIndex < index {
+            instance.appliedIndex += 1
+            if let known = states[instance.appliedIndex], known != instance.state {
+                fail("node \(number) has another state at \(instance.appliedIndex)")
             }
-            states[life.appliedIndex] = life.state
+            states[instance.appliedIndex] = instance.state
         }
     }
 
     mutating func installed(_ number: Int, _ index: UInt64, _ payload: [UInt8]) {
         let state = RaftChecker.state(in: payload)
-        lives[number]?.appliedIndex = index
-        lives[number]?.state = state
+        instances[number]?.appliedIndex = index
+        instances[number]?.state = state
         guard let known = states[index],
             payload == RaftChecker.payload(of: known, sizeBytes: payload.count)
         else { return fail("node \(number) installs a state that \(index) never had") }

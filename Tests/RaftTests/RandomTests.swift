@@ -48,8 +48,8 @@ struct RandomSchedule {
         bench.configuration.batchCountMax = 1 + Int(bench.random.next() % 8)
         bench.configuration.inflightMax = 1 + Int(bench.random.next() % 4)
         bench.configuration.chunkSizeBytes = 64
-        if seed % 3 == 1 { bench.configuration.restInterval = .seconds(1) }
-        bench.found([1, 2, 3])
+        if seed % 3 == 1 { bench.configuration.quiescenceInterval = .seconds(1) }
+        bench.bootstrap([1, 2, 3])
         bench.slowDisks = Set(1...5)
         for number in 4...5 { bench.start(number) }
     }
@@ -112,12 +112,12 @@ struct RandomSchedule {
             let isHealed = bench.random.next() % 2 == 0
             cut = isHealed ? [] : Set((1...5).filter { _ in bench.random.next() % 3 == 0 })
         default:
-            let isResting = bench.configuration.restInterval > .zero
-            if isResting, draw == 199 { bench.step(number, .doubtLeader) }
+            let isQuiescent = bench.configuration.quiescenceInterval > .zero
+            if isQuiescent, draw == 199 { bench.step(number, .doubtLeader) }
             // Whoever believes that it leads is asked: of two, one is wrong.
             for number in 1...5 where bench.engines[number]?.role == .leader {
                 proposals += 1
-                let patience: Duration = isResting && draw > 195 ? .milliseconds(300) : .zero
+                let patience: Duration = isQuiescent && draw > 195 ? .milliseconds(300) : .zero
                 bench.step(number, .readIndex(context: proposals, within: patience))
             }
         }

@@ -6,7 +6,7 @@ import Testing
 @Suite struct RollbackTests {
     @Test func `a follower gets again what its disk has forgotten, from the same leader`() {
         let bench = RaftBench(seed: 1)
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         bench.tick(1)
         bench.exchange([1, 2, 3])
         let copy = bench.disks[3]

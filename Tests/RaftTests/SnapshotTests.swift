@@ -19,7 +19,7 @@ import Testing
     /// Whether the second part of another leader's snapshot completes the first one's.
     static func mixesParts(mutation: RaftMutation?) -> Bool {
         let bench = RaftBench(seed: 1, mutation: mutation)
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         part(bench, term: 1, from: 1, offset: 0, [1], total: 2)
         part(bench, term: 2, from: 2, offset: 1, [2], total: 2)
         return bench.engines[3]?.commitIndex == 5
@@ -31,7 +31,7 @@ import Testing
 
     @Test func `a snapshot is as large as its bound at most`() {
         let bench = RaftBench(seed: 1)
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         let max = UInt64(RaftSnapshot.payloadSizeBytesMax)
         SnapshotTests.part(bench, term: 1, from: 1, offset: 0, [1], total: max + 1)
         #expect(bench.engines[3]?.incomingSnapshot == nil)
@@ -45,7 +45,7 @@ import Testing
 
     @Test func `parts that nobody needs any more are forgotten`() {
         let bench = RaftBench(seed: 1)
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         SnapshotTests.part(bench, term: 1, from: 1, offset: 0, [1], total: 2)
         let entries = (0..<4).map { _ in RaftEntry(term: 1, content: .noop) }
         let append = RaftMessage.Content.append(
@@ -58,7 +58,7 @@ import Testing
     @Test func `a leader takes proposals up to its bounds, and none past them`() {
         let bench = RaftBench(seed: 1)
         bench.configuration.uncommittedMax = 3
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         bench.tick(1)
         bench.exchange([1, 2, 3])
         for _ in 0..<4 { bench.step(1, .propose([1], context: 1)) }
@@ -75,7 +75,7 @@ import Testing
         let command = [UInt8](repeating: 1, count: 100)
         let sizeBytes = UInt64(RaftEntry(term: 1, content: .command(command)).sizeBytes)
         bench.configuration.uncommittedSizeBytesMax = 3 * sizeBytes
-        bench.found([1, 2, 3])
+        bench.bootstrap([1, 2, 3])
         bench.tick(1)
         bench.exchange([1, 2, 3])
         for _ in 0..<4 { bench.step(1, .propose(command, context: 1)) }

@@ -64,11 +64,11 @@ final class Transcript {
             case "chunk": bench.configuration.chunkSizeBytes = numbers[0]
             case "margin": bench.configuration.catchUpMargin = UInt64(numbers[0])
             case "reads": bench.configuration.readsMax = numbers[0]
-            case "rest": bench.configuration.restInterval = .milliseconds(numbers[0])
+            case "rest": bench.configuration.quiescenceInterval = .milliseconds(numbers[0])
             case "voters": bench.givenVoters = numbers[0]
             default: return false
             }
-        case "cluster": bench.found(Array(1...numbers[0]))
+        case "cluster": bench.bootstrap(Array(1...numbers[0]))
         case "given":
             // given N term T log T T T: the first entry names the voters, the others are commands.
             let terms = numbers.dropFirst(2).map(UInt64.init)
@@ -252,10 +252,10 @@ extension RaftMessage.Content {
         case .voteRequest(let index, let term, let isTransfer):
             return "vote for me, log ends \(index)/\(term)" + (isTransfer ? ", handed over" : "")
         case .voteReply(let isGranted): return isGranted ? "vote" : "no vote"
-        case .append(let index, let term, let entries, let commit, _, let rest):
+        case .append(let index, let term, let entries, let commit, _, let quiescence):
             let texts = entries.map { $0.text }.joined(separator: " ")
             return "append after \(index)/\(term) [\(texts)] commit \(commit)"
-                + (rest > .zero ? ", rest \(rest.nanoseconds / 1_000_000) ms" : "")
+                + (quiescence > .zero ? ", rest \(quiescence.nanoseconds / 1_000_000) ms" : "")
         case .appendReply(let matchIndex, _): return "on disk up to \(matchIndex)"
         case .appendReject(let index, let hint, _):
             return "no match at \(index), perhaps at \(hint)"

@@ -51,7 +51,7 @@ import Testing
         Row(testDescription: "a duplicate", code: .duplicateKey, accepting: 3) { cluster in
             let address = PeerAddress(ip: [127, 0, 0, 9], port: 7_946)
             cluster.drive(2) {
-                $0.act(at: cluster.now, emit: $1) { $0.apply(.cloneRefused(at: address)) }
+                $0.act(at: cluster.now, emit: $1) { $0.apply(.duplicateRefused(at: address)) }
             }
             cluster.report(for: 2)
         } end: {

@@ -143,9 +143,9 @@ import Testing
         var spec = TaskSpec(command: ["true"])
         row.ask(&spec)
         submit(spec, to: 0, of: &pair)
-        let hindrance = pair.nodes[0].waits(at: pair.now).obstacleEverywhere(
+        let obstacle = pair.nodes[0].waits(at: pair.now).obstacleEverywhere(
             to: VerdictTests.task)?.reason
-        #expect((hindrance == nil) == (row.words == nil))
-        if let words = row.words { #expect(hindrance?.contains(words) == true) }
+        #expect((obstacle == nil) == (row.words == nil))
+        if let words = row.words { #expect(obstacle?.contains(words) == true) }
     }
 }

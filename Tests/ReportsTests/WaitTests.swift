@@ -167,14 +167,14 @@ import Testing
     @Test func `the survivor of two nodes names the lost quorum and the way out`() throws {
         let cluster = try FileCluster(2)
         let (_, container) = try cluster.launch(FileCluster.plain(on: 1), as: Self.task)
-        let founder = try cluster.node(0) { $0.id }
+        let bootstrapNode = try cluster.node(0) { $0.id }
         cluster.lose(0)
         cluster.tell(1, .container(container, .vanished("the guard stopped")))
         #expect(try cluster.status(Self.task, at: 1).reason == AttemptReason.quorumLost)
         let texts = [
             cluster[1].warnings.first, try cluster.wait(of: Self.task, at: 1)?.remedy,
-            cluster.reply(1, .forget(founder))?.refusal?.message,
-            cluster.reply(1, .evict(founder, isCascading: false))?.refusal?.message,
+            cluster.reply(1, .forget(bootstrapNode))?.refusal?.message,
+            cluster.reply(1, .evict(bootstrapNode, isCascading: false))?.refusal?.message,
         ]
         #expect(texts.filter { $0?.contains("'daemon recover-lock'") != true } == [])
     }

@@ -20,11 +20,11 @@ struct CheckpointScopeTests {
 
         init(
             _ bench: RunnerBench, _ script: String, folders: [String], inputs: FileTree?,
-            from start: FileTree? = nil, isDesk: Bool = false, user: String? = nil
+            from start: FileTree? = nil, hasLiveSync: Bool = false, user: String? = nil
         ) async throws {
             (self.bench, id) = (bench, bench.newID())
             var checkpoint = CheckpointSpec(folders: folders, interval: .seconds(3_600))
-            checkpoint.isDesk = isDesk
+            checkpoint.hasLiveSync = hasLiveSync
             checkpoint.start = start.map {
                 Checkpoint(token: .zero, sequence: 1, tree: $0, time: WallTime(milliseconds: 1))
             }
@@ -286,9 +286,9 @@ struct CheckpointScopeTests {
         try await RunnerBench.run { bench in
             let attempt = try await Attempt(
                 bench, "echo 1 | tee ckpt/step notes open", folders: ["ckpt"], inputs: nil,
-                isDesk: true)
+                hasLiveSync: true)
             let folder = attempt.folder
-            #expect(folder.isDesk && folder.paths == [.root])
+            #expect(folder.hasLiveSync && folder.paths == [.root])
             #expect(folder.namedPaths.map(\.description) == ["ckpt"])
             let tree = try attempt.tree { path, _ in "\(path)" == "open" ? .skip : .include }
             #expect(try files(tree, bench) == ["ckpt/step=1", "notes=1"])
@@ -311,7 +311,7 @@ struct CheckpointScopeTests {
             try Files.makeDirectory(records)
             try Files.write(text: "out/ckpt\u{0}5000000000\u{0}/work", to: records + "/settings")
             let folder = try #require(CheckpointFolder(in: attempt.folder.work))
-            #expect(folder.isFromRelease3 && !folder.isDesk && folder.interval == .seconds(5))
+            #expect(folder.isFromRelease3 && !folder.hasLiveSync && folder.interval == .seconds(5))
             #expect(folder.paths.map(\.description) == ["out/ckpt"] && folder.mountPoint == "/work")
         }
     }

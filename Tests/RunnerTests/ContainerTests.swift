@@ -94,7 +94,7 @@ struct ContainerTests {
                 #expect(try await images.prune(keeping: [], limitBytes: 0).images.isEmpty)
                 bench.runner.perform(id, .remove)
                 try await eventually("\(id) is forgotten") {
-                    bench.table.life(of: id).isForgotten
+                    bench.table.lifecycle(of: id).isForgotten
                 }
             }
             #expect(try await images.prune(keeping: [], limitBytes: 0).images == [image])

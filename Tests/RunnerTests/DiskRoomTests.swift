@@ -96,7 +96,7 @@ import Testing
                 // Nor is anything but the log left to tell of it later.
                 bench.runner.perform(id, .remove)
                 try await eventually("it is forgotten") {
-                    bench.table.life(of: id).isForgotten
+                    bench.table.lifecycle(of: id).isForgotten
                 }
                 #expect(await last()?.isEnd == true)
             }

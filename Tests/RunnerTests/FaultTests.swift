@@ -403,7 +403,7 @@ struct FaultTests {
             try await bench.wrote(id)
             // The kernel's own counter includes the forks that it is about to refuse.
             for _ in 0..<50 {
-                let living = Set(bench.processes(id)).filter(ContainerProcess.lives)
+                let living = Set(bench.processes(id)).filter(ContainerProcess.isRunning)
                 #expect((1...24).contains(living.count))
             }
             bench.runner.perform(id, .kill)

@@ -148,9 +148,9 @@ import Testing
         #expect(try await store.read(blob, offset: .max, count: 5).isEmpty)
         #expect(try await store.read(blob, offset: UInt64(Int64.max), count: 5).isEmpty)
         #expect(try await store.read(blob, offset: 0, count: -1).isEmpty)
-        let stranger = ImageDigest(of: [9])
+        let unknown = ImageDigest(of: [9])
         #expect(
-            await imageFailure { _ = try await store.read(stranger, offset: 0, count: 1) }
+            await imageFailure { _ = try await store.read(unknown, offset: 0, count: 1) }
                 == .notFound)
         let large = [UInt8](repeating: 7, count: ImageStore.readSizeBytesMax + 1)
         try Files.write(large, to: "\(store.directory)/blobs/sha256/\(blob.hex)")

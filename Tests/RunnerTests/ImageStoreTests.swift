@@ -196,14 +196,14 @@ import Testing
 
     @Test func `what is not known is not found`() async throws {
         let bench = try ImageBench()
-        let stranger = ImageDigest(of: [7])
-        #expect(await imageFailure { _ = try await bench.store.unpack(stranger) } == .notFound)
+        let unknown = ImageDigest(of: [7])
+        #expect(await imageFailure { _ = try await bench.store.unpack(unknown) } == .notFound)
         #expect(
-            await imageFailure { _ = try await bench.store.configuration(stranger) } == .notFound)
-        #expect(await imageFailure { _ = try await bench.store.manifest(stranger) } == .notFound)
+            await imageFailure { _ = try await bench.store.configuration(unknown) } == .notFound)
+        #expect(await imageFailure { _ = try await bench.store.manifest(unknown) } == .notFound)
         let name = try imageName("a")
         #expect(
-            await imageFailure { try await bench.store.setName(name, to: stranger) } == .notFound)
+            await imageFailure { try await bench.store.setName(name, to: unknown) } == .notFound)
         #expect(try await bench.store.remove(name, keeping: []) == nil)
     }
 

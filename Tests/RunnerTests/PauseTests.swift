@@ -80,7 +80,7 @@ struct PauseTests {
             try await bench.await(writer.id) {
                 if case .pause(.frozen) = $0 { true } else { false }
             }
-            let exec = await bench.runner.call(
+            let exec = await bench.runner.execSession(
                 writer.id, bench.newKey(), .open(.program(ExecProgram(command: ["true"]))))
             guard case .refused(_, let reason) = exec else {
                 throw NeverHappened(description: "\(exec)")

@@ -44,7 +44,7 @@ struct WorkOutputTests {
             #expect(try bench.listing(await bench.snapshot(unstored, "n")) == ["n=n"])
             let unknown = bench.newID()
             #expect(try await bench.storeOutputs(unknown, spec.files).isEmpty)
-            #expect(bench.table.life(of: unknown).isForgotten)
+            #expect(bench.table.lifecycle(of: unknown).isForgotten)
         }
     }
 

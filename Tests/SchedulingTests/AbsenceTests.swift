@@ -54,15 +54,15 @@ import Testing
         let holder = pair.nodes[1].id
         let record = try #require(pair.nodes[0].table.record(AbsenceTests.task))
         let held = try #require(record.latestAttempt)
-        func rest() -> Duration {
+        func backoff() -> Duration {
             let node = pair.nodes[0]
             return node.dispatcher.scheduler.delays(node.membership, at: .zero).absenceDelay(
                 of: record, heldBy: holder, held.token, node.dispatcher.scheduler.stealer)
         }
-        #expect(rest() > .zero)
+        #expect(backoff() > .zero)
         pair.tell(0, .request(RequestID(51), .forget(holder)))
         // However many nodes come before this one for the task.
-        #expect(rest() == .zero)
+        #expect(backoff() == .zero)
         pair.run(for: .seconds(15))
         let status = try #require(pair.nodes[0].task(AbsenceTests.task))
         #expect(status.state == .running && status.nodeName == "node0")
@@ -70,13 +70,13 @@ import Testing
     /// Others may go on naming it until they have heard of the next one.
     @Test func `a dead node is not shown as the lock's leader`() throws {
         var pair = try JoiningPair.working { $1.profile = .local }
-        let founder = pair.nodes[0].id
+        let bootstrapNode = pair.nodes[0].id
         /// As the second node shows the founder after somebody has named it as the leader.
         func shown(in pair: JoiningPair) throws -> NodeStatus {
             var node = pair.nodes[1]
-            node.lock.tracker.assumeLeader(founder)
-            try #require(node.lock.leader == founder)
-            return try #require(node.nodes(at: pair.now).first { $0.id == founder })
+            node.lock.tracker.assumeLeader(bootstrapNode)
+            try #require(node.lock.leader == bootstrapNode)
+            return try #require(node.nodes(at: pair.now).first { $0.id == bootstrapNode })
         }
         #expect(try shown(in: pair).isLeader)
         pair.lose(0)

@@ -83,7 +83,7 @@ import Testing
         spec.restart = .never
         let made = rig.submit(spec, id: Self.task(1))
         rig.step(.container(try #require(made), .declined("memory is in use")))
-        #expect(!rig.node.dispatcher.scheduler.stealer.isResting && rig.warnings.isEmpty)
+        #expect(!rig.node.dispatcher.scheduler.stealer.isBackingOff && rig.warnings.isEmpty)
         #expect(rig.node.task(Self.task(1))?.state == .queued)
         rig.run(for: .seconds(5))
         #expect(rig.creates(of: Self.task(1)).count == 2)

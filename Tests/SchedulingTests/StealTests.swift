@@ -125,12 +125,12 @@ extension StealQueue {
             queue.postpone(task(number), until: Instant(nanoseconds: 50 + Int64(number % 2)))
         }
         #expect(queue.window(fitting: .defaultRequest).map(\.task) == [task(count)])
-        queue.endRests(at: Instant(nanoseconds: 49))
+        queue.endBackoffs(at: Instant(nanoseconds: 49))
         #expect(queue.window(fitting: .defaultRequest).map(\.task) == [task(count)])
-        queue.endRests(at: Instant(nanoseconds: 50))
+        queue.endBackoffs(at: Instant(nanoseconds: 50))
         let even = stride(from: 0, to: count, by: 2).map(task)
         #expect(queue.window(fitting: .defaultRequest).map(\.task) == even + [task(count)])
-        queue.endRests(at: Instant(nanoseconds: 51))
+        queue.endBackoffs(at: Instant(nanoseconds: 51))
         #expect(queue.window(fitting: .defaultRequest).map(\.task) == (0..<count).map(task))
     }
 
@@ -141,18 +141,18 @@ extension StealQueue {
             queue.postpone(task(3), until: Instant(nanoseconds: end))
         }
         for number in 0..<1_000 where number % 10 != 3 { queue.remove(task(number)) }
-        queue.endRests(at: Instant(nanoseconds: 69))
+        queue.endBackoffs(at: Instant(nanoseconds: 69))
         #expect(queue.window(fitting: .defaultRequest).first?.task == task(13))
-        queue.endRests(at: Instant(nanoseconds: 70))
+        queue.endBackoffs(at: Instant(nanoseconds: 70))
         #expect(queue.window(fitting: .defaultRequest).first?.task == task(3))
     }
 
     /// What a queue holds, written down without any haste.
     private struct PlainQueue {
-        var tasks: [(task: TaskID, resources: Resources, rest: Instant)] = []
+        var tasks: [(task: TaskID, resources: Resources, backoff: Instant)] = []
 
         func window(fitting room: Resources, at now: Instant) -> [TaskID] {
-            let fitting = tasks.filter { $0.rest <= now && $0.resources.fits(within: room) }
+            let fitting = tasks.filter { $0.backoff <= now && $0.resources.fits(within: room) }
             return fitting.prefix(StealQueue.windowCount).map(\.task)
         }
     }
@@ -187,12 +187,12 @@ extension StealQueue {
                 queue.remove(plain.tasks.remove(at: chosen).task)
             case 13:
                 guard let chosen else { continue }
-                let rest = now + .nanoseconds(Int64.random(in: 1..<500, using: &random))
-                queue.postpone(plain.tasks[chosen].task, until: rest)
-                plain.tasks[chosen].rest = max(plain.tasks[chosen].rest, rest)
+                let backoff = now + .nanoseconds(Int64.random(in: 1..<500, using: &random))
+                queue.postpone(plain.tasks[chosen].task, until: backoff)
+                plain.tasks[chosen].backoff = max(plain.tasks[chosen].backoff, backoff)
             default:
                 let room = amount(below: 10)
-                queue.endRests(at: now)
+                queue.endBackoffs(at: now)
                 let found = queue.window(fitting: room).map(\.task)
                 let isEqual = found == plain.window(fitting: room, at: now)
                 #expect(isEqual, "step \(step)")
@@ -203,14 +203,14 @@ extension StealQueue {
     @Test func `void postponements do not pile up`() {
         var queue = StealQueue()
         insert(1, into: &queue)
-        let countMax = StealQueue.restsSlack + 2
+        let countMax = StealQueue.backoffsSlack + 2
         for end in 1...countMax {
             queue.postpone(task(1), until: Instant(nanoseconds: Int64(end)))
         }
-        #expect(queue.rests.count == countMax)
+        #expect(queue.backoffs.count == countMax)
         queue.postpone(task(1), until: .distantFuture)
-        #expect(queue.rests.count == 1)
-        #expect(queue.rests.next == .distantFuture)
+        #expect(queue.backoffs.count == 1)
+        #expect(queue.backoffs.next == .distantFuture)
     }
 }
 

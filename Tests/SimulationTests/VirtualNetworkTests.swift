@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct VirtualNetworkTests {
     private func packet(_ number: UInt8) -> Packet {
-        Packet(bytes: [number], sender: 0, senderLife: 1, receiverLife: 1)
+        Packet(bytes: [number], sender: 0, senderInstance: 1, receiverInstance: 1)
     }
 
     /// Looks at a stream until nothing is under way, and tells what arrived when.

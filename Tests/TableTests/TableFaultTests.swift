@@ -78,7 +78,7 @@ import Testing
         bench.settle(rounds: 10)
         #expect(bench.replicas[1].table.record(task(2)) != nil)
         #expect(bench.replicas[1].table.record(task(3)) != nil)
-        #expect(bench.cloneSuspicions > 0)
+        #expect(bench.duplicateSuspicions > 0)
     }
 
     @Test func `births that were never issued are not collected in advance`() {

@@ -21,7 +21,7 @@ struct Recording {
     init() {
         recordRun()
         recordSchemas()
-        recordAmendments()
+        recordRingChanges()
         samples.insert(Recording.archive)
         samples.insert(Recording.log)
         samples.insert(Array("root:x:0:0:r:/root:/bin/sh\nu:x:1:1:u:/h:/s\n".utf8))
@@ -84,22 +84,24 @@ struct Recording {
     }
 
     /// Few runs have any.
-    private mutating func recordAmendments() {
+    private mutating func recordRingChanges() {
         let (first, second) = (NodeID(Wide128(high: 1, low: 2)), NodeID(Wide128(high: 3, low: 4)))
         let eviction = Eviction(
             nodes: [first], spared: [second], author: second, time: WallTime(milliseconds: 5))
-        var succession = Succession(
-            node: first, serial: 1, newKey: [UInt8](repeating: 1, count: Succession.keySizeBytes),
+        var rotation = RotationStatement(
+            node: first, serial: 1,
+            newKey: [UInt8](repeating: 1, count: RotationStatement.keySizeBytes),
             spared: [second])
-        succession.signature = [UInt8](repeating: 2, count: Succession.signatureSizeBytes)
+        rotation.signature = [UInt8](repeating: 2, count: RotationStatement.signatureSizeBytes)
         samples.insert(eviction.encoded)
-        samples.insert(succession.encoded)
-        for change in [Amendment.Change.eviction(eviction), .succession(succession)] {
-            let amendment = Amendment(mark: FencingToken(generation: 1, index: 9), change: change)
+        samples.insert(rotation.encoded)
+        for change in [KeyRingChange.Kind.eviction(eviction), .rotation(rotation)] {
+            let ringChange = KeyRingChange(
+                mark: FencingToken(generation: 1, index: 9), kind: change)
             samples.insert(change.encoded)
-            samples.insert(amendment.encoded)
+            samples.insert(ringChange.encoded)
             // As a certificate: who signs, and the signature.
-            samples.insert(amendment.encoded + second.encoded + succession.signature)
+            samples.insert(ringChange.encoded + second.encoded + rotation.signature)
         }
     }
 

@@ -161,7 +161,9 @@ extension World {
                 return
                     "\(machine.name) keeps \(intervalCount) intervals of births of array \(job.id)"
             }
-            guard machine.isLeader, machine.lifeOfLeaderNews == machine.life else { continue }
+            guard machine.isLeader, machine.instanceOfLeaderNews == machine.instance else {
+                continue
+            }
             let entries = node.lockReplica.births.filter { $0.origin == origin }
             if entries.contains(where: { !staying.contains(Int($0.sequence) - 1) }) {
                 return "the lock keeps \(entries.count) entries of array \(job.id)"

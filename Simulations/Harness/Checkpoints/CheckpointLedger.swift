@@ -14,7 +14,7 @@ struct CheckpointLedger {
     struct Attempt {
         let machine: Int
         /// The life of the daemon that created it.
-        let life: UInt64
+        let instance: UInt64
         var folder: VirtualFolder
         var isForfeited = false
         /// When the final checkpoint was last asked for.
@@ -22,7 +22,7 @@ struct CheckpointLedger {
         /// Whether the disk kept the store from taking it.
         var wasFinalRefused = false
         /// The folder that the store has set aside, and the life of the daemon that was told so.
-        var setAside: (tree: FileTree, life: UInt64)?
+        var setAside: (tree: FileTree, instance: UInt64)?
         /// The whole checkpoint that the store has made of all ranks' final folders.
         var finalRound: FileTree?
         /// Whether its node's report of the end was checked.

@@ -108,7 +108,7 @@ extension World {
                 !attempt.isReported
             else { continue }
             checkpointLedger.attempts[id]?.isReported = true
-            if row.started != nil, row.start == nil, attempt.life == machine.life {
+            if row.started != nil, row.start == nil, attempt.instance == machine.instance {
                 checker.fail("\(machine.name) no longer says where \(id) began", at: now)
             }
             checkFinal(of: id, attempt, status.checkpoint, on: machine)
@@ -121,7 +121,7 @@ extension World {
         of id: ContainerID, _ attempt: CheckpointLedger.Attempt, _ status: TaskStatus,
         on machine: Machine
     ) {
-        guard let (tree, life) = attempt.setAside, life == machine.life,
+        guard let (tree, instance) = attempt.setAside, instance == machine.instance,
             status.setAside.count < SetAsideCheckpoint.countMax, !attempt.isForfeited,
             !isOverdue(attempt), !status.setAside.contains(where: { $0.checkpoint.tree == tree })
         else { return }

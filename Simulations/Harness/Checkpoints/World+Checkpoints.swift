@@ -12,7 +12,7 @@ extension World {
             guard let settings = spec.checkpoint else { return }
             let pace = checkpoints.random.nanoseconds(.milliseconds(300), .seconds(3))
             checkpointLedger.attempts[id] = CheckpointLedger.Attempt(
-                machine: machine.index, life: machine.life,
+                machine: machine.index, instance: machine.instance,
                 folder: VirtualFolder(restored: settings.start, pace: pace))
             if let tree = settings.start?.tree.digest, spec.owningTask == nil {
                 checkWhole(tree, of: id.task, for: id, on: machine)
@@ -31,7 +31,7 @@ extension World {
         guard let attempt = checkpointLedger.attempts[id], attempt.folder.started != nil else {
             return
         }
-        if attempt.life != machine.life { count(.checkpointAfterRestart) }
+        if attempt.instance != machine.instance { count(.checkpointAfterRestart) }
         guard request.occasion != .periodic else { return }
         if attempt.finalAsked != nil { outputChecker.interrupted(id) }
         checkpointLedger.attempts[id]?.finalAsked = now
@@ -71,7 +71,7 @@ extension World {
     func setAside(_ tree: FileTree?, of id: ContainerID, on machine: Machine) -> CheckpointResult {
         count(.checkpointInterrupted)
         guard let tree else { return .notStored(CheckpointFailure(.interrupted)) }
-        checkpointLedger.attempts[id]?.setAside = (tree, machine.life)
+        checkpointLedger.attempts[id]?.setAside = (tree, machine.instance)
         store(tree, on: machine)
         return .setAside(tree, CheckpointFailure(.interrupted))
     }

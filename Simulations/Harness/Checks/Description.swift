@@ -18,7 +18,7 @@ enum Description {
         case .image(let event): "image store \(of(event))"
         case .blobs(let event): "blob store \(of(event))"
         case .measured(let id, _): "measured \(id.value)"
-        case .called(let id, _): "called \(id.value)"
+        case .execAnswered(let id, _): "called \(id.value)"
         case .wallClock(let time): "wall clock \(time.milliseconds)"
         case .gpusRead(let readings): "busy GPUs: \(readings.filter(\.isBusy).map(\.device.name))"
         case .faultsChanged(let faults): "the machine's faults changed to \(faults.map(\.kind))"
@@ -48,7 +48,7 @@ enum Description {
         case .blobs(let command): "blob store \(of(command))"
         case .logCopy(let id, let command): "copy of the log of \(id): \(of(command))"
         case .measure(let id, let container): "measure \(id.value) of \(container)"
-        case .call(let id, let container, _, _): "call \(id.value) to \(container)"
+        case .execSession(let id, let container, _, _): "call \(id.value) to \(container)"
         case .reply(let id, let reply): "reply \(id.value) \(of(reply))"
         case .observe(let observation): "observe \(observation)"
         case .loadTimeZone(let name): "load time zone \(name)"
@@ -206,7 +206,7 @@ enum Description {
         case .nodeUse(let uses, _): "use of \(uses.count) nodes"
         case .useHistory(let series): "history of \(series.samples.count) samples"
         case .refused(let refusal): "refused (\(refusal.code)): \(refusal.message)"
-        case .accepted, .log, .usage, .call, .joined, .evicted, .imageCopies, .treeCopies,
+        case .accepted, .log, .usage, .execSession, .joined, .evicted, .imageCopies, .treeCopies,
             .treeHolders, .copyCounts, .stores, .snapshot, .canceled, .drain:
             "\(reply)"
         }

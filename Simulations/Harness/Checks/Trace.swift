@@ -61,7 +61,7 @@ package struct Trace {
         case .image: mix(19)
         case .blobs(let event): mix(code(of: event))
         case .measured(let id, _): mix(id.value << 8 | 9)
-        case .called(let id, _): mix(id.value << 8 | 10)
+        case .execAnswered(let id, _): mix(id.value << 8 | 10)
         case .wallClock(let time): mix(UInt64(bitPattern: time.milliseconds))
         case .timeZone(let name, _): mix(Array(name.utf8), 21)
         case .portFound(_, let port): mix(UInt64(port) << 8 | 90)
@@ -95,7 +95,7 @@ package struct Trace {
             mix(id)
             mix(17)
         case .measure(let id, _): mix(id.value << 8 | 18)
-        case .call(let id, _, _, _): mix(id.value << 8 | 19)
+        case .execSession(let id, _, _, _): mix(id.value << 8 | 19)
         case .reply(let id, let reply):
             mix(id.value << 8 | 14)
             mix(code(of: reply))
@@ -216,7 +216,7 @@ package struct Trace {
         case .usage: 46
         case .nodeUse(let uses, _): UInt64(uses.count) << 8 | 99
         case .useHistory(let series): UInt64(series.samples.count) << 8 | 82
-        case .call: 47
+        case .execSession: 47
         case .joined: 43
         case .token: 44
         case .evicted(let nodes): UInt64(nodes.count) << 8 | 48

@@ -7,7 +7,7 @@ import NodeInspection
 struct MachineWorkload {
     /// What one daemon has been told, and has done.
     struct Daemon {
-        var life: UInt64 = 0
+        var instance: UInt64 = 0
         var isUnmounted = false
         var busy: Set<Device> = []
         /// The claims that it was granted without the mount, and so without the GPUs' driver.
@@ -33,8 +33,8 @@ struct MachineWorkload {
 
     subscript(machine: Machine) -> Daemon {
         get {
-            daemons[machine.index].flatMap { $0.life == machine.life ? $0 : nil }
-                ?? Daemon(life: machine.life)
+            daemons[machine.index].flatMap { $0.instance == machine.instance ? $0 : nil }
+                ?? Daemon(instance: machine.instance)
         }
         set { daemons[machine.index] = newValue }
     }

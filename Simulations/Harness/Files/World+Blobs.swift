@@ -46,7 +46,7 @@ extension World {
     }
 
     func schedule(_ step: BlobStep, on machine: Machine, after delay: Int64) {
-        queue.insert(.blobs(machine.index, life: machine.life, step), at: now + delay)
+        queue.insert(.blobs(machine.index, instance: machine.instance, step), at: now + delay)
     }
 
     /// A step's time has come; the store stands still with its daemon.
@@ -190,8 +190,8 @@ extension World {
 
     /// Sends the inventory, unless this daemon has had it.
     func sendInventory(of machine: Machine) {
-        guard machine.inventoryLife != machine.life else { return }
-        machine.inventoryLife = machine.life
+        guard machine.inventoryInstance != machine.instance else { return }
+        machine.inventoryInstance = machine.instance
         machine.blobs.exemptBytes = 0
         tell(machine, .blobs(.inventory(machine.blobs.inventory)))
         reportUsage(of: machine)

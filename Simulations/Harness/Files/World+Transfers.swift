@@ -8,7 +8,7 @@ struct BlobTransfer {
     /// The machine that sends.
     let source: Int
     /// The life of its daemon; the connection does not outlive it.
-    let sourceLife: UInt64
+    let sourceInstance: UInt64
     let bytesPerSecond: Int64
     /// The bytes that the next step brings.
     var stepBytes: UInt64 = 0
@@ -36,7 +36,7 @@ extension World {
         else { return end(root, .peerFailed("connection refused"), on: machine) }
         let isSlow = isSafetyPhase && files.random.happens(0.2)
         let transfer = BlobTransfer(
-            root: root, source: source.index, sourceLife: source.life,
+            root: root, source: source.index, sourceInstance: source.instance,
             bytesPerSecond: isSlow ? 4 << 20 : Int64(World.fetchBytesPerSecond), lastProgress: now)
         let conditions = network.conditions
         let roundTrip = 2 * files.random.nanoseconds(conditions.delayMin, conditions.delayMax)
@@ -47,7 +47,7 @@ extension World {
         let source = place(transfer.source)
         let root = transfer.root
         let isReset = isSafetyPhase && faults.has(.reset) && files.random.happens(0.02)
-        guard source.life == transfer.sourceLife, !isReset else {
+        guard source.instance == transfer.sourceInstance, !isReset else {
             return end(root, .peerFailed("connection reset"), on: machine)
         }
         guard source.frozenUntil <= now, areConnected(machine, source) else {

@@ -71,7 +71,7 @@ package final class MembershipCluster {
     /// - Throws: A `CodecError` when a membership refuses to begin: the caller's configuration is
     ///   out of bounds.
     package func form(spacing: Duration = .milliseconds(20)) throws(CodecError) {
-        let genesis = Genesis(founder: machines[0].key.publicKey, nonce: random.next())
+        let genesis = Genesis(bootstrapNode: machines[0].key.publicKey, nonce: random.next())
         try start(0, genesis: genesis)
         guard let token = issueToken() else { return }
         for number in machines.indices.dropFirst() {

@@ -7,16 +7,16 @@ package struct Packet: Sendable {
     /// Which machine sent them.
     package var sender: Int
     /// In which life of its daemon.
-    package var senderLife: UInt64
+    package var senderInstance: UInt64
     /// In which life the receiver was then: a connection does not outlive it.
-    package var receiverLife: UInt64
+    package var receiverInstance: UInt64
 
     /// Makes a packet.
-    package init(bytes: [UInt8], sender: Int, senderLife: UInt64, receiverLife: UInt64) {
+    package init(bytes: [UInt8], sender: Int, senderInstance: UInt64, receiverInstance: UInt64) {
         self.bytes = bytes
         self.sender = sender
-        self.senderLife = senderLife
-        self.receiverLife = receiverLife
+        self.senderInstance = senderInstance
+        self.receiverInstance = receiverInstance
     }
 }
 

@@ -29,7 +29,7 @@ extension World {
         machine.pauser.arm(until: deadline, at: now)
         pauserDue(machine)
         guard machine.runtime.ids.contains(where: { machine.runtime.isFrozen($0) }) else { return }
-        queue.insert(.findFrozen(machine.index, life: machine.life), at: now + 1_000_000)
+        queue.insert(.findFrozen(machine.index, instance: machine.instance), at: now + 1_000_000)
     }
 
     /// Whether a container that pauses can be made.

@@ -29,7 +29,7 @@ struct SoftwareWorkload {
     struct Sight: Hashable {
         let task: TaskID
         let machine: Int
-        let life: UInt64
+        let instance: UInt64
     }
 
     init(seed: UInt64) {

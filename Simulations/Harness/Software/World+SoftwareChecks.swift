@@ -26,7 +26,7 @@ extension World {
         let missing = software.missing(files, on: machine.index)
         if !missing.isEmpty { count(.systemFileMissed) }
         queue.insert(
-            .tell(machine.index, life: machine.life, .systemFilesChecked(missing: missing)),
+            .tell(machine.index, instance: machine.instance, .systemFilesChecked(missing: missing)),
             at: now + 1_000_000)
     }
 
@@ -34,13 +34,15 @@ extension World {
     ///
     /// Only for tasks that are candidates from that moment on, and stay so until they are claimed.
     func noteSight(of task: TaskID, on machine: Machine) {
-        let sight = SoftwareWorkload.Sight(task: task, machine: machine.index, life: machine.life)
+        let sight = SoftwareWorkload.Sight(
+            task: task, machine: machine.index, instance: machine.instance)
         guard software.isOn, software.earliestGrants[sight] == nil, let job = job(of: task),
             let wanted = job.spec.software, let node = machine.node
         else { return }
         software.earliestGrants[sight] = .min
         let spec = job.spec
-        guard machine.inventoryLife == machine.life, wanted.systemFiles.isEmpty, spec.array == nil,
+        guard machine.inventoryInstance == machine.instance, wanted.systemFiles.isEmpty,
+            spec.array == nil,
             spec.dependencies.isEmpty, spec.notBefore == nil, spec.resources.counts.isEmpty,
             spec.labels.isEmpty,
             node.nodes(at: machine.clock.local(at: now)).contains(where: {
@@ -59,7 +61,8 @@ extension World {
 
     /// The first claim on a task does not go to a node whose delay is not over.
     func checkDataDelay(ofGrant task: TaskID, to machine: Machine) {
-        let sight = SoftwareWorkload.Sight(task: task, machine: machine.index, life: machine.life)
+        let sight = SoftwareWorkload.Sight(
+            task: task, machine: machine.index, instance: machine.instance)
         guard let earliest = software.earliestGrants[sight], earliest > .min,
             let job = job(of: task), job.claimed == nil
         else { return }

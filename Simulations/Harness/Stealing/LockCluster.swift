@@ -91,7 +91,7 @@ struct LockCluster {
                 let lock = try LockNode(
                     id: id, bootID: BootID(seeds.next()), machine: MachineID(UInt64(number + 1)),
                     configuration: LockConfiguration(profile: .lan), restored: DurableImage(),
-                    isFounder: number == 0, isNewborn: true, seed: seeds.next(), at: instant)
+                    isBootstrapNode: number == 0, isNewborn: true, seed: seeds.next(), at: instant)
                 let secret = signatures.keyPair(seed: id.encoded).secret
                 seats.append(Seat(lock: lock, random: seeds.split(), secret: secret))
             } catch {
@@ -216,24 +216,24 @@ struct LockCluster {
         case .granted(let task, let token, _, _): answers.append(.granted(task, token))
         case .denied(let task, let denial): answers.append(.denied(task, denial))
         case .closed(let task, _, _): answers.append(.closed(task))
-        case .signFloor(let mark):
+        case .signWatermark(let mark):
             let signature = signatures.sign(
                 CommitWatermark.statement(of: mark), secret: seats[Int(number)].secret)
-            let floor = CommitWatermark(
+            let watermark = CommitWatermark(
                 mark: mark, signer: members[Int(number)], signature: signature)
-            handle(.floorSigned(floor), by: number)
-        case .checkFloor(let floor):
-            guard let signer = numbers[floor.signer] else { return }
+            handle(.watermarkSigned(watermark), by: number)
+        case .checkWatermark(let watermark):
+            guard let signer = numbers[watermark.signer] else { return }
             let isGood = signatures.verify(
-                floor.signature[...], of: CommitWatermark.statement(of: floor.mark),
+                watermark.signature[...], of: CommitWatermark.statement(of: watermark.mark),
                 by: PublicKey(bytes: seats[Int(signer)].secret))
-            if isGood { handle(.floorChecked(floor), by: number) }
+            if isGood { handle(.watermarkChecked(watermark), by: number) }
         case .leaseShortened(let limit, _): handle(.guardConfirmed(limit), by: number)
         case .sessionLapsed, .gone, .logBehind, .logUnreadable, .generationBegan, .otherLock,
             .absenceBegan, .dropped:
             problem = problem ?? "the lock of node \(number + 1) emitted an unexpected \(effect)"
         case .sessionOpened, .leaseExtended, .released, .votersChanged, .leaderChanged,
-            .claimsElsewhere, .forgotten, .amended, .amendmentAnswered, .showAmendments,
+            .claimsElsewhere, .forgotten, .ringChanged, .ringChangeAnswered, .sendRingChanges,
             .recoveryRefused, .leftVoters, .askForCollected:
             break
         }

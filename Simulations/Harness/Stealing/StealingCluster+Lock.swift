@@ -30,7 +30,7 @@ extension StealingCluster {
                 granted(Int(task.value.low), token, to: node)
                 isAnswered = true
             case .denied(let task, let denial):
-                denied(Int(task.value.low), StealingCluster.rest(after: denial), to: node)
+                denied(Int(task.value.low), StealingCluster.backoff(after: denial), to: node)
                 isAnswered = true
             }
         }
@@ -38,7 +38,7 @@ extension StealingCluster {
     }
 
     /// When a task that was denied may be asked for again; what has ended, never.
-    private static func rest(after denial: LockDenial) -> Duration {
+    private static func backoff(after denial: LockDenial) -> Duration {
         switch denial {
         case .heldBy(_, _, let retryAfter), .notBefore(let retryAfter): retryAfter
         case .noSession: .zero
@@ -59,8 +59,8 @@ extension StealingCluster {
         news[number].claim(by: node, at: now, told: told, pattern)
         changeShares(for: task, isClaim: true, on: node, told: told, pattern)
         if open[task.user].countClaim() {
-            let rest = open[task.user].numbers.filter { !isKnownAsClaimed(Int($0)) }
-            open[task.user].prune(keeping: rest)
+            let backoff = open[task.user].numbers.filter { !isKnownAsClaimed(Int($0)) }
+            open[task.user].prune(keeping: backoff)
         }
         news[number].token = token
         if isEager {

@@ -38,7 +38,7 @@ package struct SwimStudy: Sendable {
     /// How many nodes there are at most in the part on losses: it does not depend on their number.
     static let lossyNodesMax = 64
     /// How many members a node tells in person that it leaves, as `Membership` does.
-    static let goodbyesMax = 64
+    static let leaveMessagesMax = 64
     /// How long something may take until all have seen it.
     static let patience: Duration = .seconds(60)
 
@@ -142,10 +142,10 @@ package struct SwimStudy: Sendable {
     /// What theory says of nodes that leave one after the other; `nil` when they can tell everybody in
     /// person.
     var secondsToLeave: Double? {
-        guard nodeCount - 1 > SwimStudy.goodbyesMax else { return nil }
+        guard nodeCount - 1 > SwimStudy.leaveMessagesMax else { return nil }
         let times = (0..<eventCount).map { event in
             SwimTheory(count: nodeCount - event, configuration: configuration)
-                .secondsToAll(toldInPerson: SwimStudy.goodbyesMax)
+                .secondsToAll(toldInPerson: SwimStudy.leaveMessagesMax)
         }
         return Statistics.mean(times)
     }

@@ -19,7 +19,7 @@ final class Machine {
     var images = VirtualImages()
     var blobs = VirtualBlobs()
     /// The life of the daemon that was last told what the blob store holds.
-    var inventoryLife: UInt64?
+    var inventoryInstance: UInt64?
     /// The attempts whose programs have written a log that is still here.
     var logs: Set<ContainerID> = []
     var use = UseRecord()
@@ -30,7 +30,7 @@ final class Machine {
     /// The running daemon's core; `nil` while the daemon is down.
     var node: RunningNode?
     /// Rises whenever the daemon starts or stops; what belongs to another life is void.
-    var life: UInt64 = 0
+    var instance: UInt64 = 0
     /// When its daemon last started.
     var startedAt: Int64 = 0
     /// How often the machine itself was started.
@@ -58,9 +58,9 @@ final class Machine {
     /// Whether it says that it leads the lock's voters.
     var isLeader = false
     /// The life in which it said so: one that restarts without a vote never takes it back.
-    var lifeOfLeaderNews: UInt64 = 0
+    var instanceOfLeaderNews: UInt64 = 0
     /// In which life it last measured each stage of an attempt.
-    var stageLives: [AttemptStage: [ContainerID: UInt64]] = [:]
+    var stageInstances: [AttemptStage: [ContainerID: UInt64]] = [:]
     /// The log index whose table was last compared.
     var lockIndexSeen: UInt64 = 0
     /// How far the committed entries of this life were compared.
@@ -76,7 +76,7 @@ final class Machine {
     /// Whether it was a copy, and its daemon has ended for good.
     var isEnded = false
     /// Whether a person has shut its node out, and the lock has agreed.
-    var isShutOut = false
+    var isEvicted = false
     /// Whether its node has left the cluster, and a person is about to make another one of it.
     var hasLeft = false
     /// When it ended.

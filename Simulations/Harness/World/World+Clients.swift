@@ -10,7 +10,7 @@ extension World {
         clients.asked(
             id, Clients.Pending(purpose: purpose, machine: machine.index, asked: now))
         queue.insert(
-            .tell(machine.index, life: machine.life, .request(id, request)), at: now)
+            .tell(machine.index, instance: machine.instance, .request(id, request)), at: now)
     }
 
     /// A request reaches its node, which is about to handle it.
@@ -124,7 +124,7 @@ extension World {
         checkParentsKnown(request, reply, by: machine)
         checkLimit(on: request, reply, by: machine)
         // What somebody says of whom nobody hears is good for nothing: the client asks others, too.
-        guard !machine.isShutOut else { return }
+        guard !machine.isEvicted else { return }
         switch (entry.purpose, reply) {
         case (.submit(let number), .submitted(_, let copies)):
             acknowledged(number, copies: copies, by: machine, asked: entry.asked)

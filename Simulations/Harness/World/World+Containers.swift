@@ -106,7 +106,8 @@ extension World {
         }
         let delay = chunk?.isEnd == false ? wait.nanoseconds : 1_000_000
         queue.insert(
-            .tell(machine.index, life: machine.life, .logRead(read, chunk)), at: now + delay)
+            .tell(machine.index, instance: machine.instance, .logRead(read, chunk)), at: now + delay
+        )
     }
 
     func copyLog(_ id: ContainerID, _ command: LogCopyCommand, on machine: Machine) {
@@ -115,7 +116,8 @@ extension World {
         case .remove: machine.logCopies[id] = nil
         case .read(let read, _):
             let event = NodeEvent.logRead(read, machine.logCopies[id])
-            queue.insert(.tell(machine.index, life: machine.life, event), at: now + 1_000_000)
+            queue.insert(
+                .tell(machine.index, instance: machine.instance, event), at: now + 1_000_000)
         }
     }
 

@@ -7,14 +7,14 @@ import Raft
 /// Daemons start, join, stop and crash.
 extension World {
     /// Starts the daemon of a machine from what its disk holds.
-    func start(_ machine: Machine, founding: Bool = false) {
+    func start(_ machine: Machine, bootstrapping: Bool = false) {
         guard machine.node == nil else { return }
         let image = machine.disk.image
         let isNew = image[.identity].isEmpty
         let stored = image[.task].compactMap { Wide128(bytes: $0.key[...]).map { TaskID($0) } }
         checker.found(stored, by: machine.name)
         let origin: NodeOrigin =
-            founding ? .found(nonce: random.boots.next()) : isNew ? .join : .resume
+            bootstrapping ? .found(nonce: random.boots.next()) : isNew ? .join : .resume
         var boot = NodeBoot(
             image: image, key: machine.key, bootID: BootID(random.boots.next()),
             seed: random.boots.next(), containers: machine.runtime.adoptable,
@@ -23,7 +23,7 @@ extension World {
         boot.isKeyNew = machine.isKeyNew
         devices.damage(&boot.containers)
         machine.isKeyNew = false
-        machine.life += 1
+        machine.instance += 1
         machine.startedAt = now
         machine.spinCount = 0
         machine.committedSeen = FencingToken(generation: 0, index: 0)
@@ -43,10 +43,12 @@ extension World {
             }
             return checker.fail("\(machine.name) failed to start: \(error.message)", at: now)
         }
-        queue.insert(.report(machine.index, life: machine.life), at: now)
+        queue.insert(.report(machine.index, instance: machine.instance), at: now)
         openBlobs(of: machine)
         checkpointLedger.restarted(machine.index) { machine.node?.task($0)?.checkpoint }
-        if isNew, !founding { queue.insert(.join(machine.index, life: machine.life), at: now) }
+        if isNew, !bootstrapping {
+            queue.insert(.join(machine.index, instance: machine.instance), at: now)
+        }
     }
 
     private func configuration(of machine: Machine) -> NodeConfiguration {
@@ -84,8 +86,8 @@ extension World {
         configuration.lock.leaseLength *= scale
         configuration.lock.leaseLengthWithFewVoters = max(
             lock.leaseLengthWithFewVoters, lock.leaseLength * scale)
-        configuration.lock.raft.restInterval = min(
-            lock.raft.restInterval * scale, RaftMessage.restMax)
+        configuration.lock.raft.quiescenceInterval = min(
+            lock.raft.quiescenceInterval * scale, RaftMessage.quiescenceMax)
     }
 
     /// Each copy runs on a machine that was there for no other.
@@ -149,7 +151,7 @@ extension World {
     func join(_ machine: Machine) {
         guard let node = machine.node, !node.isMember else { return }
         queue.insert(
-            .join(machine.index, life: machine.life),
+            .join(machine.index, instance: machine.instance),
             at: now + World.joinRetryInterval.nanoseconds)
         // Nobody gives a newcomer the address of a machine that is known to be out of reach for good.
         let members = machines.filter {
@@ -180,7 +182,7 @@ extension World {
             "\(machine.name) crashes; \(survivors) of \(machine.disk.unsyncedCount) "
                 + "writes survive", at: now)
         machine.node = nil
-        machine.life += 1
+        machine.instance += 1
         machine.wakeAt = .max
         machine.frozenUntil = 0
         machine.answersDue = 0
@@ -201,6 +203,6 @@ extension World {
 
     /// Starts a daemon again after a while.
     func restart(_ machine: Machine, after delay: Int64) {
-        queue.insert(.start(machine.index, life: machine.life), at: now + delay)
+        queue.insert(.start(machine.index, instance: machine.instance), at: now + delay)
     }
 }

@@ -9,7 +9,7 @@ extension World {
             switch next {
             case .sync(let premature):
                 let latency = random.disks.nanoseconds(machine.syncMin, machine.syncMax)
-                queue.insert(.synced(machine.index, life: machine.life), at: now + latency)
+                queue.insert(.synced(machine.index, instance: machine.instance), at: now + latency)
                 if let premature { tell(premature, to: machine, at: now + 1) }
                 return
             case .tell(let answer):
@@ -21,10 +21,10 @@ extension World {
     /// How long it takes from a failed write to the core's hearing of it, while writes go on.
     private static let hopMax: Duration = .microseconds(300)
 
-    func synced(_ machine: Machine, _ life: UInt64) {
-        guard machine.life == life, machine.disk.isSyncing else { return }
+    func synced(_ machine: Machine, _ instance: UInt64) {
+        guard machine.instance == instance, machine.disk.isSyncing else { return }
         if machine.pausedUntil > now {
-            return queue.insert(.synced(machine.index, life: life), at: machine.pausedUntil)
+            return queue.insert(.synced(machine.index, instance: instance), at: machine.pausedUntil)
         }
         let fails = random.disks.happens(machine.disk.failureShare)
         let answer = machine.disk.finishSync(fails: fails)
@@ -38,17 +38,17 @@ extension World {
     private func tell(_ answer: WriteQueue.Answer, to machine: Machine, at due: Int64) {
         guard !answer.tickets.isEmpty else { return }
         let due = max(due, machine.answersDue)
-        if due <= now { return answered(answer, machine, machine.life) }
+        if due <= now { return answered(answer, machine, machine.instance) }
         machine.answersDue = due
-        queue.insert(.answered(machine.index, life: machine.life, answer), at: due)
+        queue.insert(.answered(machine.index, instance: machine.instance, answer), at: due)
     }
 
-    func answered(_ answer: WriteQueue.Answer, _ machine: Machine, _ life: UInt64) {
-        guard machine.life == life else { return }
+    func answered(_ answer: WriteQueue.Answer, _ machine: Machine, _ instance: UInt64) {
+        guard machine.instance == instance else { return }
         if machine.frozenUntil > now {
             machine.answersDue = max(machine.answersDue, machine.frozenUntil)
             return queue.insert(
-                .answered(machine.index, life: life, answer), at: machine.frozenUntil)
+                .answered(machine.index, instance: instance, answer), at: machine.frozenUntil)
         }
         answer.deliver(
             resume: { failure in

@@ -6,7 +6,7 @@ import Model
 extension World {
     /// Somebody asks a member to shut out a machine's node.
     func evict(_ machine: Machine) -> Bool {
-        guard mayLoseDisk, machines.allSatisfy({ !$0.isShutOut }) else { return false }
+        guard mayLoseDisk, machines.allSatisfy({ !$0.isEvicted }) else { return false }
         let askers = machines.filter { $0 !== machine }
         let asker = askers[random.incidents.index(below: askers.count)]
         lastWipe = now
@@ -25,10 +25,10 @@ extension World {
     /// Some member knows that a node is shut out: the lock has agreed.
     ///
     /// The person knows, too, that what waits for the node may run twice from now on.
-    func shutOut(_ node: NodeID) {
-        guard let machine = machines.first(where: { $0.key.id == node }), !machine.isShutOut
+    func noteEviction(_ node: NodeID) {
+        guard let machine = machines.first(where: { $0.key.id == node }), !machine.isEvicted
         else { return }
-        machine.isShutOut = true
+        machine.isEvicted = true
         evicted.insert(node)
         trace.note("\(machine.name) is evicted", at: now)
         for id in machine.runtime.ids where isGivenUp(id, on: machine) {
@@ -40,7 +40,7 @@ extension World {
     /// Whether a container may go on beside another one: its node is shut out, and it does not hang
     /// on the lease.
     func isGivenUp(_ id: ContainerID, on machine: Machine) -> Bool {
-        machine.isShutOut && !machine.isBound(id)
+        machine.isEvicted && !machine.isBound(id)
     }
 
     /// A person stops the machine of a node that was shut out or has left, and lets it join as another
@@ -50,15 +50,15 @@ extension World {
             if isCopyAround, evicted.contains(machine.key.id) { end(machine) }
             return
         }
-        guard machine.isShutOut || machine.hasLeft, !absentees.contains(machine.index) else {
+        guard machine.isEvicted || machine.hasLeft, !absentees.contains(machine.index) else {
             return
         }
         reboot(machine)
-        machine.life += 1
+        machine.instance += 1
         machine.frozenUntil = 0
         machine.pausedUntil = 0
         lose(machine)
-        machine.isShutOut = false
+        machine.isEvicted = false
         machine.hasLeft = false
         lastWipe = now
         for number in clients.jobs.indices where clients.jobs[number].isCancelWished {

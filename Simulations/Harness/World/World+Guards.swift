@@ -16,7 +16,7 @@ extension World {
         guard machine.guardian.frozenUntil <= now, machine.pauser.frozenUntil <= now,
             !isSlowToShorten(machine)
         else { return }
-        queue.insert(.tell(machine.index, life: machine.life, answer), at: now + 1_000_000)
+        queue.insert(.tell(machine.index, instance: machine.instance, answer), at: now + 1_000_000)
     }
 
     /// Whether a guard takes no earlier deadline yet, as one in two does not for the first minute.

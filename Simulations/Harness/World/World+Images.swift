@@ -8,7 +8,8 @@ extension World {
         let event = machine.images.perform(
             command, library: library, isFull: machine.disk.isFull)
         let delay = random.disks.nanoseconds(machine.syncMin, machine.syncMax)
-        queue.insert(.tell(machine.index, life: machine.life, .image(event)), at: now + delay)
+        queue.insert(
+            .tell(machine.index, instance: machine.instance, .image(event)), at: now + delay)
     }
 
     /// Somebody imports all images, soon.

@@ -14,7 +14,7 @@ enum Relief {
     /// A time in which nothing may go wrong is over.
     case calm
     /// A person removes what a copy has left.
-    case purge(Int, life: UInt64)
+    case purge(Int, instance: UInt64)
     /// A person makes another node of a machine whose node was shut out, or has left.
     case replace(Int)
     /// A person upgrades a daemon that is still older.
@@ -172,7 +172,7 @@ extension World {
             if let id = victim.node?.ask({ $0.id }) {
                 // Its machine lives, and closes its streams: somebody has had one.
                 let peer = machines[(victim.index + 1) % machines.count]
-                queue.insert(.tell(peer.index, life: peer.life, .streamEnded(id)), at: now)
+                queue.insert(.tell(peer.index, instance: peer.instance, .streamEnded(id)), at: now)
             }
             crash(victim)
             restart(victim, after: span(.milliseconds(20), .seconds(12)))
@@ -286,8 +286,8 @@ extension World {
             resume(place(index))
         case .thawGuard(let index):
             thawGuard(of: place(index))
-        case .purge(let index, let life):
-            purge(place(index), life)
+        case .purge(let index, let instance):
+            purge(place(index), instance)
         case .replace(let index):
             replace(place(index))
         case .upgrade(let index):

@@ -10,7 +10,7 @@ extension World {
 
     /// A machine's node is asked to leave, sometimes while it is cut off for longer than its lease.
     func leave(_ machine: Machine) -> Bool {
-        guard mayLoseDisk, machines.allSatisfy({ !$0.isShutOut }) else { return false }
+        guard mayLoseDisk, machines.allSatisfy({ !$0.isEvicted }) else { return false }
         lastWipe = now
         trace.note("\(machine.name) is to leave", at: now)
         if random.incidents.happens(0.3) { isolate(machine) }

@@ -61,7 +61,7 @@ extension World {
             trace.note("\(machines[index].name) stays away", at: now)
             reboot(machines[index])
             // What was to start it again is void.
-            machines[index].life += 1
+            machines[index].instance += 1
         }
         for machine in machines where machine.node == nil && !absentees.contains(machine.index) {
             restart(machine, after: 0)

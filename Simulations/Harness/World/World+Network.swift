@@ -11,8 +11,8 @@ extension World {
         recorded?.append(bytes)
         guard let target = resident(of: address) else { return }
         let packet = Packet(
-            bytes: bytes, sender: machine.index, senderLife: machine.life,
-            receiverLife: target.life)
+            bytes: bytes, sender: machine.index, senderInstance: machine.instance,
+            receiverInstance: target.instance)
         let link = network.link(from: machine.index, to: target.index)
         switch channel {
         case .datagram:
@@ -70,7 +70,7 @@ extension World {
         case .arrived(let packet, let next):
             if let next { queue.insert(.stream(link), at: next) }
             let target = place(network.ends(of: link).to)
-            guard packet.receiverLife == target.life else {
+            guard packet.receiverInstance == target.instance else {
                 // The receiver was restarted: its new life knows nothing of the connection.
                 return
             }

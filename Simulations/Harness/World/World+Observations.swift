@@ -46,8 +46,9 @@ extension World {
         case .stageEnded(let stage, let id, _):
             // Sums over nodes would count it twice.
             if !isStudy,
-                machine.stageLives[stage, default: [:]].updateValue(machine.life, forKey: id)
-                    == machine.life
+                machine.stageInstances[stage, default: [:]].updateValue(
+                    machine.instance, forKey: id)
+                    == machine.instance
             {
                 checker.fail("\(machine.name) measured the stage \(stage) of \(id) twice", at: now)
             }
@@ -56,7 +57,7 @@ extension World {
             counts.lapses += 1
         case .lockLeader(let leader):
             machine.isLeader = leader != nil && leader == machine.node?.id
-            machine.lifeOfLeaderNews = machine.life
+            machine.instanceOfLeaderNews = machine.instance
         case .notice(.error, let text, _):
             if text.contains("this node's key"), !wasCopyAround {
                 checker.fail(
@@ -65,7 +66,7 @@ extension World {
         case .notice(.warning, let text, _) where text.contains("its clock is"):
             count(.clockWarning)
         case .memberChanged(let node, .evicted):
-            shutOut(node)
+            noteEviction(node)
             if machine === impostor, node == machine.key.id {
                 // A person reads why it does nothing any more.
                 queue.insert(

@@ -16,7 +16,7 @@ extension World {
 
     /// Destroys a majority of the voters, with the leader, as soon as the moment is right.
     func loseQuorum(looks: Int = 0) {
-        guard isSafetyPhase, mayLoseDisk, machines.allSatisfy({ !$0.isShutOut }) else { return }
+        guard isSafetyPhase, mayLoseDisk, machines.allSatisfy({ !$0.isEvicted }) else { return }
         guard let leader = machines.first(where: \.isLeader), isEverythingShared,
             let voters = leader.node?.lockVoterSets.first
         else {

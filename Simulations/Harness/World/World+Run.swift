@@ -100,10 +100,10 @@ extension World {
 
     /// The first machine founds, the others join it by token; nothing goes wrong yet.
     package func form(within limit: Duration = .seconds(120)) {
-        start(machines[0], founding: true)
+        start(machines[0], bootstrapping: true)
         run(until: now + 500_000_000)
         for machine in machines.dropFirst() {
-            queue.insert(.start(machine.index, life: machine.life), at: now)
+            queue.insert(.start(machine.index, instance: machine.instance), at: now)
             run(until: now + 2_000_000)
         }
         let end = now + limit.nanoseconds

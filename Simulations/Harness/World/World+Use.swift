@@ -4,7 +4,7 @@ import Model
 /// What the checker remembers of the measurements that one daemon was given.
 struct UseRecord {
     /// The daemon's life; the record is void in any other.
-    var life: UInt64 = 0
+    var instance: UInt64 = 0
     /// The containers that were last reported as using all the CPU of the node.
     var saturating: [ContainerID] = []
     /// Whether one of them ran when the node last asked the lock.
@@ -19,8 +19,10 @@ struct UseRecord {
     /// Whether a task was preemptible, in any life: a preemptor is not under slow start.
     var hadPreemptible = false
 
-    mutating func begin(life: UInt64) {
-        if self.life != life { self = UseRecord(life: life, hadPreemptible: hadPreemptible) }
+    mutating func begin(instance: UInt64) {
+        if self.instance != instance {
+            self = UseRecord(instance: instance, hadPreemptible: hadPreemptible)
+        }
     }
 }
 
@@ -38,7 +40,7 @@ extension World {
         guard !(busy + idle).isEmpty, machine.node != nil, machine.frozenUntil <= now else {
             return
         }
-        machine.use.begin(life: machine.life)
+        machine.use.begin(instance: machine.instance)
         let use = Resources(cpuMillis: capacity.cpuMillis, memoryBytes: capacity.memoryBytes / 2)
         // The node counts only what it holds a claim for; it is killing the others.
         machine.use.saturating = busy.filter { machine.runtime[$0]?.endCause == nil }
@@ -77,7 +79,7 @@ extension World {
     }
 
     func noteGrant(_ id: ContainerID, to machine: Machine) {
-        machine.use.begin(life: machine.life)
+        machine.use.begin(instance: machine.instance)
         if !isStudy { machine.use.unmeasured[id] = now }
         guard machine.use.wasBusyWhenAsking, isSaturated(machine) else { return }
         machine.use.grantedWhileBusy[id] = machine.use.saturating.filter {
@@ -100,7 +102,8 @@ extension World {
     /// Slow start: a node has one new, unmeasured task for each core, and two for each earlier one of its kind.
     func checkSlowStart(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         if spec.isPreemptible { machine.use.hadPreemptible = true }
-        guard machine.use.life == machine.life, spec.unnamedLimits == .all, spec.ranks == nil,
+        guard machine.use.instance == machine.instance, spec.unnamedLimits == .all,
+            spec.ranks == nil,
             spec.resources.counts.isEmpty, !machine.use.hadPreemptible
         else { return }
         let kind = spec.chunk.map { "\($0.array)" } ?? spec.command[0]
@@ -121,7 +124,7 @@ extension World {
     }
 
     private func isSaturated(_ machine: Machine) -> Bool {
-        machine.use.life == machine.life
+        machine.use.instance == machine.instance
             && machine.use.saturating.contains {
                 isBusy($0, on: machine) && machine.runtime[$0]?.endCause == nil
             }

@@ -14,7 +14,7 @@ package final class World {
         /// A node wants `.deadlineReached`.
         case wake(Int)
         /// Something for a node's ears only, in one life of it.
-        case tell(Int, life: UInt64, NodeEvent)
+        case tell(Int, instance: UInt64, NodeEvent)
         /// A datagram arrives.
         case datagram(Packet, to: Int)
         /// It is time to look at a link's stream.
@@ -22,25 +22,25 @@ package final class World {
         /// A frame of a connection that its sender did not outlive arrives.
         case orphan(Packet, to: Int)
         /// A disk has synced.
-        case synced(Int, life: UInt64)
+        case synced(Int, instance: UInt64)
         /// The driver hears what became of writes.
-        case answered(Int, life: UInt64, WriteQueue.Answer)
+        case answered(Int, instance: UInt64, WriteQueue.Answer)
         /// A container goes a step further.
         case step(Int, VirtualRuntime.Step)
         /// A blob store goes a step further.
-        indirect case blobs(Int, life: UInt64, BlobStep)
+        indirect case blobs(Int, instance: UInt64, BlobStep)
         /// The driver's clock and pressure reports are due.
-        case report(Int, life: UInt64)
+        case report(Int, instance: UInt64)
         /// A daemon starts, unless it has been started since.
-        case start(Int, life: UInt64)
+        case start(Int, instance: UInt64)
         /// A daemon without a cluster tries to join.
-        case join(Int, life: UInt64)
+        case join(Int, instance: UInt64)
         /// What is outside of an absent daemon looks after its lease.
         case guardDue(Int)
         /// So does the guard that pauses.
         case pauserDue(Int)
         /// A daemon's runner asks that guard what it has frozen.
-        case findFrozen(Int, life: UInt64)
+        case findFrozen(Int, instance: UInt64)
         /// Something goes wrong.
         case incident
         /// Something that went wrong is over.
@@ -200,32 +200,32 @@ package final class World {
     private func handle(_ event: Event) {
         switch event {
         case .wake(let index): wake(place(index))
-        case .tell(let index, let life, var event):
+        case .tell(let index, let instance, var event):
             // A daemon reads its clock on its own thread, so no reading waits for it to thaw.
             if case .wallClock = event { event = .wallClock(place(index).clock.wall(at: now)) }
-            if place(index).life == life { tell(place(index), event) }
+            if place(index).instance == instance { tell(place(index), event) }
         case .datagram(let packet, let target):
             receive(packet, by: place(target), via: .datagram)
         case .stream(let link): look(at: link)
         case .orphan(let packet, let target):
-            if packet.receiverLife == place(target).life {
+            if packet.receiverInstance == place(target).instance {
                 receive(packet, by: place(target), via: .stream)
             }
-        case .synced(let index, let life): synced(place(index), life)
-        case .answered(let index, let life, let answer):
-            answered(answer, place(index), life)
+        case .synced(let index, let instance): synced(place(index), instance)
+        case .answered(let index, let instance, let answer):
+            answered(answer, place(index), instance)
         case .step(let index, let step): advance(place(index), step)
-        case .blobs(let index, let life, let step):
-            if place(index).life == life { advance(place(index), step) }
-        case .report(let index, let life): report(place(index), life)
-        case .start(let index, let life):
-            if place(index).life == life { start(place(index)) }
-        case .join(let index, let life):
-            if place(index).life == life { join(place(index)) }
+        case .blobs(let index, let instance, let step):
+            if place(index).instance == instance { advance(place(index), step) }
+        case .report(let index, let instance): report(place(index), instance)
+        case .start(let index, let instance):
+            if place(index).instance == instance { start(place(index)) }
+        case .join(let index, let instance):
+            if place(index).instance == instance { join(place(index)) }
         case .guardDue(let index): guardDue(place(index))
         case .pauserDue(let index): pauserDue(place(index))
-        case .findFrozen(let index, let life):
-            if place(index).life == life { findFrozen(on: place(index)) }
+        case .findFrozen(let index, let instance):
+            if place(index).instance == instance { findFrozen(on: place(index)) }
         case .incident: incident()
         case .relief(let relief): self.relieve(relief)
         case .client(let step): perform(step)
@@ -240,7 +240,7 @@ package final class World {
     func tell(_ machine: Machine, _ event: NodeEvent) {
         guard machine.node != nil else { return }
         if machine.frozenUntil > now {
-            let deferred = Event.tell(machine.index, life: machine.life, event)
+            let deferred = Event.tell(machine.index, instance: machine.instance, event)
             return queue.insert(deferred, at: machine.frozenUntil)
         }
         counts.nodeEvents += 1
@@ -327,17 +327,21 @@ package final class World {
         case .measure(let id, _):
             // Nothing is used in this world.
             queue.insert(
-                .tell(machine.index, life: machine.life, .measured(id, nil)), at: now + 1_000_000)
-        case .call(let id, _, _, _):
+                .tell(machine.index, instance: machine.instance, .measured(id, nil)),
+                at: now + 1_000_000)
+        case .execSession(let id, _, _, _):
             let answer = ExecSessionReply.refused(.gone, "nobody can be called in this world")
             queue.insert(
-                .tell(machine.index, life: machine.life, .called(id, answer)), at: now + 1_000_000)
+                .tell(machine.index, instance: machine.instance, .execAnswered(id, answer)),
+                at: now + 1_000_000)
         case .loadTimeZone(let name):
             let event = NodeEvent.timeZone(name, zoneRules(named: name))
-            queue.insert(.tell(machine.index, life: machine.life, event), at: now + 1_000_000)
+            queue.insert(
+                .tell(machine.index, instance: machine.instance, event), at: now + 1_000_000)
         case .findPort(let id):
             queue.insert(
-                .tell(machine.index, life: machine.life, .portFound(id, 20_000)), at: now + 1_000)
+                .tell(machine.index, instance: machine.instance, .portFound(id, 20_000)),
+                at: now + 1_000)
         case .checkSystemFiles(let paths): checkSystemFiles(paths, on: machine)
         case .keepKey:
             break  // Nobody renews a key in this world.
@@ -350,8 +354,8 @@ package final class World {
         }
     }
 
-    private func report(_ machine: Machine, _ life: UInt64) {
-        guard machine.life == life else { return }
+    private func report(_ machine: Machine, _ instance: UInt64) {
+        guard machine.instance == instance else { return }
         checkQueues(of: machine)
         checkShares(of: machine)
         checkLimitCounts(of: machine)
@@ -371,7 +375,8 @@ package final class World {
         changeMachine(machine)
         pollUse(of: machine)
         queue.insert(
-            .report(machine.index, life: life), at: now + scenario.reportInterval.nanoseconds)
+            .report(machine.index, instance: instance),
+            at: now + scenario.reportInterval.nanoseconds)
     }
 }
 

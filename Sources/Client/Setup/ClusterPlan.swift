@@ -20,7 +20,7 @@ struct ClusterPlan {
         case start
         /// Give a running member another build, service or options.
         case restart
-        case found
+        case bootstrap
         case join
         case skip(String)
     }
@@ -40,8 +40,8 @@ struct ClusterPlan {
         try Self.check(members, build)
         var steps = hosts.map { Self.step(for: $0.state) }
         if members.isEmpty, let first = steps.firstIndex(of: .join) {
-            try Self.checkFounding(hosts, others, isSeparate: isSeparate)
-            steps[first] = .found
+            try Self.checkBootstrap(hosts, others, isSeparate: isSeparate)
+            steps[first] = .bootstrap
         }
         (self.steps, self.build) = (steps, build)
     }
@@ -88,7 +88,7 @@ struct ClusterPlan {
         switch step {
         case .skip(let cause): return "skip: \(cause)"
         case .keep: return "no change"
-        case .found: parts = ["start a new cluster"]
+        case .bootstrap: parts = ["start a new cluster"]
         case .join: parts = ["join"]
         case .start, .restart:
             parts = [report?.isManaged == false ? "adopt" : step == .start ? "start" : "restart"]
@@ -134,7 +134,7 @@ struct ClusterPlan {
         }
     }
 
-    private static func checkFounding(_ hosts: [Host], _ others: [Host], isSeparate: Bool) throws {
+    private static func checkBootstrap(_ hosts: [Host], _ others: [Host], isSeparate: Bool) throws {
         for case (let name, .unknown(let cause)) in hosts {
             throw ClientFailure(
                 "no new cluster is started while \(name) may hold one (\(cause)); repair that, or "

@@ -74,7 +74,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
 
         let table = ClusterTable(hosts, isWhole: fellows.isEmpty)
         Output.lines([""] + table.lines)
-        if plan.steps.contains(.found), table.isAllUp, spec.settings.isEmpty {
+        if plan.steps.contains(.bootstrap), table.isAllUp, spec.settings.isEmpty {
             Output.error(
                 "for tasks on several nodes, or with internet access: client cluster up "
                     + "--set allow-host-network --set allow-outbound-network")

@@ -27,11 +27,12 @@ struct HostAccess {
         var group = hosts.map(HostSession.init)
         logins.connect(group)
         for session in group where session.facts?.hasOwnNode == true {
-            let twin = known.first { $0.facts?.machine == session.facts?.machine }
-            guard let twin, twin.facts?.user != session.facts?.user, twin.report?.cluster == nil
+            let duplicate = known.first { $0.facts?.machine == session.facts?.machine }
+            guard let duplicate, duplicate.facts?.user != session.facts?.user,
+                duplicate.report?.cluster == nil
             else { continue }
             throw ClientFailure(
-                "the host of \(twin.host) has your rootless node; to replace that, first run "
+                "the host of \(duplicate.host) has your rootless node; to replace that, first run "
                     + "'client cluster down --delete-data \(session.host)'")
         }
         let machines = known.compactMap { $0.facts?.machine }

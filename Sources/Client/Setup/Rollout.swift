@@ -17,7 +17,7 @@ struct Rollout {
         for case (let session, .skip(let cause)) in zip(hosts, plan.steps) {
             session.failure = cause
         }
-        if !due(.start, .restart, .found, .join).isEmpty { try await change() }
+        if !due(.start, .restart, .bootstrap, .join).isEmpty { try await change() }
         let network = NetworkCheck(hosts: hosts + others.filter { $0.report?.build == plan.build })
         let closed = network.closedPorts()
         if !NetworkCheck.agree(reports, with: closed) {
@@ -61,8 +61,8 @@ struct Rollout {
             start([session], "restarting", .resume(needsQuorum: session.report?.hasQuorum == true))
             if session.failure != nil { return session }
         }
-        start(due(.found), "starting a new cluster", .found)
-        return due(.found).first { $0.failure != nil }
+        start(due(.bootstrap), "starting a new cluster", .found)
+        return due(.bootstrap).first { $0.failure != nil }
     }
 
     private func addNodes() {

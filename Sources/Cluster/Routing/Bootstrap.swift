@@ -16,8 +16,8 @@ extension Membership {
             throw Refusal(.conflict, "the data directory already belongs to a cluster")
         }
         var genesis: Genesis?
-        if case .found(let nonce) = origin {
-            genesis = Genesis(founder: boot.key.publicKey, nonce: nonce)
+        if case .bootstrap(let nonce) = origin {
+            genesis = Genesis(bootstrapNode: boot.key.publicKey, nonce: nonce)
         }
         let membership: Membership
         do {
@@ -40,8 +40,8 @@ extension Membership {
 
 extension NodeOrigin {
     /// Whether the node founds its cluster with this start.
-    package var isFounding: Bool {
-        if case .found = self { true } else { false }
+    package var isBootstrapping: Bool {
+        if case .bootstrap = self { true } else { false }
     }
 }
 

@@ -30,7 +30,7 @@ extension Node {
     }
 
     mutating func gossip(_ event: GossipEvent) {
-        if feed.update(digest: table.digest) { membership.rider = replica.digestBytes }
+        if feed.update(digest: table.digest) { membership.piggyback = replica.digestBytes }
         membership.handle(event, at: now) { effects.append(.gossip($0)) }
         drainEffects()
     }

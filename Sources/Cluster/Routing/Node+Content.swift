@@ -70,7 +70,7 @@ extension Node {
         }
         let actions: [Content.Action]
         switch message {
-        case .query, .holdings, .keep, .kept:
+        case .query, .storedTrees, .keep, .kept:
             actions = content.trees.received(
                 message, from: peer, isLeaving: lifecycle.isDeparting, at: now)
         case .snapshotQuery, .lendQuery, .snapshotAnswer:

@@ -19,8 +19,8 @@ extension Node {
                 emit(.readLog(read, id, start, waitAtMost: wait))
             case .logCopy(let id, let command): emit(.logCopy(id, command))
             case .measure(let query, let id): emit(.measure(query, id))
-            case .call(let query, let id, let key, let command):
-                emit(.call(query, id, key, command))
+            case .execSession(let query, let id, let key, let command):
+                emit(.execSession(query, id, key, command))
             case .preempted(let preemption): emit(.observe(.preempted(preemption)))
             case .stageEnded(let stage, let id, let time):
                 emit(.observe(.stageEnded(stage, id, time)))

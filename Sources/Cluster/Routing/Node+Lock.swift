@@ -51,13 +51,13 @@ extension Node {
             emit(.observe(.lockLeader(leader == id && !lock.isLeader ? nil : leader)))
             if lock.isLeader { reportCollected() }
         case .leftVoters: gossip(.leave)
-        case .amended(let change): gossip(.amend(change))
-        case .showAmendments(let member): gossip(.showAmendments(lock.amendments, to: member))
-        case .signFloor(let mark): signWatermark(mark)
-        case .checkFloor(let watermark): verify(watermark)
+        case .ringChanged(let change): gossip(.changeRing(change))
+        case .sendRingChanges(let member): gossip(.sendRingChanges(lock.ringChanges, to: member))
+        case .signWatermark(let mark): signWatermark(mark)
+        case .checkWatermark(let watermark): verify(watermark)
 
         // Operators' requests
-        case .amendmentAnswered, .recoveryRefused:
+        case .ringChangeAnswered, .recoveryRefused:
             perform(admin.handle(effect, &membership, lock, at: now))
         case .forgotten(let node, let isRefused):
             if !isRefused { forgotten(node) }
@@ -69,7 +69,7 @@ extension Node {
         // Warnings
         case .claimsElsewhere(let count): perform(.claimsElsewhere(count))
         case .logBehind: perform(.lockLogBehind)
-        case .logUnreadable: perform(warnings.voteLost(isPermanent: lock.isForsworn))
+        case .logUnreadable: perform(warnings.voteLost(isPermanent: lock.isPermanentNonVoter))
         case .otherLock(let leader, let generation, let isAdopted):
             let name = membership.displayName(of: leader)
             perform(.secondLock(ledBy: name, generation: generation, isAdopted: isAdopted))
@@ -213,13 +213,13 @@ extension Node {
             return
         }
         let watermark = CommitWatermark(mark: mark, signer: id, signature: signature)
-        lock(.floorSigned(watermark))
+        lock(.watermarkSigned(watermark))
     }
 
     private mutating func verify(_ watermark: CommitWatermark) {
         let statement = CommitWatermark.statement(of: watermark.mark)
         guard membership.verifies(watermark.signature, ofLock: statement, by: watermark.signer)
         else { return emit(.observe(.dropped(reason: "forged floor"))) }
-        lock(.floorChecked(watermark))
+        lock(.watermarkChecked(watermark))
     }
 }

@@ -13,7 +13,7 @@ extension Node {
         case .deliver(let payload, let sender, let channel):
             perform(warnings.heard(from: sender, membership))
             deliver(payload, from: sender, via: channel)
-        case .riderCame(let digest, let peer, let isAnswer):
+        case .piggybackReceived(let digest, let peer, let isAnswer):
             perform(warnings.heard(from: peer, membership))
             if content.trees.stored.count > 0, digest == replica.digestBytes {
                 content.trees.tableAgreed()
@@ -26,18 +26,18 @@ extension Node {
             shareMembers()
             lock(.openSession(keeping: [], guide: sponsor))
         case .joinRefused, .joinUnreachable, .keyRenewed: perform(admin.handle(effect, membership))
-        case .amended:
+        case .ringChanged:
             shareMembers()
             perform(admin.handle(effect, membership))
         case .superseded:
             guard lifecycle.phase != .halted else { break }
             let actions = admin.handle(effect, membership) + lifecycle.keySuperseded()
             perform(actions)
-        case .refusedAsClone(let address, let since):
+        case .refusedAsDuplicate(let address, let since):
             perform(lifecycle.duplicateFound(at: address, since: since))
         case .left: perform(lifecycle.left())
-        case .shutOut: perform(lifecycle.evicted(membership))
-        case .cloneRefused(let address):
+        case .ownEviction: perform(lifecycle.evicted(membership))
+        case .duplicateRefused(let address):
             troubleWatch.duplicateRefused(at: now)
             perform(.duplicateRejected(at: address))
         case .olderJoinerRefused(let name, let release):
@@ -67,7 +67,7 @@ extension Node {
             let actions = executor.logs.received(
                 message, from: peer, table, membership, &queryCounter, at: now)
             perform(actions)
-        case .usageQuery, .usageAnswer, .nodeUse, .signal, .signalAnswer, .callQuery, .callAnswer:
+        case .usageQuery, .usageAnswer, .nodeUse, .signal, .signalAnswer, .execQuery, .execAnswer:
             let actions = executor.queries.received(
                 message, from: peer, with: membership.member(peer)?.metadata.features ?? .initial,
                 executor.supervisor, &queryCounter, clock.wall, at: now)
@@ -97,7 +97,7 @@ extension Node {
             table(.peers(peers))
         }
         lock(.members(update.members))
-        lock(.amendmentsKnown(membership.amendmentsFingerprint))
+        lock(.ringChangesKnown(membership.ringChangesFingerprint))
         guard let peers = update.changedPeers else { return }
         images(.peers(peers))
         let running = executor.supervisor.claims { $0.phase == .running }

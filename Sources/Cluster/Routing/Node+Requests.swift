@@ -68,7 +68,8 @@ extension Node {
                 try content.snapshots.lend(
                     container, at: holder, path: path, for: id, table, membership, &queryCounter,
                     at: now))
-        case .signal, .stats, .nodeUse, .useHistory, .openCall, .call, .readLog, .readChunkLog:
+        case .signal, .stats, .nodeUse, .useHistory, .openExecSession, .execSession, .readLog,
+            .readChunkLog:
             perform(try query(request, id))
         case .drain, .shutDown, .powerOff, .leave, .join, .issueToken, .revokeToken, .evict,
             .rotateKey, .forget, .recoverLock:
@@ -93,9 +94,9 @@ extension Node {
         case .useHistory(let node, let query):
             try executor.queries.useHistory(
                 of: node, query, for: id, membership, &queryCounter, clock.wall, at: now)
-        case .openCall(let task, let target):
+        case .openExecSession(let task, let target):
             try executor.queries.openExec(target, in: task, for: id, table, &queryCounter, at: now)
-        case .call(let session, let command):
+        case .execSession(let session, let command):
             try executor.queries.exec(command, in: session, for: id, &queryCounter, at: now)
         case .readLog(let task, let attempt, let start, let wait):
             try executor.logs.read(

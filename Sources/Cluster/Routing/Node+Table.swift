@@ -38,7 +38,7 @@ extension Node {
         case .collected(let task, let births, let attempts):
             collected(task, births: births, attempts: attempts)
         case .resultsLapsed(let task, let lapse): perform(.resultsLapsed(of: task, lapse))
-        case .cloneSuspected: perform(.foreignChanges)
+        case .duplicateSuspected: perform(.foreignChanges)
         case .peerStalled(let peer): perform(.peerStalled(peer, membership))
         }
     }

@@ -49,7 +49,7 @@ package struct NodeBoot: Sendable {
 /// How a node begins its life in a cluster.
 package enum NodeOrigin: Hashable, Sendable {
     /// Found a new cluster; allowed with an empty disk only.
-    case found(nonce: UInt64)
+    case bootstrap(nonce: UInt64)
     /// Go on as the member that the disk describes.
     case resume
     /// Wait for a `join` request; allowed with an empty disk only.

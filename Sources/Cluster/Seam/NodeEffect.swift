@@ -36,8 +36,8 @@ package enum NodeEffect: Sendable {
     case image(ImageStoreCommand)
     /// Do something with this node's blob store.
     indirect case blobs(BlobCommand)
-    /// Carry out a call's command at a container of this node, then answer `called` in any case.
-    case call(CallQueryID, ContainerID, ExecSessionKey, ExecSessionCommand)
+    /// Carry out a call's command at a container of this node, then answer `execAnswered` in any case.
+    case execSession(ExecQueryID, ContainerID, ExecSessionKey, ExecSessionCommand)
     /// The node speaks under this key from now on, and its disk says so: keep it in the place of the one
     /// before, and renew whatever was made with that one.
     case keepKey(PublicKey)

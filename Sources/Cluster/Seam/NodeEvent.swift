@@ -27,7 +27,7 @@ package enum NodeEvent: Sendable {
     /// A container of this node was measured, or could not be (`nil`: it does not run).
     case measured(MeasureID, UsageSample?)
     /// A call's command was carried out at this node, or was refused.
-    case called(CallQueryID, ExecSessionReply)
+    case execAnswered(ExecQueryID, ExecSessionReply)
     /// The wall clock shows this now; sent first of all, then every few seconds, and before a
     /// container's `stopped`, which is told by that clock.
     case wallClock(WallTime)

@@ -30,10 +30,10 @@ package enum NodeRequest: Sendable {
     case nodeUse
     /// Read what a node's tasks, or one of them, have used over time; answered by `useHistory`.
     indirect case useHistory(NodeID, UseQuery)
-    /// Begin a call to a running task, wherever it runs; answered by `call`.
-    case openCall(TaskID, ExecSessionTarget)
-    /// Go on with a call; answered by `call`.
-    case call(Call, ExecSessionCommand)
+    /// Begin a call to a running task, wherever it runs; answered by `execSession`.
+    case openExecSession(TaskID, ExecSessionTarget)
+    /// Go on with a call; answered by `execSession`.
+    case execSession(ExecSessionHandle, ExecSessionCommand)
     /// Join the cluster that the token names; answered by `joined` once that is on disk.
     case join(seeds: [PeerAddress], token: String)
     /// Make a join token that expires after this time and lets so many nodes in (`nil`: any

@@ -7,7 +7,7 @@ package enum BlobMessage: Equatable {
     /// Which of these trees do you store?
     case query(UInt64, [BlobDigest])
     /// Those of a query's trees that the sender stores, and whether it is leaving the cluster.
-    case holdings(UInt64, [BlobDigest], isLeaving: Bool)
+    case storedTrees(UInt64, [BlobDigest], isLeaving: Bool)
     /// Fetch this tree from the sender and keep it; repeated until the wait ends.
     case keep(UInt64, KeepRequest)
     /// How far the sender is with a `keep`; also sent unasked when the fetch ends.
@@ -62,7 +62,7 @@ package enum BlobMessage: Equatable {
 
     private enum Kind: UInt8 {
         case query = 1
-        case holdings = 2
+        case storedTrees = 2
         case keep = 3
         case kept = 4
         case snapshotQuery = 5
@@ -89,8 +89,8 @@ extension BlobMessage: WireCodable {
         case .query(let id, let trees):
             begin(.query, id)
             writer.list(trees) { $1.encode(into: &$0) }
-        case .holdings(let id, let trees, let isLeaving):
-            begin(.holdings, id)
+        case .storedTrees(let id, let trees, let isLeaving):
+            begin(.storedTrees, id)
             writer.list(trees) { $1.encode(into: &$0) }
             writer.bool(isLeaving)
         case .keep(let id, let request):
@@ -141,9 +141,9 @@ extension BlobMessage: WireCodable {
         let number = try reader.varint()
         switch kind {
         case .query: self = .query(number, try BlobMessage.trees(from: &reader))
-        case .holdings:
+        case .storedTrees:
             let trees = try BlobMessage.trees(from: &reader)
-            self = .holdings(number, trees, isLeaving: try reader.bool())
+            self = .storedTrees(number, trees, isLeaving: try reader.bool())
         case .keep:
             let request = KeepRequest(
                 tree: try BlobDigest(from: &reader), diskBytes: try reader.varint(),

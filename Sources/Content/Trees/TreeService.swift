@@ -287,8 +287,8 @@ package struct TreeService: Sendable {
                 stored[$0] != nil
                     || !stored.damaged.isEmpty && stored.damaged.contains($0.damagedName)
             }
-            return [.send(blobs: .holdings(id, held, isLeaving: isLeaving), to: peer)]
-        case .holdings(let id, let trees, let isPeerLeaving):
+            return [.send(blobs: .storedTrees(id, held, isLeaving: isLeaving), to: peer)]
+        case .storedTrees(let id, let trees, let isPeerLeaving):
             return searches.answered(
                 id, by: peer, holding: trees, isLeaving: isPeerLeaving, peers: peers, at: now)
         case .keep(let id, let request) where hasInventory:

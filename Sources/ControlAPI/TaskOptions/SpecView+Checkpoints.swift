@@ -24,7 +24,7 @@ extension SpecView {
             ).accepting("maxItems", CheckpointSpec.foldersMax - 1),
             help: "Further folders that are stored together with checkpoint."),
         TaskOption(
-            "desk", nil, view: \.desk, spec: \.isDesk, type: .flag,
+            "desk", nil, view: \.desk, spec: \.hasLiveSync, type: .flag,
             help: "Store the changes to the rest of /work too, file by file, for a task in which "
                 + "somebody works."),
         TaskOption(
@@ -95,11 +95,11 @@ extension TaskSpec {
         }
     }
 
-    fileprivate var isDesk: Bool {
-        get { checkpoint?.isDesk ?? false }
+    fileprivate var hasLiveSync: Bool {
+        get { checkpoint?.hasLiveSync ?? false }
         set {
             if newValue, checkpoint == nil { checkpoint = CheckpointSpec(folders: []) }
-            checkpoint?.isDesk = newValue
+            checkpoint?.hasLiveSync = newValue
         }
     }
 

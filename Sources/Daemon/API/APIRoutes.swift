@@ -53,8 +53,8 @@ extension APIRoute {
         APIRoute(.post, task + "/exec", .enterOwnTask) { $0.exec.exec },
         APIRoute(.post, task + "/attach", .enterOwnTask) { $0.exec.attach },
         APIRoute(.post, task + "/forward", .enterOwnTask) { $0.forwards.forward },
-        APIRoute(.post, APIPaths.call("{id}") + "/input", .ownSession) { $0.exec.input },
-        APIRoute(.post, APIPaths.call("{id}") + "/resize", .ownSession) { $0.exec.resize },
+        APIRoute(.post, APIPaths.execSession("{id}") + "/input", .ownSession) { $0.exec.input },
+        APIRoute(.post, APIPaths.execSession("{id}") + "/resize", .ownSession) { $0.exec.resize },
         APIRoute(.post, task + "/signal", .changeOwnTask) { $0.exec.signal },
         APIRoute(.get, APIPaths.chunks("{id}"), .readOwnTask) { $0.chunks.list },
         APIRoute(.get, APIPaths.chunkLogs("{id}", chunks: "{numbers}"), .readOwnTask) {

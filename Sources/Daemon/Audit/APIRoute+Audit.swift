@@ -7,8 +7,8 @@ extension APIRoute {
     static let unauditedPaths: Set<String> = [
         APIPaths.missingBlobs, APIPaths.readBlobs, APIPaths.blobs, APIPaths.blobs + "/{id}",
         APIPaths.trees,
-        APIPaths.trees + "/{id}/copies", APIPaths.call("{id}") + "/input",
-        APIPaths.call("{id}") + "/resize", APIPaths.task("{id}") + "/fetched",
+        APIPaths.trees + "/{id}/copies", APIPaths.execSession("{id}") + "/input",
+        APIPaths.execSession("{id}") + "/resize", APIPaths.task("{id}") + "/fetched",
     ]
 
     /// Whether every request is logged; of other routes, only those that are denied.

@@ -15,7 +15,7 @@ extension NodeRequest {
                 ("labels", NodeRequest.list(filter.labels)), ("submitter", submitter),
             ]
         case .signal(_, let number): [("signal", "\(number)")]
-        case .openCall(_, .program(let program)):
+        case .openExecSession(_, .program(let program)):
             [("program", NodeRequest.program(of: program.command)), ("as_user", program.user)]
         case .drain(let node, .start(let deadline, let isForced, let reason)):
             [

@@ -10,7 +10,7 @@ extension NodeDriver {
         audit?.note(question, reply)
         guard case .refused(let refusal) = reply else { return reply }
         switch question {
-        case .signal(let id, _), .stats(let id), .openCall(let id, _), .snapshot(let id, _),
+        case .signal(let id, _), .stats(let id), .openExecSession(let id, _), .snapshot(let id, _),
             .readLog(let id, _, _, _):
             throw try await renaming(id, in: refusal)
         default: throw refusal

@@ -173,7 +173,7 @@ final class NodeDriver: @unchecked Sendable {
             standing: { [self] in
                 let key = $0
                 return node?.ask { $0.standing(ofKey: key) }
-                    ?? .stranger(key, frameSizeBytesMax: 0)
+                    ?? .unauthenticated(key, frameSizeBytesMax: 0)
             },
             refused: { [self] in journal.count(.streamsRefused($0)) },
             ended: { [self] in handle(.streamEnded($0)) })
@@ -289,8 +289,8 @@ final class NodeDriver: @unchecked Sendable {
             blobs.perform(
                 command, resolve: { [self] id in try? await read { $0.blobPeer(id) } },
                 report: report)
-        case .call(let id, let container, let key, let command):
-            call(id, container, key, command)
+        case .execSession(let id, let container, let key, let command):
+            execSession(id, container, key, command)
         case .keepKey(let key):
             keep(key)
         case .loadTimeZone(let name):
@@ -332,14 +332,14 @@ final class NodeDriver: @unchecked Sendable {
         runner.measure(container) { [self] in report(.measured(id, $0)) }
     }
 
-    private func call(
-        _ id: CallQueryID, _ container: ContainerID, _ key: ExecSessionKey,
+    private func execSession(
+        _ id: ExecQueryID, _ container: ContainerID, _ key: ExecSessionKey,
         _ command: ExecSessionCommand
     ) {
         guard let runner else {
-            return report(.called(id, .refused(.gone, "this node runs no tasks")))
+            return report(.execAnswered(id, .refused(.gone, "this node runs no tasks")))
         }
-        runner.call(container, key, command) { [self] in report(.called(id, $0)) }
+        runner.execSession(container, key, command) { [self] in report(.execAnswered(id, $0)) }
     }
 
     private func observe(_ observation: Observation) {

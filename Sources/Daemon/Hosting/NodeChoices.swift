@@ -91,7 +91,7 @@ struct NodeChoices {
         try LocalFolder.check(node.directory)
         if let owner = HostIdentity(owning: node.directory), owner.name != layout.host.name,
             node.directory != stored && node.directory != ServiceFile.usualDirectory
-                || owner.isStranger(to: layout.host)
+                || owner.isOtherMachine(to: layout.host)
         {
             throw StartFailure(
                 "\(node.directory) holds the node of the host \(owner.name); give each host its own "

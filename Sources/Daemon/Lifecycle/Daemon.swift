@@ -134,7 +134,7 @@ enum Daemon {
             recordOptions(settings, logger)
         } announce: {
             lifecycle.announce(node, configuration, $0)
-            if origin.isFounding { await lifecycle.printJoinLine() }
+            if origin.isBootstrapping { await lifecycle.printJoinLine() }
         } end: {
             await shutDown(driver, transport, store, runner)
         }
@@ -230,7 +230,7 @@ enum Daemon {
         guard image[.identity].isEmpty else { return .resume }
         if join != nil { return .join }
         var generator = SystemRandomNumberGenerator()
-        return .found(nonce: generator.next())
+        return .bootstrap(nonce: generator.next())
     }
 
     /// Whom to ask with which token; `nil` for a node that is a member already, or founds.

@@ -21,21 +21,22 @@ struct RemoteShell: Sendable {
     /// Serves one connection until its command has ended, or the helper is gone.
     func serve(_ input: Input, on channel: any NIOCore.Channel) async throws {
         var (parts, pending) = (input.makeAsyncIterator(), ByteBuffer())
-        let call: Call
+        let execSession: ExecSessionHandle
         do {
             let host = try await Self.text(from: &pending, &parts)
             let command = try await Self.text(from: &pending, &parts)
-            call = try await open(ExecProgram(remoteShellCommand: command), on: host, for: channel)
+            execSession = try await open(
+                ExecProgram(remoteShellCommand: command), on: host, for: channel)
         } catch let refusal as Refusal {
             return try await channel.writeAndFlush(RemoteShellFrames.failure(refusal.message))
         }
-        async let output: Void = passOutput(of: call, to: channel)
+        async let output: Void = passOutput(of: execSession, to: channel)
         do {
-            var place = try await pass(pending, at: 0, to: call, for: channel)
+            var place = try await pass(pending, at: 0, to: execSession, for: channel)
             while let part = try await parts.next() {
-                place = try await pass(part, at: place, to: call, for: channel)
+                place = try await pass(part, at: place, to: execSession, for: channel)
             }
-            _ = try await insist(.write([], at: place, isEnd: true), in: call, for: channel)
+            _ = try await insist(.write([], at: place, isEnd: true), in: execSession, for: channel)
         } catch {
             // The session or the connection has ended, which the output's side finds too.
         }
@@ -66,7 +67,7 @@ struct RemoteShell: Sendable {
     }
 
     private func open(_ program: ExecProgram, on host: String, for channel: any NIOCore.Channel)
-        async throws -> Call
+        async throws -> ExecSessionHandle
     {
         guard let rank = hosts.rank(named: host) else {
             throw Refusal(
@@ -80,10 +81,11 @@ struct RemoteShell: Sendable {
         while try await !hasStarted(container) {
             try await channel.writeAndFlush(RemoteShellFrames.probe)
         }
-        let call = Call(number: .random(in: 0 ... .max), container: container, holder: entry.node)
-        let answer = try await insist(.open(.program(program)), in: call, for: channel)
+        let execSession = ExecSessionHandle(
+            number: .random(in: 0 ... .max), container: container, holder: entry.node)
+        let answer = try await insist(.open(.program(program)), in: execSession, for: channel)
         if case .refused(_, let reason) = answer { throw Refusal(.conflict, "\(host): \(reason)") }
-        return call
+        return execSession
     }
 
     /// Waits a while for a container to have started, or ended.
@@ -95,18 +97,22 @@ struct RemoteShell: Sendable {
         }
     }
 
-    private func passOutput(of call: Call, to channel: any NIOCore.Channel) async {
+    private func passOutput(of execSession: ExecSessionHandle, to channel: any NIOCore.Channel)
+        async
+    {
         // The other rank may be paused; if it is given up, the attempt ends.
         try? await ExecController.passOutput(
-            as: RemoteShellFrames.frames, ask: { try await insist($0, in: call, for: channel) },
+            as: RemoteShellFrames.frames,
+            ask: { try await insist($0, in: execSession, for: channel) },
             write: { try await channel.writeAndFlush($0) })
         channel.close(promise: nil)
-        _ = try? await ask(.close, in: call)
+        _ = try? await ask(.close, in: execSession)
     }
 
     /// Passes a part of the input on; returns the place after it.
     private func pass(
-        _ part: ByteBuffer, at start: UInt64, to call: Call, for channel: any NIOCore.Channel
+        _ part: ByteBuffer, at start: UInt64, to execSession: ExecSessionHandle,
+        for channel: any NIOCore.Channel
     )
         async throws -> UInt64
     {
@@ -116,7 +122,7 @@ struct RemoteShell: Sendable {
             let rest = part.readableBytesView.dropFirst(Int(place - start))
             let bytes = Array(rest.prefix(ExecSessionCommand.chunkSizeBytesMax))
             let answer = try await insist(
-                .write(bytes, at: place, isEnd: false), in: call, for: channel)
+                .write(bytes, at: place, isEnd: false), in: execSession, for: channel)
             guard case .taken(let taken) = answer, (place...end).contains(taken) else {
                 throw ChannelError.inputClosed
             }
@@ -127,13 +133,14 @@ struct RemoteShell: Sendable {
 
     /// Repeats a command while a node is busy or silent, for as long as the helper waits.
     private func insist(
-        _ command: ExecSessionCommand, in call: Call, for channel: any NIOCore.Channel
+        _ command: ExecSessionCommand, in execSession: ExecSessionHandle,
+        for channel: any NIOCore.Channel
     )
         async throws -> ExecSessionReply
     {
         while true {
             do {
-                let answer = try await ask(command, in: call)
+                let answer = try await ask(command, in: execSession)
                 guard case .refused(.overloaded, _) = answer else { return answer }
             } catch let refusal as Refusal where [.unavailable, .overloaded].contains(refusal.code)
             {
@@ -144,10 +151,13 @@ struct RemoteShell: Sendable {
         }
     }
 
-    private func ask(_ command: ExecSessionCommand, in call: Call) async throws -> ExecSessionReply
+    private func ask(_ command: ExecSessionCommand, in execSession: ExecSessionHandle) async throws
+        -> ExecSessionReply
     {
-        let reply = try await driver.ask(.call(call, command), audit: nil)
-        guard case .call(_, let answer) = reply else { return .refused(.gone, "no response") }
+        let reply = try await driver.ask(.execSession(execSession, command), audit: nil)
+        guard case .execSession(_, let answer) = reply else {
+            return .refused(.gone, "no response")
+        }
         return answer
     }
 }

@@ -75,7 +75,7 @@ struct DataDirectory: ~Copyable {
                         + "away"
                 )
             }
-            try refuseStrangers(path)
+            try refuseForeignFiles(path)
             return []
         }
         var made: [String] = []
@@ -104,12 +104,12 @@ struct DataDirectory: ~Copyable {
     }
 
     /// A directory that is no node's must stay as it is.
-    private static func refuseStrangers(_ path: String) throws {
+    private static func refuseForeignFiles(_ path: String) throws {
         let names = Files.names(in: path)
-        guard !names.contains("state.sqlite"), let stranger = names.filter({ !isOurs($0) }).min()
+        guard !names.contains("state.sqlite"), let foreign = names.filter({ !isOurs($0) }).min()
         else { return }
         throw StartFailure(
-            "--data-dir \(path): contains unrelated files (such as \(stranger)); a new node "
+            "--data-dir \(path): contains unrelated files (such as \(foreign)); a new node "
                 + "needs an empty directory")
     }
 

@@ -29,7 +29,7 @@ struct DataMarks {
 
     /// What to do if the daemon that has locked the directory is another host's.
     func remedy(for user: UserNode) -> String? {
-        guard let owner = HostIdentity(owning: directory), owner.isStranger(to: host) else {
+        guard let owner = HostIdentity(owning: directory), owner.isOtherMachine(to: host) else {
             return nil
         }
         return "it holds the node of the host \(owner.name), so "

@@ -2,8 +2,8 @@ import Model
 
 extension CheckpointSpec {
     /// How often a desk is stored; with its copy and its download, a save is at home within 30 s.
-    static let deskInterval: Duration = .seconds(10)
+    static let liveSyncInterval: Duration = .seconds(10)
 
     /// How often the store is asked; it knows when the named folders of a desk are due.
-    var pace: Duration { isDesk ? min(interval, Self.deskInterval) : interval }
+    var pace: Duration { hasLiveSync ? min(interval, Self.liveSyncInterval) : interval }
 }

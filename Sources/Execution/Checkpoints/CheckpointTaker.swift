@@ -83,7 +83,7 @@ package struct CheckpointTaker: Sendable {
     mutating func takeNow(_ id: ContainerID, _ context: Context) -> [Action] {
         guard attempts[id]?.step == .idle, context.isRunning else { return [] }
         attempts[id]?.isDue = true
-        return rest(id, context)
+        return awaitInterval(id, context)
     }
 
     /// The program has exited; ends with the supervisor's `checkpointTaken`.
@@ -115,7 +115,7 @@ package struct CheckpointTaker: Sendable {
         {
             return [next] + note(CheckpointFailure(.timedOut), of: id, context)
         }
-        return attempt.step == .idle ? [next] + rest(id, context) : [next]
+        return attempt.step == .idle ? [next] + awaitInterval(id, context) : [next]
     }
 
     /// The store has answered.
@@ -133,10 +133,10 @@ package struct CheckpointTaker: Sendable {
         if case .notStored(let failure) = result {
             // A rank is ending, and the final checkpoint tells what comes of that.
             let warning = failure.cause == .interrupted ? [] : note(failure, of: id, context)
-            return warning + rest(id, context)
+            return warning + awaitInterval(id, context)
         }
         guard let tree = attempts[id]?.pending?.tree.digest else {
-            return discards + rest(id, context)
+            return discards + awaitInterval(id, context)
         }
         attempts[id]?.step = .copying
         guard !mutation.isOn(.recordsUncopiedCheckpoints) else {
@@ -150,9 +150,9 @@ package struct CheckpointTaker: Sendable {
         guard attempts[id]?.step == .copying, context.isRunning else { return [] }
         invariant(attempts[id]?.pending != nil, "\(id) waits for the copy of no checkpoint")
         guard copies >= (context.isAlone ? 1 : 2) else {
-            return note(CheckpointFailure(.notCopied), of: id, context) + rest(id, context)
+            return note(CheckpointFailure(.notCopied), of: id, context) + awaitInterval(id, context)
         }
-        return record(id, sequence: nextSequence(of: id, context)) + rest(id, context)
+        return record(id, sequence: nextSequence(of: id, context)) + awaitInterval(id, context)
     }
 
     /// Records a remark, unless the attempt has made one.
@@ -179,7 +179,7 @@ package struct CheckpointTaker: Sendable {
     }
 
     /// Waits for the next interval, unless that has passed.
-    private mutating func rest(_ id: ContainerID, _ context: Context) -> [Action] {
+    private mutating func awaitInterval(_ id: ContainerID, _ context: Context) -> [Action] {
         guard attempts[id]?.isDue == true else {
             attempts[id]?.step = .idle
             return []

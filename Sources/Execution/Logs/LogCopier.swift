@@ -17,13 +17,13 @@ struct LogCopier: Sendable {
         /// Look at it again at this time.
         case wait(until: Instant)
         /// Nothing is to be done, now or later.
-        case rest
+        case idle
     }
 
     /// What is known about one log.
     private struct Copying: Sendable {
         enum Phase: Hashable {
-            case resting(until: Instant)
+            case paused(until: Instant)
             case reading
             case sent(LogCursor, isEnd: Bool, waitingFor: Set<NodeID>, until: Instant)
         }
@@ -34,7 +34,7 @@ struct LogCopier: Sendable {
         /// How often nobody was there, or did not answer, since the last answer.
         var failures = 0
         /// How long the log rests after what is under way.
-        var rest = LogCopier.interval
+        var pauseLength = LogCopier.interval
     }
 
     private var logs: [ContainerID: Copying] = [:]
@@ -52,7 +52,7 @@ struct LogCopier: Sendable {
     /// turn.
     static let interval: Duration = .seconds(1)
     /// How long a log rests at most.
-    static let restMax: Duration = .seconds(10)
+    static let pauseMax: Duration = .seconds(10)
     /// How long whoever keeps a copy may take to say so.
     static let answerTime: Duration = .seconds(3)
     /// How often nobody may answer in a row before a log is given up, until it is added again or
@@ -75,7 +75,7 @@ struct LogCopier: Sendable {
     /// - Returns: Whether it is a new one; a further one past the bound is not copied.
     mutating func add(_ id: ContainerID, at now: Instant) -> Bool {
         guard logs[id] == nil, logs.count < LogCopier.logsMax else { return false }
-        logs[id] = Copying(phase: .resting(until: now))
+        logs[id] = Copying(phase: .paused(until: now))
         givenUp.removeAll { $0 == id }
         return true
     }
@@ -96,38 +96,38 @@ struct LogCopier: Sendable {
 
     /// A time has come that `wait` named.
     mutating func due(_ id: ContainerID, targets: [NodeID], at now: Instant) -> Step {
-        guard let copying = logs[id] else { return .rest }
+        guard let copying = logs[id] else { return .idle }
         switch copying.phase {
-        case .reading: return .rest
-        case .resting(let until) where now < until: return .rest
-        case .sent(_, _, _, let until) where now < until: return .rest
-        case .resting: break
+        case .reading: return .idle
+        case .paused(let until) where now < until: return .idle
+        case .sent(_, _, _, let until) where now < until: return .idle
+        case .paused: break
         case .sent: logs[id]?.failures += 1
         }
         return begin(id, targets: targets, at: now)
     }
 
     private mutating func begin(_ id: ContainerID, targets: [NodeID], at now: Instant) -> Step {
-        guard let copying = logs[id] else { return .rest }
+        guard let copying = logs[id] else { return .idle }
         guard copying.failures < LogCopier.failuresMax else {
             logs[id] = nil
             if givenUp.count < LogCopier.givenUpMax { givenUp.append(id) }
-            return .rest
+            return .idle
         }
         guard !targets.isEmpty else {
             logs[id]?.failures += 1
-            return rest(id, until: now + LogCopier.answerTime)
+            return pause(id, until: now + LogCopier.answerTime)
         }
         guard let ready = allowance.ready(at: now) else {
             logs[id]?.phase = .reading
             let from = targets.map { copying.kept[$0] ?? .beginning }.min() ?? .beginning
             return .read(.newest(after: from))
         }
-        return rest(id, until: ready)
+        return pause(id, until: ready)
     }
 
-    private mutating func rest(_ id: ContainerID, until: Instant) -> Step {
-        logs[id]?.phase = .resting(until: until)
+    private mutating func pause(_ id: ContainerID, until: Instant) -> Step {
+        logs[id]?.phase = .paused(until: until)
         return .wait(until: until)
     }
 
@@ -135,20 +135,21 @@ struct LogCopier: Sendable {
     mutating func read(
         _ id: ContainerID, _ chunk: LogChunk?, targets: [NodeID], at now: Instant
     ) -> Step {
-        guard logs[id]?.phase == .reading else { return .rest }
+        guard logs[id]?.phase == .reading else { return .idle }
         guard let chunk else {
             logs[id] = nil
-            return .rest
+            return .idle
         }
         guard !chunk.entries.isEmpty || chunk.isEnd, !targets.isEmpty else {
-            return rest(id, until: now + LogCopier.interval)
+            return pause(id, until: now + LogCopier.interval)
         }
         // While it was read, others may have used up what there was.
-        if let ready = allowance.ready(at: now) { return rest(id, until: ready) }
+        if let ready = allowance.ready(at: now) { return pause(id, until: ready) }
         let size = chunk.entries.reduce(64) { $0 + $1.bytes.count }
         allowance.take(size * targets.count)
         let share = Int64(size * targets.count * logs.count * 1_000 / LogCopier.bytesPerSecond)
-        logs[id]?.rest = min(max(.milliseconds(share), LogCopier.interval), LogCopier.restMax)
+        logs[id]?.pauseLength = min(
+            max(.milliseconds(share), LogCopier.interval), LogCopier.pauseMax)
         let until = now + LogCopier.answerTime
         logs[id]?.phase = .sent(
             chunk.next, isEnd: chunk.isEnd, waitingFor: Set(targets), until: until)
@@ -167,18 +168,18 @@ struct LogCopier: Sendable {
     ) -> Step {
         guard case .sent(let next, let isEnd, var waitingFor, let until) = logs[id]?.phase,
             cursor == next, waitingFor.remove(node) != nil
-        else { return .rest }
+        else { return .idle }
         logs[id]?.kept[node] = cursor
         logs[id]?.failures = 0
         guard waitingFor.isEmpty else {
             logs[id]?.phase = .sent(next, isEnd: isEnd, waitingFor: waitingFor, until: until)
-            return .rest
+            return .idle
         }
         if isEnd {
             logs[id] = nil
-            return .rest
+            return .idle
         }
-        return rest(id, until: now + (logs[id]?.rest ?? LogCopier.interval))
+        return pause(id, until: now + (logs[id]?.pauseLength ?? LogCopier.interval))
     }
 }
 

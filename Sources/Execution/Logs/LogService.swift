@@ -310,7 +310,7 @@ package struct LogService: Sendable {
         _ counter: inout QueryCounter
     ) -> [Action] {
         switch step {
-        case .rest: return []
+        case .idle: return []
         case .wait(let until): return [.timer(.logs(.copyDue(container)), due: until)]
         case .read(let start):
             let id = LogReadID(counter.next())

@@ -11,7 +11,7 @@ package struct TaskQueries: Sendable {
     /// A query that has not been answered in time.
     package enum Timer {
         case probe(MeasureID)
-        case exec(CallQueryID)
+        case exec(ExecQueryID)
         case history(MeasureID)
     }
 
@@ -28,7 +28,7 @@ package struct TaskQueries: Sendable {
     /// A client's command in an exec or attach session.
     private struct Exec: Sendable {
         let request: RequestID
-        let session: Call
+        let session: ExecSessionHandle
     }
 
     /// How many stats and signal requests may be in flight.
@@ -124,13 +124,14 @@ package struct TaskQueries: Sendable {
                 "the command is empty, or exceeds \(ExecProgram.listCountMax) words or "
                     + "\(ExecProgram.sizeBytesMax >> 10) KiB together with its settings")
         }
-        let session = Call(number: counter.next(), container: container, holder: holder)
+        let session = ExecSessionHandle(
+            number: counter.next(), container: container, holder: holder)
         return try exec(.open(target), in: session, for: request, &counter, at: now)
     }
 
     /// Passes on one command of an exec or attach session.
     package mutating func exec(
-        _ command: ExecSessionCommand, in session: Call, for request: RequestID,
+        _ command: ExecSessionCommand, in session: ExecSessionHandle, for request: RequestID,
         _ counter: inout QueryCounter, at now: Instant
     ) throws(Refusal) -> [Action] {
         guard !execs.isFull else {
@@ -140,8 +141,8 @@ package struct TaskQueries: Sendable {
         let (container, number) = (session.container, session.number)
         let ask: Action =
             session.holder == node
-            ? .call(id, container, ExecSessionKey(caller: node, number: number), command)
-            : .send(.callQuery(id, container, number: number, command), to: session.holder)
+            ? .execSession(id, container, ExecSessionKey(caller: node, number: number), command)
+            : .send(.execQuery(id, container, number: number, command), to: session.holder)
         return [timeout(id, command, at: now), ask]
     }
 
@@ -161,11 +162,11 @@ package struct TaskQueries: Sendable {
         case .signal(let theirs, let container, let signal):
             let answer = PeerMessage.signalAnswer(theirs, supervisor.isLive(container))
             return [.supervisor(.signal(container, signal)), .send(answer, to: peer)]
-        case .callQuery(let theirs, let container, let number, let command):
+        case .execQuery(let theirs, let container, let number, let command):
             guard !execs.isFull else { return [.drop("too many calls")] }
             let id = execs.add(.peer(peer, theirs), &counter)
             let key = ExecSessionKey(caller: peer, number: number)
-            return [timeout(id, command, at: now), .call(id, container, key, command)]
+            return [timeout(id, command, at: now), .execSession(id, container, key, command)]
         case .nodeUse(let bytes):
             return received(
                 use: Array(bytes), from: peer, with: features, supervisor, wall, at: now)
@@ -176,9 +177,9 @@ package struct TaskQueries: Sendable {
             let probe = probes.removeClientQuery(id) { $0.kind == .signal && $0.holder == peer }
             guard let probe else { return [] }
             return [.reply(probe.request, signalReply(probe.task, isDelivered: isDelivered))]
-        case .callAnswer(let id, let answer):
+        case .execAnswer(let id, let answer):
             let exec = execs.removeClientQuery(id) { $0.session.holder == peer }
-            return exec.map { [.reply($0.request, .call($0.session, answer))] } ?? []
+            return exec.map { [.reply($0.request, .execSession($0.session, answer))] } ?? []
         default:
             return []
         }
@@ -222,10 +223,10 @@ package struct TaskQueries: Sendable {
     }
 
     /// An exec command was carried out in a local container.
-    package mutating func executed(_ id: CallQueryID, _ answer: ExecSessionReply) -> [Action] {
+    package mutating func executed(_ id: ExecQueryID, _ answer: ExecSessionReply) -> [Action] {
         switch execs.remove(id) {
-        case .client(let exec): [.reply(exec.request, .call(exec.session, answer))]
-        case .peer(let peer, let theirs): [.send(.callAnswer(theirs, answer), to: peer)]
+        case .client(let exec): [.reply(exec.request, .execSession(exec.session, answer))]
+        case .peer(let peer, let theirs): [.send(.execAnswer(theirs, answer), to: peer)]
         case nil: []
         }
     }
@@ -268,7 +269,7 @@ package struct TaskQueries: Sendable {
         .timer(.queries(.probe(id)), due: now + TaskQueries.answerWait)
     }
 
-    private func timeout(_ id: CallQueryID, _ command: ExecSessionCommand, at now: Instant)
+    private func timeout(_ id: ExecQueryID, _ command: ExecSessionCommand, at now: Instant)
         -> Action
     {
         let wait: Duration =

@@ -55,7 +55,8 @@ struct DuplicateDetector: Sendable {
     init(ownAddress: PeerAddress, at now: Instant) {
         self.ownAddress = ownAddress
         startedAt = now
-        messageLimit = RateLimit(perSecond: GossipConfiguration.twinWordsPerSecondMax, at: now)
+        messageLimit = RateLimit(
+            perSecond: GossipConfiguration.duplicateAliveMessagesPerSecondMax, at: now)
     }
 
     // MARK: The check at startup
@@ -71,7 +72,7 @@ struct DuplicateDetector: Sendable {
         for alive in rows.members where alive.subject == context.id && alive.address != ownAddress {
             formerAddress = alive.address
             startupCheck = StartupCheck(
-                address: alive.address, endsAt: context.now + context.configuration.lifeTimeout,
+                address: alive.address, endsAt: context.now + context.configuration.instanceTimeout,
                 nextQuery: context.now)
         }
     }
@@ -84,7 +85,8 @@ struct DuplicateDetector: Sendable {
             return [.start]
         }
         guard check.nextQuery <= context.now else { return [] }
-        startupCheck?.nextQuery = context.now + context.configuration.lifeTimeout / Inquiry.asksMax
+        startupCheck?.nextQuery =
+            context.now + context.configuration.instanceTimeout / Inquiry.asksMax
         return [.query(check.address)]
     }
 
@@ -95,7 +97,7 @@ struct DuplicateDetector: Sendable {
         _ packet: AuthenticPacket, sessions: inout PeerSessions, table: MemberTable, key: NodeKey,
         context: NodeContext, emit: (GossipEffect) -> Void
     ) -> [Action] {
-        if packet.channel == .datagram, case .lifeAnswer(let nonce, let age) = packet.message,
+        if packet.channel == .datagram, case .instanceAnswer(let nonce, let age) = packet.message,
             sessions.isRecentNonce(
                 nonce, for: context.id, context.boot, via: .datagram, key: key, context: context)
         {
@@ -110,7 +112,7 @@ struct DuplicateDetector: Sendable {
         if sessions.isChallengeDue(for: packet, at: context.now) {
             actions.append(.query(packet.source))
         }
-        if case .lifeQuestion(let nonce, _) = packet.message {
+        if case .instanceQuestion(let nonce, _) = packet.message {
             actions.append(.answer(nonce: nonce, packet.source))
         }
         return actions
@@ -154,7 +156,7 @@ struct DuplicateDetector: Sendable {
             for: context.id, context.boot, via: .datagram, key: key, context: context)
         let age = ageMilliseconds(at: context.now)
         return .toAddress(
-            .lifeQuestion(number: nonce, ageMilliseconds: age), context.id, at: address,
+            .instanceQuestion(number: nonce, ageMilliseconds: age), context.id, at: address,
             via: .datagram)
     }
 
@@ -168,7 +170,7 @@ struct DuplicateDetector: Sendable {
         }
         let age = ageMilliseconds(at: context.now)
         return .toAddress(
-            .lifeAnswer(number: nonce, ageMilliseconds: age), context.id, at: address,
+            .instanceAnswer(number: nonce, ageMilliseconds: age), context.id, at: address,
             via: .datagram)
     }
 
@@ -185,7 +187,7 @@ struct DuplicateDetector: Sendable {
             isOlder: (age, context.boot) > (ageMilliseconds(at: context.now), packet.boot))
         duplicate = other
         if isCheckingAtStartup || mustYield(to: other, table: table) { return [.stop(other)] }
-        if isNew, !other.isOlder { emit(.cloneRefused(at: other.address)) }
+        if isNew, !other.isOlder { emit(.duplicateRefused(at: other.address)) }
         return []
     }
 

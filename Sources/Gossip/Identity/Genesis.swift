@@ -3,13 +3,13 @@ package import Model
 /// The founding of a cluster; its hash is the cluster's identity.
 package struct Genesis: Hashable, Sendable {
     /// The first member, from whom every admission descends.
-    package var founder: PublicKey
+    package var bootstrapNode: PublicKey
     /// Makes clusters of one founder differ.
     package var nonce: UInt64
 
     /// Makes a genesis record.
-    package init(founder: PublicKey, nonce: UInt64) {
-        self.founder = founder
+    package init(bootstrapNode: PublicKey, nonce: UInt64) {
+        self.bootstrapNode = bootstrapNode
         self.nonce = nonce
     }
 
@@ -24,14 +24,14 @@ extension Genesis: WireCodable {
     /// Writes founder and nonce.
     package func encode(into writer: inout ByteWriter) {
         writer.raw("magpie-genesis-1".utf8)
-        founder.encode(into: &writer)
+        bootstrapNode.encode(into: &writer)
         writer.fixed64(nonce)
     }
 
     /// Reads founder and nonce.
     package init(from reader: inout ByteReader) throws(CodecError) {
         guard try reader.raw(16).elementsEqual("magpie-genesis-1".utf8) else { throw .malformed }
-        let founder = try PublicKey(from: &reader)
-        self.init(founder: founder, nonce: try reader.fixed64())
+        let bootstrapNode = try PublicKey(from: &reader)
+        self.init(bootstrapNode: bootstrapNode, nonce: try reader.fixed64())
     }
 }

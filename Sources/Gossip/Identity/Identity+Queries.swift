@@ -29,11 +29,14 @@ extension Identity {
     /// Classifies the other end of a stream by the ID of the key that it has proven.
     func standing(ofKey key: NodeID) -> StreamStanding {
         // A joiner knows nobody yet, and the reply to its request is long.
-        guard let ring else { return .stranger(key, frameSizeBytesMax: Channel.frameSizeBytesMax) }
+        guard let ring else {
+            return .unauthenticated(key, frameSizeBytesMax: Channel.frameSizeBytesMax)
+        }
         let sizeBytesMax = GossipMessage.introductionSizeBytesMax
         let (node, isRetired) = ring.speaker(under: key)
         if isRetired { return .retired(node, frameSizeBytesMax: sizeBytesMax) }
-        return ring[node] == nil ? .stranger(node, frameSizeBytesMax: sizeBytesMax) : .member(node)
+        return ring[node] == nil
+            ? .unauthenticated(node, frameSizeBytesMax: sizeBytesMax) : .member(node)
     }
 
     // MARK: Members' statements
@@ -58,7 +61,7 @@ extension Identity {
     /// That is no forgery, but it does not count: a thief of the old key could have signed it, too.
     func isSignedWithRetiredKey(_ rumour: Rumour) -> Bool {
         switch rumour {
-        case .admission, .amendment: false
+        case .admission, .ringChange: false
         case .alive(let alive): isSignedWithRetiredKey(alive)
         case .leave(let leave): isSignedWithRetiredKey(leave)
         case .suspect(let suspect): isSignedWithRetiredKey(suspect)

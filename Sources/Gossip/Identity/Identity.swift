@@ -47,7 +47,7 @@ struct Identity: Sendable {
     /// The lock's voters, as far as this node knows.
     private var voters: Set<NodeID> = []
     /// The change that has evicted this node, by name or by voiding its admission.
-    private(set) var shutOut: Amendment?
+    private(set) var ownEviction: KeyRingChange?
     /// A digest of all key-ring changes that this node knows.
     private(set) var fingerprint: UInt64 = 0
 
@@ -64,10 +64,10 @@ struct Identity: Sendable {
     mutating func restore(_ rows: MembershipRows, genesis: Genesis, context: NodeContext) {
         var ring = KeyRing(genesis: genesis, scheme: scheme)
         ring.mutation = context.mutation
-        for certificate in rows.amendments { _ = ring.amend(certificate) }
-        shutOut =
+        for certificate in rows.ringChanges { _ = ring.changeRing(certificate) }
+        ownEviction =
             ring.eviction(of: id)
-            ?? ring.amendments.map(\.amendment).first { $0.mark == rows.shutOut }
+            ?? ring.ringChanges.map(\.ringChange).first { $0.mark == rows.ownEviction }
         _ = ring.add(contentsOf: rows.admissions)
         adopt(ring)
         voters = Set(rows.voters)
@@ -88,7 +88,7 @@ struct Identity: Sendable {
     /// Takes the key ring of the cluster that this node enters.
     mutating func adopt(_ ring: KeyRing) {
         self.ring = ring
-        fingerprint = ring.amendments.reduce(0) { $0 ^ $1.amendment.fingerprint }
+        fingerprint = ring.ringChanges.reduce(0) { $0 ^ $1.ringChange.fingerprint }
     }
 
     // MARK: Admissions
@@ -123,9 +123,9 @@ struct Identity: Sendable {
     }
 
     /// Signs a change that is in this node's own log.
-    func certify(_ amendment: Amendment) -> AmendmentCertificate? {
+    func certify(_ ringChange: KeyRingChange) -> KeyRingChangeCertificate? {
         guard let cluster else { return nil }
-        var certificate = AmendmentCertificate(amendment: amendment, signer: id)
+        var certificate = KeyRingChangeCertificate(ringChange: ringChange, signer: id)
         certificate.signature = key.sign(certificate.statement(in: cluster))
         return certificate
     }
@@ -134,25 +134,25 @@ struct Identity: Sendable {
     ///
     /// A voter that still has its first key, which everybody knows, signs those about others again: a
     /// peer that was away may not know the original signer.
-    func certificates(about node: NodeID) -> [AmendmentCertificate] {
+    func certificates(about node: NodeID) -> [KeyRingChangeCertificate] {
         guard let ring else { return [] }
         let known = ring.certificates(about: node)
         guard node != id, voters.contains(id), ring.certificates(about: id).isEmpty else {
             return known
         }
-        return known.map { certify($0.amendment) ?? $0 }
+        return known.map { certify($0.ringChange) ?? $0 }
     }
 
     /// Decides whether to believe a change that a peer has sent.
     ///
     /// Each node learns the voters from the lock's leader. A change whose signer is not a known voter
     /// is ignored, because the leader will send it again.
-    func check(_ certificate: AmendmentCertificate, context: NodeContext) -> Verdict {
-        guard let ring, !ring.knows(certificate.amendment.mark) else { return .ignore }
-        if isOwnRotation(certificate.amendment) { return .apply }
+    func check(_ certificate: KeyRingChangeCertificate, context: NodeContext) -> Verdict {
+        guard let ring, !ring.knows(certificate.ringChange.mark) else { return .ignore }
+        if isOwnRotation(certificate.ringChange) { return .apply }
         guard
             voters.contains(certificate.signer) || context.mutation.isOn(.believesAnyAmendment)
-                || evictsThisNewcomer(certificate),
+                || evictsThisJoiner(certificate),
             ring[certificate.signer] != nil
         else { return .ignore }
         let (signature, signer) = (certificate.signature, certificate.signer)
@@ -164,18 +164,18 @@ struct Identity: Sendable {
 
     /// Applies and persists a committed change; `nil` when it was known.
     mutating func apply(
-        _ certificate: AmendmentCertificate, emit: (GossipEffect) -> Void
+        _ certificate: KeyRingChangeCertificate, emit: (GossipEffect) -> Void
     ) -> Change? {
-        let amendment = certificate.amendment
-        guard let voided = ring?.amend(certificate) else { return nil }
-        fingerprint ^= amendment.fingerprint
-        let isEvicted = evictsSelf(amendment, voiding: voided)
+        let ringChange = certificate.ringChange
+        guard let voided = ring?.changeRing(certificate) else { return nil }
+        fingerprint ^= ringChange.fingerprint
+        let isEvicted = evictsSelf(ringChange, voiding: voided)
         // One write: the disk alone must tell a node its ID under a later key, and whether it is out.
-        let owner = amendment.renewed == id ? [MembershipRows.owner(id)] : []
-        let eviction = isEvicted ? [MembershipRows.shutOut(by: amendment.mark)] : []
-        emit(.persist(owner + eviction + [MembershipRows.amendment(certificate)]))
-        guard isEvicted else { return .applied(removed: (amendment.evicted + voided).sorted()) }
-        shutOut = amendment
+        let owner = ringChange.renewed == id ? [MembershipRows.owner(id)] : []
+        let eviction = isEvicted ? [MembershipRows.ownEviction(by: ringChange.mark)] : []
+        emit(.persist(owner + eviction + [MembershipRows.ringChange(certificate)]))
+        guard isEvicted else { return .applied(removed: (ringChange.evicted + voided).sorted()) }
+        ownEviction = ringChange
         return .evictedSelf
     }
 
@@ -183,30 +183,32 @@ struct Identity: Sendable {
     ///
     /// No leader contacts a node that is evicted before its first lease, so any member may tell it. That
     /// member could keep a newcomer out anyway, and no other change is accepted this way.
-    private func evictsThisNewcomer(_ certificate: AmendmentCertificate) -> Bool {
-        guard voters.isEmpty, var ring, let voided = ring.amend(certificate) else { return false }
-        return evictsSelf(certificate.amendment, voiding: voided)
+    private func evictsThisJoiner(_ certificate: KeyRingChangeCertificate) -> Bool {
+        guard voters.isEmpty, var ring, let voided = ring.changeRing(certificate) else {
+            return false
+        }
+        return evictsSelf(certificate.ringChange, voiding: voided)
     }
 
     /// Whether a change names this node or voids its admission.
     ///
     /// That the ring lacks this node is no proof: the disk may have lost an admission.
-    private func evictsSelf(_ amendment: Amendment, voiding voided: [NodeID]) -> Bool {
-        amendment.evicted.contains(id) || voided.contains(id)
+    private func evictsSelf(_ ringChange: KeyRingChange, voiding voided: [NodeID]) -> Bool {
+        ringChange.evicted.contains(id) || voided.contains(id)
     }
 
     // MARK: Key rotation
 
     /// Signs the request to replace this node's key, and pauses admissions until the lock answers.
-    mutating func planRotation(to next: NodeKey) -> Succession? {
+    mutating func planRotation(to next: NodeKey) -> RotationStatement? {
         guard let ring else { return nil }
         nextKey = next.owned(by: id)
         admissionsPausedUntil = .distantFuture
-        var succession = Succession(
+        var rotation = RotationStatement(
             node: id, serial: ring.serial(of: id) + 1, newKey: next.publicKey.bytes,
             spared: ring.letIn(by: [id], isTransitive: false))
-        succession.signature = key.sign(succession.statement(in: ring.cluster))
-        return succession
+        rotation.signature = key.sign(rotation.statement(in: ring.cluster))
+        return rotation
     }
 
     /// Forgets the planned key, and resumes admissions.
@@ -234,11 +236,11 @@ struct Identity: Sendable {
     }
 
     /// Whether this is the rotation that this node has requested; it needs no voter's signature.
-    private func isOwnRotation(_ amendment: Amendment) -> Bool {
-        guard let ring, let nextKey, case .succession(let succession) = amendment.change,
-            succession.node == id, succession.newKey == nextKey.publicKey.bytes
+    private func isOwnRotation(_ ringChange: KeyRingChange) -> Bool {
+        guard let ring, let nextKey, case .rotation(let rotation) = ringChange.kind,
+            rotation.node == id, rotation.newKey == nextKey.publicKey.bytes
         else { return false }
         return ring.verify(
-            succession.signature, of: succession.statement(in: ring.cluster), by: id)
+            rotation.signature, of: rotation.statement(in: ring.cluster), by: id)
     }
 }

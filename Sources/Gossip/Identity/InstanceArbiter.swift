@@ -3,7 +3,7 @@ import Model
 /// Decides which of two process instances of a peer is believed: the original, as long as it runs.
 ///
 /// A new instance that answers from the original's own address replaces it, since two cannot share an
-/// address. Otherwise the original is challenged and has `lifeTimeout` to answer. If it does, the new
+/// address. Otherwise the original is challenged and has `instanceTimeout` to answer. If it does, the new
 /// instance is a duplicate and is told so. If not, the new instance takes over.
 struct InstanceArbiter: Sendable {
     /// Whether a new instance is believed.
@@ -135,7 +135,7 @@ struct InstanceArbiter: Sendable {
 
     /// Restarts all timeouts after this process was stalled: answers may be waiting unread.
     mutating func forgiveStall(context: NodeContext) {
-        inquiries.prolong(until: context.now + context.configuration.lifeTimeout)
+        inquiries.prolong(until: context.now + context.configuration.instanceTimeout)
     }
 
     /// Tells a duplicate that the original is running; `nil` when it is itself the believed instance.
@@ -149,7 +149,8 @@ struct InstanceArbiter: Sendable {
             original.boot != duplicate
         else { return nil }
         return .toAddress(
-            .refusal(of: duplicate, elder: original.boot, at: original.address), node, at: address,
+            .refusal(of: duplicate, original: original.boot, at: original.address), node,
+            at: address,
             via: .datagram)
     }
 
@@ -158,7 +159,7 @@ struct InstanceArbiter: Sendable {
         about node: NodeID, _ original: PeerSessions.Instance, sessions: PeerSessions,
         context: inout NodeContext, emit: (GossipEffect) -> Void
     ) -> [Outgoing] {
-        let (now, timeout) = (context.now, context.configuration.lifeTimeout)
+        let (now, timeout) = (context.now, context.configuration.instanceTimeout)
         guard inquiries[node] == nil else { return [] }
         if let last = sessions[node]?.vouchedAt, now - last < timeout { return [] }
         let nonce = context.mutation.isOn(.believesOldAnswers) ? 1 : context.random.next()
@@ -175,7 +176,7 @@ struct InstanceArbiter: Sendable {
     private mutating func challenge(_ inquiry: Inquiry, context: NodeContext) -> [Outgoing] {
         inquiries.ask(
             inquiry.node, at: context.now,
-            interval: context.configuration.lifeTimeout / Inquiry.asksMax)
+            interval: context.configuration.instanceTimeout / Inquiry.asksMax)
         // The first goes by stream, too, in case only datagrams are lost.
         let channels: [Channel] = inquiry.asked == 0 ? [.datagram, .stream] : [.datagram]
         return channels.map {

@@ -13,7 +13,7 @@ struct Introducer: Sendable {
     private static let headSizeBytes = Envelope.overheadSizeBytes + PublicKey.sizeBytes + 16
 
     init(at now: Instant) {
-        noticeLimit = RateLimit(perSecond: GossipConfiguration.lastWordsPerSecondMax, at: now)
+        noticeLimit = RateLimit(perSecond: GossipConfiguration.evictionNoticesPerSecondMax, at: now)
     }
 
     /// Sets the addresses to contact while members are missing.
@@ -95,7 +95,7 @@ struct Introducer: Sendable {
             credentials += fitting.reversed()
         }
         add(
-            ([node] + sponsors).flatMap(identity.certificates).map(Rumour.amendment),
+            ([node] + sponsors).flatMap(identity.certificates).map(Rumour.ringChange),
             last: GossipMessage.credentialsMax - GossipMessage.admissionsShownMax - 1)
         if withAdmissions {
             add(ring.chain(of: node).map(Rumour.admission), last: GossipMessage.admissionsShownMax)

@@ -14,7 +14,7 @@ struct Introduction {
     var isWellFormed: Bool {
         let areCredentials = credentials.allSatisfy { rumour in
             switch rumour {
-            case .admission, .amendment: true
+            case .admission, .ringChange: true
             case .alive(let alive): alive.subject == envelope.sender
             case .leave, .suspect: false
             }

@@ -19,10 +19,10 @@ struct Joiner: Sendable {
     struct Welcome {
         var ring: KeyRing
         /// The key-ring changes and admissions in `ring`, in the order in which they were added.
-        var amendments: [AmendmentCertificate]
+        var ringChanges: [KeyRingChangeCertificate]
         var admissions: [Admission]
         /// The first page of the sponsor's view.
-        var view: [Rumour]
+        var memberList: [Rumour]
         /// The reply's envelope, which names the sponsor.
         var envelope: Envelope
     }
@@ -75,7 +75,7 @@ struct Joiner: Sendable {
     ) -> Outcome? {
         guard packet.channel == .stream,
             let envelope = Envelope.open(packet.bytes, cluster: token.cluster),
-            let key = GossipMessage.strangerKey(in: envelope.payload),
+            let key = GossipMessage.claimedKey(in: envelope.payload),
             Envelope.isGenuine(packet.bytes, by: key, to: context.id, via: .stream, scheme: scheme),
             let message = try? GossipMessage(decoding: envelope.payload)
         else {
@@ -83,8 +83,9 @@ struct Joiner: Sendable {
             return nil
         }
         switch message {
-        case .joinReply(_, nonce, let genesis, let view):
-            let welcome = verify(genesis, view, envelope, by: key, scheme: scheme, context: context)
+        case .joinReply(_, nonce, let genesis, let memberList):
+            let welcome = verify(
+                genesis, memberList, envelope, by: key, scheme: scheme, context: context)
             if let welcome { return .admitted(welcome) }
             emit(.dropped(reason: "bad join reply"))
         case .joinRefused(_, nonce, let refusal):
@@ -99,7 +100,7 @@ struct Joiner: Sendable {
 
     /// Builds the key ring from a reply; its admissions must certify both the sponsor and this node.
     private func verify(
-        _ genesis: Genesis, _ view: [Rumour], _ envelope: Envelope, by sponsor: PublicKey,
+        _ genesis: Genesis, _ memberList: [Rumour], _ envelope: Envelope, by sponsor: PublicKey,
         scheme: any SignatureScheme, context: NodeContext
     ) -> Welcome? {
         // The token names the cluster by the hash of its genesis, so no other can be substituted.
@@ -108,19 +109,20 @@ struct Joiner: Sendable {
         ring.mutation = context.mutation
         // A joiner cannot know who voted when. It takes key-ring changes from its token's issuer,
         // whom it trusts already.
-        var amendments: [AmendmentCertificate] = []
+        var ringChanges: [KeyRingChangeCertificate] = []
         if envelope.sender == token.invitation.inviter {
-            for case .amendment(let certificate) in view where ring.amend(certificate) != nil {
-                amendments.append(certificate)
+            for case .ringChange(let certificate) in memberList
+            where ring.changeRing(certificate) != nil {
+                ringChanges.append(certificate)
             }
         }
-        let (admissions, isForged) = ring.add(contentsOf: view.compactMap(\.admission))
+        let (admissions, isForged) = ring.add(contentsOf: memberList.compactMap(\.admission))
         // The last check rejects the holder of a key that was retired before the token was issued.
         guard !isForged, ring[envelope.sender] == sponsor, ring[context.id] != nil,
             ring.isInvitationValid(token.invitation)
         else { return nil }
         return Welcome(
-            ring: ring, amendments: amendments, admissions: admissions, view: view,
+            ring: ring, ringChanges: ringChanges, admissions: admissions, memberList: memberList,
             envelope: envelope)
     }
 }

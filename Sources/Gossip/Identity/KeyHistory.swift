@@ -13,21 +13,21 @@ struct KeyHistory: Sendable {
 
     /// Follows the successions, sorted by their serials, as far as each is signed by the key before.
     init(
-        _ first: PublicKey, _ successions: [Succession], in cluster: ClusterID,
+        _ first: PublicKey, _ rotations: [RotationStatement], in cluster: ClusterID,
         scheme: any SignatureScheme
     ) {
         all = [first]
         ids = [first.id]
         current = first
-        for succession in successions where Int(succession.serial) == all.count {
+        for rotation in rotations where Int(rotation.serial) == all.count {
             guard
                 scheme.verify(
-                    succession.signature[...], of: succession.statement(in: cluster), by: current)
+                    rotation.signature[...], of: rotation.statement(in: cluster), by: current)
             else { continue }
-            current = PublicKey(bytes: succession.newKey)
+            current = PublicKey(bytes: rotation.newKey)
             all.append(current)
             ids.append(current.id)
-            spared.append(Set(succession.spared))
+            spared.append(Set(rotation.spared))
         }
     }
 

@@ -35,11 +35,11 @@ struct KeyRing: Sendable {
     /// How many nodes each token has let in.
     private(set) var uses: [PublicKey: Int] = [:]
     /// What the lock has changed, in the order of their marks.
-    private(set) var amendments: [AmendmentCertificate] = []
+    private(set) var ringChanges: [KeyRingChangeCertificate] = []
     /// Who is shut out, by which amendment, and who is spared of those that it let in.
-    private var evictions: [NodeID: (amendment: Amendment, spared: Set<NodeID>)] = [:]
+    private var evictions: [NodeID: (ringChange: KeyRingChange, spared: Set<NodeID>)] = [:]
     /// The successions of each node's key, by their serial.
-    private var successions: [NodeID: [Succession]] = [:]
+    private var rotations: [NodeID: [RotationStatement]] = [:]
     /// Whose each renewed key is, by the ID that the key would make.
     private var owners: [NodeID: NodeID] = [:]
 
@@ -50,7 +50,7 @@ struct KeyRing: Sendable {
         self.genesis = genesis
         self.scheme = scheme
         cluster = genesis.clusterID
-        keys[genesis.founder.id] = history(of: genesis.founder)
+        keys[genesis.bootstrapNode.id] = history(of: genesis.bootstrapNode)
     }
 
     /// Every admission, ancestors first.
@@ -177,7 +177,7 @@ struct KeyRing: Sendable {
     }
 
     private func history(of first: PublicKey) -> KeyHistory {
-        KeyHistory(first, successions[first.id] ?? [], in: cluster, scheme: scheme)
+        KeyHistory(first, rotations[first.id] ?? [], in: cluster, scheme: scheme)
     }
 
     /// How many times a node's key was renewed.
@@ -212,30 +212,30 @@ struct KeyRing: Sendable {
     }
 
     /// What has shut a node out.
-    func eviction(of node: NodeID) -> Amendment? { evictions[node]?.amendment }
+    func eviction(of node: NodeID) -> KeyRingChange? { evictions[node]?.ringChange }
 
-    func knows(_ mark: FencingToken) -> Bool { amendments.contains { $0.amendment.mark == mark } }
+    func knows(_ mark: FencingToken) -> Bool { ringChanges.contains { $0.ringChange.mark == mark } }
 
     /// Takes in a change on which the lock has agreed; whether that is so was seen to before.
     ///
     /// - Returns: Those who were certified and are not any more, sorted, besides those who are shut
     ///   out themselves; `nil` when the change was known.
-    mutating func amend(_ certificate: AmendmentCertificate) -> [NodeID]? {
-        let mark = certificate.amendment.mark
+    mutating func changeRing(_ certificate: KeyRingChangeCertificate) -> [NodeID]? {
+        let mark = certificate.ringChange.mark
         guard !knows(mark) else { return nil }
-        let place = amendments.firstIndex { $0.amendment.mark > mark } ?? amendments.endIndex
-        amendments.insert(certificate, at: place)
-        switch certificate.amendment.change {
+        let place = ringChanges.firstIndex { $0.ringChange.mark > mark } ?? ringChanges.endIndex
+        ringChanges.insert(certificate, at: place)
+        switch certificate.ringChange.kind {
         case .eviction(let eviction):
             let spared = Set(eviction.spared)
             for node in eviction.nodes
             where (self.eviction(of: node)?.mark).map({ mark < $0 }) ?? true {
-                evictions[node] = (certificate.amendment, spared)
+                evictions[node] = (certificate.ringChange, spared)
             }
-        case .succession(let succession):
-            successions[succession.node, default: []].append(succession)
-            successions[succession.node]?.sort { $0.serial < $1.serial }
-            owners[PublicKey(bytes: succession.newKey).id] = succession.node
+        case .rotation(let rotation):
+            rotations[rotation.node, default: []].append(rotation)
+            rotations[rotation.node]?.sort { $0.serial < $1.serial }
+            owners[PublicKey(bytes: rotation.newKey).id] = rotation.node
         }
         return drop()
     }
@@ -245,7 +245,7 @@ struct KeyRing: Sendable {
         let former = keys
         let known = zip(shared, signers)
         keys = NodeMap()
-        keys[genesis.founder.id] = history(of: genesis.founder)
+        keys[genesis.bootstrapNode.id] = history(of: genesis.bootstrapNode)
         positions = NodeMap()
         shared = []
         signers = []
@@ -279,8 +279,8 @@ struct KeyRing: Sendable {
     }
 
     /// What concerns a node: what has shut it out, and its keys.
-    func certificates(about node: NodeID) -> [AmendmentCertificate] {
-        amendments.filter { $0.amendment.evicted.contains(node) || $0.amendment.renewed == node }
+    func certificates(about node: NodeID) -> [KeyRingChangeCertificate] {
+        ringChanges.filter { $0.ringChange.evicted.contains(node) || $0.ringChange.renewed == node }
     }
 
     /// Whether a key of the node's that was retired has signed this.

@@ -66,7 +66,8 @@ struct Sponsor {
         let own = ring.chain(of: identity.id)
         let sent = Set(own.map(\.nodeKey.id))
         let joiners = ring.chain(of: joiner).filter { !sent.contains($0.nodeKey.id) }
-        let pages = ViewPages.all(beginningWith: own + joiners, table: table, identity: identity)
+        let pages = MemberListPages.all(
+            beginningWith: own + joiners, table: table, identity: identity)
         let reply = GossipMessage.joinReply(
             key: identity.key.publicKey, number: request.number, ring.genesis, pages[0])
         return [.toAddress(reply, joiner, at: request.alive.address, via: .stream)]
@@ -90,7 +91,8 @@ struct Sponsor {
     /// A joiner accepts key rotations only from its token's issuer, whose reply it may have missed. This
     /// node's reply can then look forged to it, so the issuer is asked to reply, too.
     private func readmit(_ identity: Identity) -> [Action] {
-        guard identity.ring?.amendments.isEmpty == false, request.invitation.inviter != identity.id,
+        guard identity.ring?.ringChanges.isEmpty == false,
+            request.invitation.inviter != identity.id,
             holdsValidToken(identity)
         else { return [.welcome] }
         return forward(then: .welcome)

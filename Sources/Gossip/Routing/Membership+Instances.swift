@@ -46,11 +46,12 @@ extension Membership {
         where packet.channel == .datagram && detector.awaitsAck(number, from: packet.sender):
             // A probe's number is as fresh as a challenge. Packets before this one may be replays.
             return arbitrate(packet, packet.proof(above: .max, at: context.now), emit: emit)
-        case .ping(let number, fingerprint, [], rider)
+        case .ping(let number, fingerprint, [], piggyback)
         where disseminator.isEmpty && sessions.recordGreeting(packet, table: table):
             // Neither side has news, so a first probe needs no challenge (`Docs/Internals/Decisions/0034`).
             // It may be a replay: nothing in it is believed, and the ack has the same size.
-            let ack = GossipMessage.ack(number: number, view: fingerprint, [], rider: rider)
+            let ack = GossipMessage.ack(
+                number: number, memberList: fingerprint, [], piggyback: piggyback)
             send(ack, to: packet.sender, via: .datagram, emit: emit)
         case .challengeAnswer:
             // It is too late. Another challenge would start a loop that lasts as long as queues are long,
@@ -149,7 +150,7 @@ extension Membership {
             case .stop(let original):
                 stop()
                 let since = context.wallTime(at: context.now) + (.zero - original.age)
-                emit(.refusedAsClone(of: original.address, since: since))
+                emit(.refusedAsDuplicate(of: original.address, since: since))
             }
         }
     }

@@ -43,12 +43,12 @@ extension Membership {
         enterCluster()
         emit(
             .persist(
-                foundingRows + welcome.amendments.map(MembershipRows.amendment)
+                bootstrapRows + welcome.ringChanges.map(MembershipRows.ringChange)
                     + welcome.admissions.map(MembershipRows.admission)))
-        for certificate in welcome.amendments { emit(.amended(certificate.amendment)) }
-        merge(welcome.view, from: sponsor, emit: emit)
+        for certificate in welcome.ringChanges { emit(.ringChanged(certificate.ringChange)) }
+        merge(welcome.memberList, from: sponsor, emit: emit)
         disseminator.didJoin(at: context.now)
-        emit(.joined(host: sponsor))
+        emit(.joined(sponsor: sponsor))
     }
 
     // MARK: Sponsoring

@@ -8,25 +8,25 @@ extension Membership {
     // MARK: Key-ring changes
 
     /// Signs and applies a change that is in this node's own log.
-    mutating func committed(_ amendment: Amendment, emit: (GossipEffect) -> Void) {
-        guard identity.ring?.knows(amendment.mark) == false,
-            let certificate = identity.certify(amendment)
+    mutating func committed(_ ringChange: KeyRingChange, emit: (GossipEffect) -> Void) {
+        guard identity.ring?.knows(ringChange.mark) == false,
+            let certificate = identity.certify(ringChange)
         else { return }
         // The affected nodes are told first: afterwards nothing is sent to an evicted one.
-        let affected = amendment.evicted + [amendment.renewed].compactMap { $0 }
+        let affected = ringChange.evicted + [ringChange.renewed].compactMap { $0 }
         for node in affected where identity.key(of: node) != nil {
-            send(.rumours([.amendment(certificate)]), to: node, via: .stream, emit: emit)
+            send(.rumours([.ringChange(certificate)]), to: node, via: .stream, emit: emit)
         }
         apply(certificate, emit: emit)
     }
 
-    mutating func apply(_ certificate: AmendmentCertificate, emit: (GossipEffect) -> Void) {
-        let (amendment, now) = (certificate.amendment, context.now)
+    mutating func apply(_ certificate: KeyRingChangeCertificate, emit: (GossipEffect) -> Void) {
+        let (ringChange, now) = (certificate.ringChange, context.now)
         guard let change = identity.apply(certificate, emit: emit) else { return }
         guard case .applied(let removed) = change else {
             stop()
             if let member = table[id] { table.move(member, to: .evicted, at: now, emit: emit) }
-            return emit(.shutOut(amendment))
+            return emit(.ownEviction(ringChange))
         }
         for node in removed {
             sessions.remove(node)
@@ -35,14 +35,14 @@ extension Membership {
             table.evict(node, at: now, emit: emit)
         }
         // A node announces its own new key widely, by stream, while it still signs with the old one.
-        let isOwn = amendment.renewed == id
+        let isOwn = ringChange.renewed == id
         let count = isOwn ? LocalMember.directRecipientsMax : Membership.changeFanout
         let channel: Channel = isOwn ? .stream : .datagram
         for member in table.drawOthers(count, using: &context.random) {
-            send(.rumours([.amendment(certificate)]), to: member, via: channel, emit: emit)
+            send(.rumours([.ringChange(certificate)]), to: member, via: channel, emit: emit)
         }
         if isOwn { completeRotation(emit: emit) }
-        if !isStopped { emit(.amended(amendment)) }
+        if !isStopped { emit(.ringChanged(ringChange)) }
     }
 
     private mutating func completeRotation(emit: (GossipEffect) -> Void) {

@@ -59,16 +59,16 @@ extension Membership {
     private mutating func dispatch(_ packet: AuthenticPacket, emit: (GossipEffect) -> Void) {
         let (sender, now) = (packet.sender, context.now)
         switch packet.message {
-        case .ping(let number, let view, let rumours, let payload):
+        case .ping(let number, let memberList, let rumours, let payload):
             merge(rumours, from: sender, emit: emit)
-            compareViews(view, in: packet, emit: emit)
+            compareMemberLists(memberList, in: packet, emit: emit)
             acknowledge(number, in: packet, emit: emit)
-            if !payload.isEmpty { emit(.riderCame(payload, from: sender, isAnswer: false)) }
-        case .ack(let number, let view, let rumours, let payload):
+            if !payload.isEmpty { emit(.piggybackReceived(payload, from: sender, isAnswer: false)) }
+        case .ack(let number, let memberList, let rumours, let payload):
             merge(rumours, from: sender, emit: emit)
             receiveAck(number, from: sender, emit: emit)
-            compareViews(view, in: packet, emit: emit)
-            if !payload.isEmpty { emit(.riderCame(payload, from: sender, isAnswer: true)) }
+            compareMemberLists(memberList, in: packet, emit: emit)
+            if !payload.isEmpty { emit(.piggybackReceived(payload, from: sender, isAnswer: true)) }
         case .pingRequest(let number, let target):
             relayPing(number, to: target, for: sender, emit: emit)
         case .indirectPing(let number, let origin, let rumours):
@@ -82,8 +82,8 @@ extension Membership {
             merge(rumours, from: sender, emit: emit)
             if packet.channel == .stream { disseminator.forget(rumours) }
         case .exchange(let rumours, let wantsReply):
-            merge(rumours, from: sender, isView: true, emit: emit)
-            if wantsReply { answerViewRequest(from: sender, emit: emit) }
+            merge(rumours, from: sender, isMemberList: true, emit: emit)
+            if wantsReply { answerMemberListRequest(from: sender, emit: emit) }
         case .wantAdmission(let node):
             answerLookup(of: node, from: sender, emit: emit)
         case .refusal(let boot, _, let address):
@@ -97,7 +97,8 @@ extension Membership {
             if let request { answerJoiner(request, packet: bytes, emit: emit) }
         case .application(let payload):
             emit(.deliver(Array(payload), from: sender, via: packet.channel))
-        case .challenge, .challengeAnswer, .lifeQuestion, .lifeAnswer, .joinReply, .joinRefused,
+        case .challenge, .challengeAnswer, .instanceQuestion, .instanceAnswer, .joinReply,
+            .joinRefused,
             .joinRequest, .introduction:
             // Handled earlier, late replies to a finished join, or only for unauthenticated peers.
             emit(.dropped(reason: "out of place"))

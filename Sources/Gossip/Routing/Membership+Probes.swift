@@ -12,8 +12,8 @@ extension Membership {
                     for: probe.target, own: local.alive, table: table, sessions: sessions,
                     context: context)
                 let ping = GossipMessage.ping(
-                    number: probe.number, view: fingerprint, rumours,
-                    rider: rumours.isEmpty ? rider : [])
+                    number: probe.number, memberList: fingerprint, rumours,
+                    piggyback: rumours.isEmpty ? piggyback : [])
                 send(ping, to: probe.target, via: .datagram, emit: emit)
             case .askForHelp(let probe, let helper):
                 let request = GossipMessage.pingRequest(number: probe.number, target: probe.target)
@@ -33,7 +33,7 @@ extension Membership {
         guard let probe = detector.probeNext(table: table, context: &context) else { return }
         ping(probe, via: .datagram, emit: emit)
         // A damaged disk may have lost this node's own admission, and no fingerprint shows that.
-        if identity.key(of: id) == nil, shutOut == nil {
+        if identity.key(of: id) == nil, ownEviction == nil {
             lookUp(id, asking: probe.target, emit: emit)
         }
     }
@@ -81,7 +81,7 @@ extension Membership {
             rumours = SuspicionRules.drawReminders(table: table, context: &context)
         }
         let ping = GossipMessage.ping(
-            number: probe.number, view: fingerprint, rumours, rider: payload)
+            number: probe.number, memberList: fingerprint, rumours, piggyback: payload)
         send(ping, to: node, via: channel, emit: emit)
     }
 
@@ -93,7 +93,8 @@ extension Membership {
         let (rumours, payload) = disseminator.load(
             for: packet.sender, own: local.alive, table: table, sessions: sessions, context: context
         )
-        let ack = GossipMessage.ack(number: number, view: fingerprint, rumours, rider: payload)
+        let ack = GossipMessage.ack(
+            number: number, memberList: fingerprint, rumours, piggyback: payload)
         send(.toMember(ack, packet.sender, via: packet.channel, source: packet.source), emit: emit)
     }
 
@@ -101,7 +102,7 @@ extension Membership {
     mutating func acknowledgeIndirectly(
         _ number: UInt64, origin: NodeID, helper: NodeID, emit: (GossipEffect) -> Void
     ) {
-        let ack = GossipMessage.ack(number: number, view: fingerprint, [])
+        let ack = GossipMessage.ack(number: number, memberList: fingerprint, [])
         guard origin != id,
             let sealed = sealer.seal(
                 ack.encoded, to: origin, via: .datagram, identity: identity, context: context)

@@ -14,11 +14,11 @@ extension Membership {
     /// Members pass on only what they have verified. So the first forged rumour ends the reading, and its
     /// sender cannot make this node verify thousands.
     mutating func merge(
-        _ rumours: [Rumour], from sender: NodeID?, isView: Bool = false,
+        _ rumours: [Rumour], from sender: NodeID?, isMemberList: Bool = false,
         emit: (GossipEffect) -> Void
     ) {
         guard !rumours.isEmpty else { return }
-        for case .amendment(let certificate) in rumours {
+        for case .ringChange(let certificate) in rumours {
             let verdict = identity.check(certificate, context: context)
             guard verdict != .forged else { return emit(.dropped(reason: "forged statement")) }
             if verdict == .apply { apply(certificate, emit: emit) }
@@ -37,14 +37,14 @@ extension Membership {
             accusationCounts[accusation.subject, default: 0] += 1
         }
         func origin(of accusation: SuspectStatement) -> SuspicionRules.Origin {
-            if isView { return .view }
+            if isMemberList { return .memberList }
             let count = accusationCounts[accusation.subject, default: 0]
             return count >= Accusations.quorum ? .quorum : .single
         }
         for rumour in rumours {
             let isValid =
                 switch rumour {
-                case .admission, .amendment: true
+                case .admission, .ringChange: true
                 case .alive(let alive):
                     merge(alive, leave: leaves[alive.subject], from: sender, emit: emit)
                 case .leave(let leave): merge(leave, emit: emit)

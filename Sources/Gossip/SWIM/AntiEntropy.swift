@@ -68,7 +68,7 @@ struct AntiEntropy: Sendable {
     }
 
     /// Notes a fingerprint that equals this node's.
-    mutating func viewsAgreed() {
+    mutating func memberListsAgreed() {
         divergedSince = nil
         repairCount = 0
     }
@@ -78,7 +78,7 @@ struct AntiEntropy: Sendable {
     /// When all fingerprints differ for a probe interval, this node has missed something. Rumours that are
     /// still spreading delay the exchange, but not forever. While members keep changing, no exchange ends
     /// the difference, so each one doubles the wait.
-    mutating func viewsDiffered(
+    mutating func memberListsDiffered(
         from sender: NodeID, isGossiping: Bool, table: MemberTable, context: NodeContext
     ) -> Bool {
         guard let since = divergedSince else {

@@ -5,7 +5,7 @@ import Model
 /// Source: SWIM §4.1; Lifeguard §IV.C.
 struct Disseminator: Sendable {
     private var queue = RumourQueue()
-    private var newcomers = Newcomers()
+    private var joiners = RecentJoiners()
     /// When the next gossip packets go out, if rumours wait.
     private var nextGossip: Instant = .distantFuture
     /// When the last ones went out.
@@ -30,17 +30,17 @@ struct Disseminator: Sendable {
 
     /// When `gossip` or `updateJoiners` next has work.
     var nextDeadline: Instant? {
-        var next = newcomers.due
+        var next = joiners.due
         if !queue.isEmpty { next.bringForward(to: nextGossip) }
         return next
     }
 
     // MARK: Input
 
-    /// Sets the piggyback payload; traps when it exceeds `GossipMessage.riderSizeBytesMax`.
+    /// Sets the piggyback payload; traps when it exceeds `GossipMessage.piggybackSizeBytesMax`.
     mutating func setPayload(_ bytes: [UInt8]) {
         precondition(
-            bytes.count <= GossipMessage.riderSizeBytesMax, "the piggyback payload is too long")
+            bytes.count <= GossipMessage.piggybackSizeBytesMax, "the piggyback payload is too long")
         payload = bytes
     }
 
@@ -53,7 +53,7 @@ struct Disseminator: Sendable {
     mutating func spread(together rumours: [Rumour], context: NodeContext) {
         let (now, interval) = (context.now, context.configuration.rumourInterval)
         for rumour in rumours {
-            newcomers.keep(rumour, tellAt: now + interval / 6, atLatest: now + interval / 2)
+            joiners.keep(rumour, tellAt: now + interval / 6, atLatest: now + interval / 2)
         }
         queue.insert(together: rumours)
         nextGossip = min(nextGossip, now + Disseminator.eagerInterval(context))
@@ -69,7 +69,8 @@ struct Disseminator: Sendable {
             return
         }
         if isNewMember {
-            newcomers.came(alive.subject, until: Disseminator.newcomerEnd(context), at: context.now)
+            joiners.came(
+                alive.subject, until: Disseminator.sponsorshipEnd(context), at: context.now)
         }
         spread(.alive(alive), context: context)
     }
@@ -82,13 +83,13 @@ struct Disseminator: Sendable {
 
     /// Starts to keep updates for a joiner to which this node has sent its whole view.
     mutating func sponsor(_ joiner: NodeID, context: NodeContext) {
-        newcomers.welcome(joiner, until: Disseminator.newcomerEnd(context), at: context.now)
+        joiners.welcome(joiner, until: Disseminator.sponsorshipEnd(context), at: context.now)
     }
 
     /// Drops what this node has queued from its sponsor's view: the others know it, or hear it elsewhere.
     mutating func didJoin(at now: Instant) {
         queue = RumourQueue()
-        newcomers = Newcomers()
+        joiners = RecentJoiners()
         nextGossip = now
     }
 
@@ -174,9 +175,9 @@ struct Disseminator: Sendable {
 
     /// Sends this node's recent joiners what has happened since their last update, if that is due.
     mutating func updateJoiners(at now: Instant) -> [Outgoing] {
-        guard let due = newcomers.due, due <= now else { return [] }
-        return newcomers.takeNews(at: now).flatMap { joiner, rumours in
-            ViewPages.split(rumours.map { [$0] }).map {
+        guard let due = joiners.due, due <= now else { return [] }
+        return joiners.takeNews(at: now).flatMap { joiner, rumours in
+            MemberListPages.split(rumours.map { [$0] }).map {
                 .toMember(.rumours($0), joiner, via: .stream)
             }
         }
@@ -187,12 +188,12 @@ struct Disseminator: Sendable {
     /// A few members that no sponsor keeps up to date.
     private mutating func drawTargets(table: MemberTable, context: inout NodeContext) -> [NodeID] {
         let (fanout, now) = (context.configuration.rumourFanout, context.now)
-        guard newcomers.areHosted(at: now) else {
+        guard joiners.areSponsored(at: now) else {
             return table.drawOthers(fanout, using: &context.random)
         }
         let targets = table.drawOthers(
-            fanout, using: &context.random, skippedMax: GossipConfiguration.newcomersMax
-        ) { newcomers.hasHost($0, at: now) }
+            fanout, using: &context.random, skippedMax: GossipConfiguration.recentJoinersMax
+        ) { joiners.hasSponsor($0, at: now) }
         // Every member gets the rumours from a sponsor.
         if targets.isEmpty { queue = RumourQueue() }
         return targets
@@ -204,7 +205,7 @@ struct Disseminator: Sendable {
     }
 
     /// Until when the sponsor of a node that joins at this moment keeps it up to date.
-    private static func newcomerEnd(_ context: NodeContext) -> Instant {
+    private static func sponsorshipEnd(_ context: NodeContext) -> Instant {
         context.now + context.configuration.rumourInterval * 20
     }
 

@@ -15,19 +15,20 @@ struct Member: Sendable {
     /// Runs from the first accusation; a single foreign one leaves the state alive.
     var suspicion: Suspicion?
 
-    var words: RateLimit?
+    var aliveMessageLimit: RateLimit?
 
     /// Whether one more change of its word is taken in now; asked once it is known to be genuine.
-    mutating func admitsWord(at now: Instant) -> Bool {
+    mutating func admitsAliveMessage(at now: Instant) -> Bool {
         var current =
-            words ?? RateLimit(perSecond: GossipConfiguration.wordsPerSecondMax, at: now)
-        defer { words = current }
+            aliveMessageLimit
+            ?? RateLimit(perSecond: GossipConfiguration.aliveMessagesPerSecondMax, at: now)
+        defer { aliveMessageLimit = current }
         return current.admits(at: now)
     }
 
     /// Takes over what does not depend on what it said last.
     mutating func inherit(from former: Member) {
-        words = former.words
+        aliveMessageLimit = former.aliveMessageLimit
         if former.state == state { stateSince = former.stateSince }
     }
 

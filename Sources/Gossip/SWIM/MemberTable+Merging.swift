@@ -118,7 +118,7 @@ extension MemberTable {
         of node: NodeID, at now: Instant, emit: (GossipEffect) -> Void
     ) -> Bool {
         var isAdmitted = true
-        annotate(node) { isAdmitted = $0.admitsWord(at: now) }
+        annotate(node) { isAdmitted = $0.admitsAliveMessage(at: now) }
         if !isAdmitted { emit(.dropped(reason: "busy")) }
         return isAdmitted
     }

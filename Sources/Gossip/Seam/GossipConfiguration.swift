@@ -36,7 +36,7 @@ package struct GossipConfiguration: Hashable, Sendable {
     /// its place; several round trips, and no more than a moved node may be kept waiting.
     ///
     /// A node that starts at another address than before waits as long for its former life.
-    package var lifeTimeout: Duration
+    package var instanceTimeout: Duration
     /// How long a leaving node stays to answer, so that its goodbye spreads; a few times
     /// `rumourInterval`.
     package var leaveLinger: Duration
@@ -74,9 +74,9 @@ package struct GossipConfiguration: Hashable, Sendable {
     /// How many exchanges of views in a row are left out as long as all that are heard agree.
     package static let exchangesSparedMax = 9
     /// How many nodes may have come a moment ago for their hosts alone to tell them what is news.
-    package static let newcomersMax = 64
+    package static let recentJoinersMax = 64
     /// The most rumours that are kept for newcomers until they are told.
-    package static let newsForGuestsMax = 1_024
+    package static let newsForJoinersMax = 1_024
     /// The most rumours that wait; beyond it the most told ones are dropped.
     package static let rumoursMax = 4_096
     /// The largest payload of a datagram for other parts of the node, in bytes.
@@ -87,11 +87,11 @@ package struct GossipConfiguration: Hashable, Sendable {
     /// How many datagrams with a wrong veil have their signature verified in a second, from all sources.
     ///
     /// They are forged, unless one end has renewed its key; a probe by stream finds that out, too.
-    package static let wrongVeilsPerSecondMax = 256
+    package static let undecryptablePerSecondMax = 256
     /// How many source addresses are told apart; the others share.
     package static let sourcesMax = 4_096
     /// How many joiners are answered in a second.
-    package static let strangersPerSecondMax = 128
+    package static let unauthenticatedPerSecondMax = 128
     /// How many times in a second members are asked for what they told about and did not show.
     package static let questionsPerSecondMax = 20
     /// How many times in a second this node refutes accusations: each costs a write on every disk.
@@ -100,14 +100,14 @@ package struct GossipConfiguration: Hashable, Sendable {
     /// is over.
     package static let refutationsPerSecondMax = 8
     /// How many times in a second nodes that were shut out, all together, are told so.
-    package static let lastWordsPerSecondMax = 2
+    package static let evictionNoticesPerSecondMax = 2
     /// How many words in a second two lives of this node's own key change.
-    package static let twinWordsPerSecondMax = 16
+    package static let duplicateAliveMessagesPerSecondMax = 16
     /// How many changes of one member's word are taken in per second; what it says beyond that is
     /// learned when it has calmed down, from the next exchange of views.
-    package static let wordsPerSecondMax = 16
+    package static let aliveMessagesPerSecondMax = 16
     /// How much of a view travels in one frame, in bytes.
-    static let viewPageSizeBytesMax = 1 << 20
+    static let memberListPageSizeBytesMax = 1 << 20
 
     /// A known bug that is put back on purpose, for tests that must notice.
     package var mutation: GossipMutation?
@@ -124,7 +124,7 @@ package struct GossipConfiguration: Hashable, Sendable {
             exchangeInterval = .seconds(5)
             reconnectInterval = .milliseconds(500)
             joinTimeout = .seconds(1)
-            lifeTimeout = .milliseconds(200)
+            instanceTimeout = .milliseconds(200)
             leaveLinger = .milliseconds(200)
         case .lan:
             probeInterval = .seconds(1)
@@ -133,7 +133,7 @@ package struct GossipConfiguration: Hashable, Sendable {
             exchangeInterval = .seconds(30)
             reconnectInterval = .seconds(1)
             joinTimeout = .seconds(2)
-            lifeTimeout = .milliseconds(200)
+            instanceTimeout = .milliseconds(200)
             leaveLinger = .milliseconds(500)
         case .wan:
             probeInterval = .seconds(5)
@@ -142,7 +142,7 @@ package struct GossipConfiguration: Hashable, Sendable {
             exchangeInterval = .seconds(60)
             reconnectInterval = .seconds(5)
             joinTimeout = .seconds(5)
-            lifeTimeout = .seconds(1)
+            instanceTimeout = .seconds(1)
             leaveLinger = .seconds(2)
         }
     }

@@ -16,9 +16,9 @@ package enum GossipEvent: Sendable {
     /// What this node tells about itself has changed.
     case updateMetadata(NodeMetadata)
     /// The lock has agreed on a change of the ring of keys, as this node's own log says.
-    case amend(Amendment)
+    case changeRing(KeyRingChange)
     /// A member lacks some of these: show them to it.
-    case showAmendments([Amendment], to: NodeID)
+    case sendRingChanges([KeyRingChange], to: NodeID)
     /// These vote in the lock, as far as this node knows: what they sign of amendments is believed.
     case voters([NodeID])
     /// The wall clock shows this; only expiry of tokens depends on it.
@@ -37,13 +37,13 @@ package enum GossipEffect: Sendable {
     case deliver([UInt8], from: NodeID, via: Channel)
     /// A probe of a member, or its answer to one of this node's, carried this for another part of the
     /// node.
-    case riderCame([UInt8], from: NodeID, isAnswer: Bool)
+    case piggybackReceived([UInt8], from: NodeID, isAnswer: Bool)
     /// A member's state, address or metadata has changed; `previous` is `nil` for a new one.
     indirect case memberChanged(MemberInfo, previous: MembershipState?)
     /// Write to disk; nobody waits for it.
     case persist([DurableWrite])
     /// This node is a member now; its host let it in.
-    case joined(host: NodeID)
+    case joined(sponsor: NodeID)
     /// A seed refused.
     case joinRefused(JoinRefusal)
     /// No seed answered.
@@ -54,21 +54,21 @@ package enum GossipEffect: Sendable {
     case dropped(reason: String)
     /// Another daemon with this node's key is alive at that address. It is the younger one, and the
     /// cluster goes on with this one.
-    case cloneRefused(at: PeerAddress)
+    case duplicateRefused(at: PeerAddress)
     /// Another daemon with this node's key is alive at that address, and is the elder: this one
     /// has stopped, says nothing more and hears nothing more.
-    case refusedAsClone(of: PeerAddress, since: WallTime)
+    case refusedAsDuplicate(of: PeerAddress, since: WallTime)
     /// The goodbye is said.
     case left
     /// The ring of keys has changed: these are known to be shut out now, and were not before.
-    indirect case amended(Amendment)
+    indirect case ringChanged(KeyRingChange)
     /// The node speaks under this key from now on; the one before is worth nothing.
     case keyRenewed(PublicKey)
     /// Somebody else has renewed this node's key, and speaks for it from now on: this one says
     /// nothing more and hears nothing more.
     case superseded
     /// This node is shut out for good: it says nothing more and hears nothing more.
-    indirect case shutOut(Amendment)
+    indirect case ownEviction(KeyRingChange)
 }
 
 /// Why a seed refuses a joiner.

@@ -10,25 +10,25 @@ struct MembershipRows: Sendable {
     /// Goodbyes, so that who has left is not taken for failed after a restart.
     var leaves: [LeaveStatement] = []
     /// Changes of the ring of keys.
-    var amendments: [AmendmentCertificate] = []
+    var ringChanges: [KeyRingChangeCertificate] = []
     /// Who voted, as far as the node knew.
     var voters: [NodeID] = []
     /// The mark of the amendment that has shut this node out.
-    var shutOut: FencingToken?
+    var ownEviction: FencingToken?
     /// The tokens that this node has made.
     var tokens: [TokenRecord] = []
 
     static let genesisKey: [UInt8] = [1]
     private static let ownerKey: [UInt8] = [2]
     private static let votersKey: [UInt8] = [3]
-    private static let shutOutKey: [UInt8] = [4]
+    private static let ownEvictionKey: [UInt8] = [4]
     private static let admissionPrefix: UInt8 = 1
     private static let memberPrefix: UInt8 = 2
     private static let leavePrefix: UInt8 = 3
     private static let tokenPrefix: UInt8 = 4
-    private static let amendmentPrefix: UInt8 = 5
+    private static let ringChangePrefix: UInt8 = 5
 
-    /// Reads what `genesis`, `admission`, `member`, `leave`, `token` and `amendment` gave.
+    /// Reads what `genesis`, `admission`, `member`, `leave`, `token` and `ringChange` gave.
     ///
     /// - Throws: A `CodecError` when a row can't be read.
     init(_ image: DurableImage) throws(CodecError) {
@@ -41,8 +41,8 @@ struct MembershipRows: Sendable {
         if let row = image.value(of: MembershipRows.votersKey, in: .identity) {
             voters = try MembershipRows.voters(decoding: row)
         }
-        if let row = image.value(of: MembershipRows.shutOutKey, in: .identity) {
-            shutOut = try FencingToken(decoding: row)
+        if let row = image.value(of: MembershipRows.ownEvictionKey, in: .identity) {
+            ownEviction = try FencingToken(decoding: row)
         }
         for row in image[.membership] {
             switch row.key.first {
@@ -54,8 +54,8 @@ struct MembershipRows: Sendable {
                 leaves.append(try LeaveStatement(decoding: row.value))
             case MembershipRows.tokenPrefix:
                 tokens.append(try TokenRecord(decoding: row.value))
-            case MembershipRows.amendmentPrefix:
-                amendments.append(try AmendmentCertificate(decoding: row.value))
+            case MembershipRows.ringChangePrefix:
+                ringChanges.append(try KeyRingChangeCertificate(decoding: row.value))
             default: throw .malformed
             }
         }
@@ -75,8 +75,8 @@ struct MembershipRows: Sendable {
         return .put(.identity, key: votersKey, value: writer.bytes)
     }
 
-    static func shutOut(by mark: FencingToken) -> DurableWrite {
-        .put(.identity, key: shutOutKey, value: mark.encoded)
+    static func ownEviction(by mark: FencingToken) -> DurableWrite {
+        .put(.identity, key: ownEvictionKey, value: mark.encoded)
     }
 
     private static func voters(decoding bytes: [UInt8]) throws(CodecError) -> [NodeID] {
@@ -106,9 +106,9 @@ struct MembershipRows: Sendable {
         .put(.membership, key: [tokenPrefix] + record.tokenKey.bytes, value: record.encoded)
     }
 
-    static func amendment(_ certificate: AmendmentCertificate) -> DurableWrite {
+    static func ringChange(_ certificate: KeyRingChangeCertificate) -> DurableWrite {
         .put(
-            .membership, key: [amendmentPrefix] + certificate.amendment.mark.encoded,
+            .membership, key: [ringChangePrefix] + certificate.ringChange.mark.encoded,
             value: certificate.encoded)
     }
 

@@ -41,9 +41,9 @@ struct PacketAuthenticator: Sendable {
         datagramLimiter = SourceLimiter(at: now)
         streamLimiter = SourceLimiter(at: now)
         unauthenticatedLimit = RateLimit(
-            perSecond: GossipConfiguration.strangersPerSecondMax, at: now)
+            perSecond: GossipConfiguration.unauthenticatedPerSecondMax, at: now)
         undecryptableLimit = RateLimit(
-            perSecond: GossipConfiguration.wrongVeilsPerSecondMax, at: now)
+            perSecond: GossipConfiguration.undecryptablePerSecondMax, at: now)
     }
 
     /// Whether a packet is within the size limit and its source's rate limit; reports it otherwise.
@@ -114,7 +114,7 @@ struct PacketAuthenticator: Sendable {
             return nil
         }
         guard let cluster = identity.cluster, let envelope = Envelope.open(bytes, cluster: cluster),
-            let key = GossipMessage.strangerKey(in: envelope.payload), key.id == envelope.sender,
+            let key = GossipMessage.claimedKey(in: envelope.payload), key.id == envelope.sender,
             let request = joinRequest(in: bytes, by: key, scheme: identity.scheme),
             request.invitation.inviter == identity.id
         else {
@@ -130,7 +130,7 @@ struct PacketAuthenticator: Sendable {
         _ packet: Packet, scheme: any SignatureScheme, at now: Instant
     ) -> Verdict {
         guard packet.channel == .stream, let payload = Envelope.payload(of: packet.bytes),
-            let key = GossipMessage.strangerKey(in: payload),
+            let key = GossipMessage.claimedKey(in: payload),
             let request = joinRequest(in: packet.bytes, by: key, scheme: scheme)
         else { return .drop("foreign") }
         return unauthenticatedLimit.admits(at: now) ? .foreignJoinRequest(request) : .drop("busy")
@@ -142,7 +142,7 @@ struct PacketAuthenticator: Sendable {
         _ packet: Packet, _ envelope: Envelope, identity: Identity, at now: Instant
     ) -> Verdict {
         guard packet.channel == .stream else { return .drop("evicted") }
-        guard GossipMessage.strangerKey(in: envelope.payload) != nil,
+        guard GossipMessage.claimedKey(in: envelope.payload) != nil,
             !GossipMessage.isIntroduction(envelope.payload)
         else { return .evicted(envelope) }
         return unauthenticated(packet, envelope, identity: identity, at: now)
@@ -152,7 +152,7 @@ struct PacketAuthenticator: Sendable {
         _ packet: Packet, _ envelope: Envelope, identity: Identity, at now: Instant
     ) -> Verdict {
         // A member that joins again addresses its request to no receiver, as any joiner does.
-        if packet.channel == .stream, GossipMessage.strangerKey(in: envelope.payload) != nil {
+        if packet.channel == .stream, GossipMessage.claimedKey(in: envelope.payload) != nil {
             return unauthenticated(packet, envelope, identity: identity, at: now)
         }
         let isRetired = identity.ring?.isRetiredKey(of: envelope.sender) { key in
@@ -166,7 +166,7 @@ struct PacketAuthenticator: Sendable {
     private mutating func unauthenticated(
         _ packet: Packet, _ envelope: Envelope, identity: Identity, at now: Instant
     ) -> Verdict {
-        guard packet.channel == .stream, let key = GossipMessage.strangerKey(in: envelope.payload),
+        guard packet.channel == .stream, let key = GossipMessage.claimedKey(in: envelope.payload),
             key.id == envelope.sender
         else { return .unknownSender(envelope.sender) }
         guard !GossipMessage.isIntroduction(envelope.payload) else {
@@ -183,7 +183,7 @@ struct PacketAuthenticator: Sendable {
     ) -> Verdict {
         guard unauthenticatedLimit.admits(at: now) else { return .drop("busy") }
         // A member that contacts a seed does not know who listens there, and names no receiver.
-        guard let key = GossipMessage.strangerKey(in: envelope.payload),
+        guard let key = GossipMessage.claimedKey(in: envelope.payload),
             [identity.id, NodeID.none].contains(where: {
                 Envelope.isGenuine(
                     packet.bytes, by: key, to: $0, via: packet.channel, scheme: identity.scheme)

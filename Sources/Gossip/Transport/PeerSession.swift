@@ -56,7 +56,7 @@ struct PeerSession: Sendable {
     /// The one probe that was answered before any boot ID had proven itself.
     private var greeting: (boot: BootID, counter: UInt64)?
     private var formerLimit: RateLimit?
-    private var viewLimit: RateLimit?
+    private var memberListLimit: RateLimit?
     private var questionLimit: RateLimit?
 
     /// How many former boot IDs are remembered.
@@ -64,7 +64,7 @@ struct PeerSession: Sendable {
     /// How many packets of former instances are looked at in a second.
     static let formerPerSecondMax = 16
     /// How many times in a second one member is shown the whole view: it may be large.
-    static let viewsPerSecondMax = 4
+    static let memberListsPerSecondMax = 4
     /// How many questions for single admissions are answered to one member in a second; more than
     /// any member asks (`GossipConfiguration.questionsPerSecondMax`, and as many for strangers).
     static let questionsPerSecondMax = 64
@@ -101,8 +101,8 @@ struct PeerSession: Sendable {
     func isRetired(_ boot: BootID) -> Bool { retired.contains { $0.boot == boot } }
 
     /// Whether this member may see the whole view once more now.
-    mutating func admitsView(at now: Instant) -> Bool {
-        PeerSession.admits(&viewLimit, PeerSession.viewsPerSecondMax, at: now)
+    mutating func admitsMemberList(at now: Instant) -> Bool {
+        PeerSession.admits(&memberListLimit, PeerSession.memberListsPerSecondMax, at: now)
     }
 
     /// Whether one more question of this member is answered now.

@@ -135,8 +135,8 @@ struct PeerSessions: Sendable {
     }
 
     /// Whether a member's request for the whole view is within its rate limit.
-    mutating func admitsViewRequest(from node: NodeID, at now: Instant) -> Bool {
-        sessions[node]?.admitsView(at: now) == true
+    mutating func admitsMemberListRequest(from node: NodeID, at now: Instant) -> Bool {
+        sessions[node]?.admitsMemberList(at: now) == true
     }
 
     /// Whether a member's request for one admission is within its rate limit.

@@ -6,14 +6,14 @@ package enum StreamStanding: Hashable, Sendable {
     case member(NodeID)
     /// Anybody: may ask to join or show its new key, in frames of so many bytes at most, and does
     /// not stay.
-    case stranger(NodeID, frameSizeBytesMax: Int)
+    case unauthenticated(NodeID, frameSizeBytesMax: Int)
     /// A node that has renewed this key since: no more than a stranger, who is told so.
     case retired(NodeID, frameSizeBytesMax: Int)
 
     /// For whom this end speaks.
     package var node: NodeID {
         switch self {
-        case .member(let node), .stranger(let node, _), .retired(let node, _): node
+        case .member(let node), .unauthenticated(let node, _), .retired(let node, _): node
         }
     }
 
@@ -26,7 +26,7 @@ package enum StreamStanding: Hashable, Sendable {
     package var frameSizeBytesMax: Int {
         switch self {
         case .member: Channel.frameSizeBytesMax
-        case .stranger(_, let sizeBytesMax), .retired(_, let sizeBytesMax): sizeBytesMax
+        case .unauthenticated(_, let sizeBytesMax), .retired(_, let sizeBytesMax): sizeBytesMax
         }
     }
 
@@ -40,7 +40,7 @@ package enum StreamStanding: Hashable, Sendable {
     /// the key, as who asks to join or shows a new key does.
     package func maySay(_ frame: [UInt8], under key: NodeID) -> Bool {
         guard Envelope.sender(of: frame) != node else { return true }
-        let shown = Envelope.payload(of: frame).flatMap(GossipMessage.strangerKey)
+        let shown = Envelope.payload(of: frame).flatMap(GossipMessage.claimedKey)
         return shown?.id == key
     }
 }

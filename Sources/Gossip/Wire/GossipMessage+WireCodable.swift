@@ -4,13 +4,13 @@ extension GossipMessage: WireCodable {
     func encode(into writer: inout ByteWriter) {
         writer.byte(kind.rawValue)
         switch self {
-        case .ping(let number, let view, let rumours, let rider),
-            .ack(let number, let view, let rumours, let rider):
+        case .ping(let number, let memberList, let rumours, let piggyback),
+            .ack(let number, let memberList, let rumours, let piggyback):
             writer.fixed64(number)
-            writer.fixed64(view)
+            writer.fixed64(memberList)
             writer.list(rumours) { $1.encode(into: &$0) }
             // Earlier versions know of none.
-            if !rider.isEmpty { writer.blob(rider) }
+            if !piggyback.isEmpty { writer.blob(piggyback) }
         case .pingRequest(let number, let target):
             writer.fixed64(number)
             target.encode(into: &writer)
@@ -33,12 +33,12 @@ extension GossipMessage: WireCodable {
         case .challengeAnswer(let number, let floor):
             writer.fixed64(number)
             writer.fixed64(floor)
-        case .lifeQuestion(let number, let age), .lifeAnswer(let number, let age):
+        case .instanceQuestion(let number, let age), .instanceAnswer(let number, let age):
             writer.fixed64(number)
             writer.fixed64(age)
-        case .refusal(let boot, let elder, let address):
+        case .refusal(let boot, let original, let address):
             boot.encode(into: &writer)
-            elder.encode(into: &writer)
+            original.encode(into: &writer)
             address.encode(into: &writer)
         case .wantAdmission(let node): node.encode(into: &writer)
         case .application(let payload): writer.raw(payload)
@@ -64,18 +64,18 @@ extension GossipMessage: WireCodable {
         switch kind {
         case .ping, .ack:
             let number = try reader.fixed64()
-            let view = try reader.fixed64()
+            let memberList = try reader.fixed64()
             let news = try GossipMessage.rumours(from: &reader)
-            var rider: [UInt8] = []
+            var piggyback: [UInt8] = []
             if reader.remaining > 0 {
-                rider = Array(try reader.blob(max: GossipMessage.riderSizeBytesMax))
+                piggyback = Array(try reader.blob(max: GossipMessage.piggybackSizeBytesMax))
                 // None is left out.
-                guard !rider.isEmpty else { throw .notCanonical }
+                guard !piggyback.isEmpty else { throw .notCanonical }
             }
             self =
                 kind == .ping
-                ? .ping(number: number, view: view, news, rider: rider)
-                : .ack(number: number, view: view, news, rider: rider)
+                ? .ping(number: number, memberList: memberList, news, piggyback: piggyback)
+                : .ack(number: number, memberList: memberList, news, piggyback: piggyback)
         case .pingRequest, .indirectPing, .indirectAck:
             self = try GossipMessage.indirect(kind, from: &reader)
         case .nack: self = .nack(number: try reader.fixed64())
@@ -90,17 +90,17 @@ extension GossipMessage: WireCodable {
         case .challengeAnswer:
             let number = try reader.fixed64()
             self = .challengeAnswer(number: number, floor: try reader.fixed64())
-        case .lifeQuestion, .lifeAnswer:
+        case .instanceQuestion, .instanceAnswer:
             let number = try reader.fixed64()
             let age = try reader.fixed64()
             self =
-                kind == .lifeQuestion
-                ? .lifeQuestion(number: number, ageMilliseconds: age)
-                : .lifeAnswer(number: number, ageMilliseconds: age)
+                kind == .instanceQuestion
+                ? .instanceQuestion(number: number, ageMilliseconds: age)
+                : .instanceAnswer(number: number, ageMilliseconds: age)
         case .refusal:
             let boot = try BootID(from: &reader)
-            let elder = try BootID(from: &reader)
-            self = .refusal(of: boot, elder: elder, at: try PeerAddress(from: &reader))
+            let original = try BootID(from: &reader)
+            self = .refusal(of: boot, original: original, at: try PeerAddress(from: &reader))
         case .wantAdmission: self = .wantAdmission(try NodeID(from: &reader))
         case .application: self = .application(reader.rest())
         case .joinRequest: self = .joinRequest(try JoinRequest(from: &reader))
@@ -167,8 +167,8 @@ extension GossipMessage: WireCodable {
         case .exchange: .exchange
         case .challenge: .challenge
         case .challengeAnswer: .challengeAnswer
-        case .lifeQuestion: .lifeQuestion
-        case .lifeAnswer: .lifeAnswer
+        case .instanceQuestion: .instanceQuestion
+        case .instanceAnswer: .instanceAnswer
         case .refusal: .refusal
         case .wantAdmission: .wantAdmission
         case .application: .application

@@ -4,9 +4,9 @@ import Model
 enum GossipMessage: Sendable {
     /// Are you there? The number comes back. The view is `Membership.fingerprint`; the rider is for
     /// another part of the node.
-    case ping(number: UInt64, view: UInt64, [Rumour], rider: [UInt8] = [])
+    case ping(number: UInt64, memberList: UInt64, [Rumour], piggyback: [UInt8] = [])
     /// I am: answers a ping.
-    case ack(number: UInt64, view: UInt64, [Rumour], rider: [UInt8] = [])
+    case ack(number: UInt64, memberList: UInt64, [Rumour], piggyback: [UInt8] = [])
     /// Ping that member for me.
     case pingRequest(number: UInt64, target: NodeID)
     /// A ping that the origin could not bring home; answer it by way of me.
@@ -28,11 +28,11 @@ enum GossipMessage: Sendable {
     case wantAdmission(NodeID)
     /// Is there a life of our key at this address? I have lived for so long. To another life of the
     /// sender's own key.
-    case lifeQuestion(number: UInt64, ageMilliseconds: UInt64)
+    case instanceQuestion(number: UInt64, ageMilliseconds: UInt64)
     /// There is, and it has lived for so long. The number comes back.
-    case lifeAnswer(number: UInt64, ageMilliseconds: UInt64)
+    case instanceAnswer(number: UInt64, ageMilliseconds: UInt64)
     /// That boot ID of yours is refused: an elder one is alive at that address.
-    case refusal(of: BootID, elder: BootID, at: PeerAddress)
+    case refusal(of: BootID, original: BootID, at: PeerAddress)
     /// For another part of the node.
     case application(ArraySlice<UInt8>)
     /// Let me in.
@@ -75,14 +75,14 @@ enum GossipMessage: Sendable {
         case joinRefused = 13
         case indirectPing = 14
         case indirectAck = 15
-        case lifeQuestion = 16
-        case lifeAnswer = 17
+        case instanceQuestion = 16
+        case instanceAnswer = 17
         case refusal = 18
         case passedOn = 19
         case introduction = 20
 
         /// Whether the sender's key may be unknown yet; it comes first in the payload.
-        var isStrangers: Bool {
+        var isUnauthenticated: Bool {
             switch self {
             case .joinRequest, .joinReply, .joinRefused, .introduction: true
             default: false
@@ -95,7 +95,7 @@ enum GossipMessage: Sendable {
     /// The most rumours in an introduction.
     static let credentialsMax = 1_024
     /// The largest rider, in bytes: it costs rumours their room.
-    static let riderSizeBytesMax = 32
+    static let piggybackSizeBytesMax = 32
     /// How many bytes an introduction may take, or what a node is told of itself; the largest
     /// amendment fits.
     static let introductionSizeBytesMax = 80 << 10
@@ -114,8 +114,8 @@ enum GossipMessage: Sendable {
     }
 
     /// The key that a stranger claims, at its fixed place; `nil` when this is no stranger's message.
-    static func strangerKey(in payload: ArraySlice<UInt8>) -> PublicKey? {
-        guard let first = payload.first, Kind(rawValue: first)?.isStrangers == true,
+    static func claimedKey(in payload: ArraySlice<UInt8>) -> PublicKey? {
+        guard let first = payload.first, Kind(rawValue: first)?.isUnauthenticated == true,
             payload.count > PublicKey.sizeBytes
         else { return nil }
         return PublicKey(bytes: Array(payload.dropFirst().prefix(PublicKey.sizeBytes)))

@@ -74,14 +74,14 @@ enum Rumour: Hashable, Sendable {
     case leave(LeaveStatement)
     case suspect(SuspectStatement)
     case admission(Admission)
-    case amendment(AmendmentCertificate)
+    case ringChange(KeyRingChangeCertificate)
 
     /// What a rumour is about: a newer one takes the place of an older one.
     enum Topic: Hashable, Comparable {
         case admission(NodeID)
         case state(NodeID)
         case suspicion(NodeID)
-        case amendment(FencingToken)
+        case ringChange(FencingToken)
     }
 
     /// The admission, if this is one.
@@ -95,7 +95,7 @@ enum Rumour: Hashable, Sendable {
         case .leave(let leave): .state(leave.subject)
         case .suspect(let suspect): .suspicion(suspect.subject)
         case .admission(let admission): .admission(admission.nodeKey.id)
-        case .amendment(let certificate): .amendment(certificate.amendment.mark)
+        case .ringChange(let certificate): .ringChange(certificate.ringChange.mark)
         }
     }
 }
@@ -161,7 +161,7 @@ extension Rumour: WireCodable {
         case .admission(let admission):
             writer.byte(4)
             admission.encode(into: &writer)
-        case .amendment(let certificate):
+        case .ringChange(let certificate):
             writer.byte(5)
             certificate.encode(into: &writer)
         }
@@ -173,7 +173,7 @@ extension Rumour: WireCodable {
         case 2: self = .leave(try LeaveStatement(from: &reader))
         case 3: self = .suspect(try SuspectStatement(from: &reader))
         case 4: self = .admission(try Admission(from: &reader))
-        case 5: self = .amendment(try AmendmentCertificate(from: &reader))
+        case 5: self = .ringChange(try KeyRingChangeCertificate(from: &reader))
         default: throw .malformed
         }
     }

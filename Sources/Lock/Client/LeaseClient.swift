@@ -165,8 +165,8 @@ struct LeaseClient: Sendable {
             if let token { released(ContainerID(task: task, token: token), emit: emit) }
         case .forget(let node):
             emit(.forgotten(node, isRefused: answer.result == .alive))
-        case .amend(let change):
-            emit(.amendmentAnswered(change, LockAmendmentAnswer(answer.result)))
+        case .changeRing(let change):
+            emit(.ringChangeAnswered(change, RingChangeAnswer(answer.result)))
         case .collect, .setLeaseLength, .settleLeaseLength, .expireSession, .drop, .endRecovery:
             break
         }
@@ -341,7 +341,7 @@ struct LeaseClient: Sendable {
         case .held(let node, let token, _):
             emit(.denied(task, .heldBy(node, token, retryAfter: answer.retryAfter)))
         case .closed(let outcome, let token): emit(.denied(task, .closed(outcome, token)))
-        case .resting(let backoff): emit(.denied(task, .notBefore(backoff)))
+        case .backingOff(let backoff): emit(.denied(task, .notBefore(backoff)))
         case .collected: emit(.denied(task, .collected))
         case .noSession, .done, .opened, .alive, .succeeds, .full, .overtaken:
             emit(.denied(task, .noSession))
@@ -399,7 +399,7 @@ struct LeaseClient: Sendable {
     /// The holder loses that much of its lease.
     private var batchDelay: Duration {
         claims.isEmpty
-            ? configuration.raft.restInterval
-            : min(configuration.requestTimeout, configuration.raft.restInterval)
+            ? configuration.raft.quiescenceInterval
+            : min(configuration.requestTimeout, configuration.raft.quiescenceInterval)
     }
 }

@@ -186,6 +186,6 @@ extension LockOperation {
     }
 
     fileprivate var isKeyRingChange: Bool {
-        if case .amend = self { true } else { false }
+        if case .changeRing = self { true } else { false }
     }
 }

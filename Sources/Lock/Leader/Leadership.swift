@@ -35,7 +35,7 @@ struct Leadership: Sendable {
         let mark = FencingToken(generation: log.generation, index: log.engine.commitIndex)
         guard mark > known?.mark ?? .zero, watermarkDue <= now else { return }
         watermarkDue = now + Self.upkeepInterval
-        emit(.signFloor(mark))
+        emit(.signWatermark(mark))
     }
 
     mutating func didAnnounceGeneration(at now: Instant) { announcedAt = now }

@@ -66,7 +66,7 @@ struct LeaseService: Sendable {
             case .setLeaseLength, .settleLeaseLength: self = .leaseLength
             case .collect: self = .collection
             case .endRecovery: self = .endOfRecovery
-            case .openSession, .acquire, .release, .close, .forget, .amend: return nil
+            case .openSession, .acquire, .release, .close, .forget, .changeRing: return nil
             }
         }
     }
@@ -201,7 +201,7 @@ struct LeaseService: Sendable {
         if replaced.values.contains(renewal.session), !mutation.isOn(.renewsReplaced) { return nil }
         let isExpiring = isExpiring(renewal.session) && !mutation.isOn(.renewsExpiring)
         let isEvicted =
-            table.amendments.evicted.contains(renewal.node) && !mutation.isOn(.servesEvicted)
+            table.ringChanges.evicted.contains(renewal.node) && !mutation.isOn(.servesEvicted)
         let isGranted =
             table.isCurrent(renewal.session, of: renewal.node) && !isExpiring && !isEvicted
         if isGranted {
@@ -210,7 +210,7 @@ struct LeaseService: Sendable {
         }
         return Verdict(
             renewal: renewal, isGranted: isGranted,
-            lacksKeyRingChanges: renewal.keyRingFingerprint != table.amendments.fingerprint
+            lacksKeyRingChanges: renewal.keyRingFingerprint != table.ringChanges.fingerprint
                 && !isEvicted)
     }
 
@@ -368,7 +368,7 @@ struct LeaseService: Sendable {
             log.table.sessions[last] != nil
         {
             replaced[requester] = last
-            payload.leaseRest = remainingLease(of: last, in: log.table, at: now)
+            payload.leaseRemaining = remainingLease(of: last, in: log.table, at: now)
         }
         lastContext += 1
         proposals[lastContext] = Proposal(requester: requester, own: own)

@@ -52,7 +52,9 @@ extension LockRequest {
 
     fileprivate var evictedNodes: Set<NodeID> {
         var nodes: Set<NodeID> = []
-        for case .amend(.eviction(let eviction)) in operations { nodes.formUnion(eviction.nodes) }
+        for case .changeRing(.eviction(let eviction)) in operations {
+            nodes.formUnion(eviction.nodes)
+        }
         return nodes
     }
 }
@@ -63,7 +65,7 @@ extension LockOperation {
     /// The other operations are the leader's own.
     fileprivate var isForClients: Bool {
         switch self {
-        case .openSession, .acquire, .release, .close, .forget, .amend: true
+        case .openSession, .acquire, .release, .close, .forget, .changeRing: true
         case .expireSession, .drop, .collect, .setLeaseLength, .settleLeaseLength, .endRecovery:
             false
         }

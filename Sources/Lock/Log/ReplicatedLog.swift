@@ -54,7 +54,7 @@ struct ReplicatedLog: Sendable {
     /// `image` is the Raft part of `restored`.
     init(
         id: NodeID, configuration: LockConfiguration, restored: DurableImage, image: RaftImage,
-        isFounder: Bool, hasLostLog: Bool, seed: UInt64, at now: Instant
+        isBootstrapNode: Bool, hasLostLog: Bool, seed: UInt64, at now: Instant
     ) throws(CodecError) {
         var generation: UInt32 = 1
         if let row = restored.value(of: LockGenerationRow.key, in: .session) {
@@ -71,7 +71,7 @@ struct ReplicatedLog: Sendable {
         engine = RaftEngine(
             id: id, configuration: configuration.raft, restored: image, seed: seed, at: now)
         clockSample = now
-        needsBootstrap = isFounder && image == .empty
+        needsBootstrap = isBootstrapNode && image == .empty
         needsNonVoterRow = hasLostLog
         isPermanentNonVoter =
             hasLostLog || restored.value(of: PermanentNonVoterRow.key, in: .session) != nil

@@ -72,7 +72,7 @@ package struct LockRecovery: Sendable {
     /// The confirmed ends.
     package var closes: [Close] = []
     /// Who may not speak any more, in the order in which that was agreed.
-    package var amendments: [Amendment] = []
+    package var ringChanges: [KeyRingChange] = []
     /// Births of collected tasks: first and last of each interval.
     package var collected: [(first: BirthDot, last: UInt64)] = []
 
@@ -120,7 +120,7 @@ extension LockTable {
         self.init(generation: generation)
         longestLease = longest
         isRecovering = true
-        amendments = Amendments(recovery.amendments + lost.amendments.all)
+        ringChanges = KeyRingChanges(recovery.ringChanges + lost.ringChanges.all)
         for (first, last) in recovery.collected where first.sequence <= last {
             collected.insert(first.sequence...last, of: first.origin)
         }

@@ -171,7 +171,7 @@ struct RollbackGuard: Sendable {
         guard isHigher(heard, view: view),
             view.isKnownVoter(heard.signer) || countsUnproven(heard, view: view)
         else { return }
-        emit(.checkFloor(heard))
+        emit(.checkWatermark(heard))
     }
 
     /// Accepts a watermark whose signature is valid.

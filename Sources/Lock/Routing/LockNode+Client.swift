@@ -79,7 +79,8 @@ extension LockNode {
             serve(renewal, within: attempt.batchDelay, at: now, emit: emit)
         } else if let target {
             let message = LockMessage.renew(
-                session, number: attempt.number, amendments: keyRingFingerprint, floor: watermark,
+                session, number: attempt.number, ringChanges: keyRingFingerprint,
+                watermark: watermark,
                 patience: attempt.batchDelay)
             send(message, to: target, via: attempt.isRetry ? .stream : .datagram, emit: emit)
         }

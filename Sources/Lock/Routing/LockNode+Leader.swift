@@ -93,7 +93,7 @@ extension LockNode {
         if let known = rollback.watermark, known.mark.index > renewal.watermarkIndex {
             sendWatermark(to: renewal.node, emit: emit)
         }
-        if verdict.lacksKeyRingChanges { emit(.showAmendments(to: renewal.node)) }
+        if verdict.lacksKeyRingChanges { emit(.sendRingChanges(to: renewal.node)) }
     }
 
     // MARK: Upkeep

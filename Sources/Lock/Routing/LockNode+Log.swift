@@ -70,7 +70,7 @@ extension LockNode {
             confirmDepartures(emit: emit)
         case .installSnapshot(_, _, let snapshot):
             guard log.install(snapshot, at: now) else { return logBecameUnreadable(emit: emit) }
-            for change in amendments { emit(.amended(change)) }
+            for change in ringChanges { emit(.ringChanged(change)) }
         case .proposed(let context, _): leadership?.leases.proposalAccepted(context)
         case .dropped(let context, _): leadership?.leases.proposalDropped(context)
         case .readReady(let context, _): answerRenewal(context, at: now, emit: emit)
@@ -113,7 +113,7 @@ extension LockNode {
             case .closedAsLost(let task, let token, let outcome):
                 if isLeader { emit(.closed(task, token, outcome)) }
             case .dropped(let claim): if isLeader { emit(.dropped(claim)) }
-            case .amended(let change): emit(.amended(change))
+            case .ringChanged(let change): emit(.ringChanged(change))
             }
         }
     }

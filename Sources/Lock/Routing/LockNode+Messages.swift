@@ -97,16 +97,16 @@ extension LockNode {
             serveDeparture(of: sender, at: now, emit: emit)
         case .departed:
             departure.confirmed(by: sender, view: view, emit: emit)
-        case .floor(let watermark):
+        case .watermark(let watermark):
             rollback.receive(unchecked: watermark, from: sender, view: view, emit: emit)
-        case .askFloor:
+        case .askWatermark:
             sendWatermark(to: sender, via: channel, emit: emit)
             sendLogEnd(to: sender, via: channel, emit: emit)
         case .logEnd(let end):
             rollback.receive(logEnd: end, from: sender, view: view)
         case .wouldRecover(let number, let end):
             let objection = recovery.answerPoll(
-                of: sender, logEnd: end, view: view, ownRefusal: hindranceToRecovery(at: now),
+                of: sender, logEnd: end, view: view, ownRefusal: recoveryRefusal(at: now),
                 emit: emit)
             send(.mayRecover(number, objection), to: sender, emit: emit)
         case .mayRecover(let number, let objection):

@@ -10,7 +10,7 @@ extension LockNode {
     func pollForRollback(_ nodes: [NodeID], emit: (LockEffect) -> Void) {
         for node in nodes {
             let isVoter = voters.contains(node)
-            send(.askFloor, to: node, via: isVoter ? .stream : .datagram, emit: emit)
+            send(.askWatermark, to: node, via: isVoter ? .stream : .datagram, emit: emit)
             // The voter may have asked before this node was up.
             if isVoter { sendLogEnd(to: node, emit: emit) }
         }
@@ -37,7 +37,7 @@ extension LockNode {
     func sendWatermark(to node: NodeID, via channel: Channel = .stream, emit: (LockEffect) -> Void)
     {
         guard let watermark = rollback.watermark else { return }
-        send(.floor(watermark), to: node, via: channel, emit: emit)
+        send(.watermark(watermark), to: node, via: channel, emit: emit)
     }
 
     /// Tells a node how far this log goes, if this node could lead with it.

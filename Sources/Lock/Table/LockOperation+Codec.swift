@@ -40,7 +40,7 @@ extension LockOperation: WireCodable {
             writer.byte(9)
         case .endRecovery:
             writer.byte(10)
-        case .amend(let change):
+        case .changeRing(let change):
             writer.byte(11)
             change.encode(into: &writer)
         case .drop(let claim, let last):
@@ -95,7 +95,7 @@ extension LockOperation: WireCodable {
         case 8: self = .setLeaseLength(try reader.leaseLength())
         case 9: self = .settleLeaseLength
         case 10: self = .endRecovery
-        case 11: self = .amend(try Amendment.Change(from: &reader))
+        case 11: self = .changeRing(try KeyRingChange.Kind(from: &reader))
         case 12: self = .drop(try ContainerID(from: &reader), after: try SessionID(from: &reader))
         default: throw .malformed
         }
@@ -170,9 +170,9 @@ extension LockResult: WireCodable {
             writer.byte(4)
             outcome.encode(into: &writer)
             writer.optional(token) { $1.encode(into: &$0) }
-        case .resting(let rest):
+        case .backingOff(let backoff):
             writer.byte(5)
-            writer.varint(UInt64(clamping: rest.nanoseconds))
+            writer.varint(UInt64(clamping: backoff.nanoseconds))
         case .collected: writer.byte(6)
         case .noSession: writer.byte(7)
         case .alive: writer.byte(8)
@@ -207,7 +207,7 @@ extension LockResult: WireCodable {
                 try FencingToken(from: &reader)
             }
             self = .closed(outcome, token)
-        case 5: self = .resting(try reader.duration())
+        case 5: self = .backingOff(try reader.duration())
         case 6: self = .collected
         case 7: self = .noSession
         case 8: self = .alive
@@ -245,13 +245,13 @@ extension LockEntryPayload: WireCodable {
     func encode(into writer: inout ByteWriter) {
         writer.varint(stamp)
         request.encode(into: &writer)
-        writer.varint(leaseRest)
+        writer.varint(leaseRemaining)
     }
 
     init(from reader: inout ByteReader) throws(CodecError) {
         stamp = try reader.varint()
         request = try LockRequest(from: &reader)
-        leaseRest = try reader.varint()
+        leaseRemaining = try reader.varint()
     }
 }
 

@@ -29,7 +29,7 @@ enum LockOperation: Hashable, Sendable {
     /// No lease of a lost generation is good any more: grant again.
     case endRecovery
     /// Change who may speak in the cluster.
-    case amend(Amendment.Change)
+    case changeRing(KeyRingChange.Kind)
 }
 
 /// What became of an operation.
@@ -48,7 +48,7 @@ enum LockResult: Hashable, Sendable {
     /// This end stands.
     case closed(TaskOutcome, FencingToken?)
     /// It rests for this much longer.
-    case resting(Duration)
+    case backingOff(Duration)
     /// Its task was collected.
     case collected
     /// The session is not alive.
@@ -83,5 +83,5 @@ struct LockEntryPayload: Hashable, Sendable {
     var request: LockRequest
     /// How long the lease of the client's present session may be trusted yet, as its leader sees
     /// it, in nanoseconds: what an opening in its place does not name rests for this long.
-    var leaseRest: UInt64 = 0
+    var leaseRemaining: UInt64 = 0
 }

@@ -10,7 +10,7 @@ extension LockTable {
             return .collected
         }
         if isRecovering, !isOwnClaim(request.task, of: session) {
-            return .resting(LockTable.recoveryRest)
+            return .backingOff(LockTable.recoveryBackoff)
         }
         var granted = token
         var count = AttemptCount.first
@@ -22,19 +22,19 @@ extension LockTable {
             if !mutation.isOn(.grantsHeldTasks) { return held(claim) }
         case .open(let lastToken, _, let next, let notBefore):
             guard clock >= notBefore else {
-                return .resting(.nanoseconds(Int64(clamping: notBefore - clock)))
+                return .backingOff(.nanoseconds(Int64(clamping: notBefore - clock)))
             }
             if mutation.isOn(.repeatsToken) {
                 granted = lastToken
             } else if granted <= lastToken {
                 // Claimed and given back within one entry: the next entry has a larger index.
-                return .resting(.zero)
+                return .backingOff(.zero)
             }
             count = next
         case .closed(let outcome, let token, _):
             return .closed(outcome, token)
         case nil:
-            guard !isFull else { return .resting(LockTable.fullRest) }
+            guard !isFull else { return .backingOff(LockTable.fullTableBackoff) }
         }
         put(
             .held(
@@ -52,10 +52,10 @@ extension LockTable {
     }
 
     /// How long a task rests that is asked for while the lock recovers.
-    static let recoveryRest: Duration = .seconds(1)
+    static let recoveryBackoff: Duration = .seconds(1)
 
     /// The longest rest that a release may ask for.
-    static let restMax: Duration = .seconds(3_600)
+    static let backoffMax: Duration = .seconds(3_600)
 
     mutating func release(
         _ claim: ContainerID, by client: NodeID, after end: AttemptEnd?, notBefore: Duration
@@ -67,11 +67,11 @@ extension LockTable {
             return .done
         }
         drop(held, of: claim.task)
-        let rest = UInt64(clamping: min(max(notBefore, .zero), LockTable.restMax).nanoseconds)
+        let backoff = UInt64(clamping: min(max(notBefore, .zero), LockTable.backoffMax).nanoseconds)
         put(
             .open(
                 lastToken: held.token, birth: held.birth, next: held.count.next(after: end),
-                notBefore: clock.saturatingAdding(rest)),
+                notBefore: clock.saturatingAdding(backoff)),
             for: claim.task)
         return .done
     }
@@ -87,13 +87,13 @@ extension LockTable {
         case .held(let claim):
             return held(claim)
         case .open where isRecovering, nil where isRecovering:
-            return .resting(LockTable.recoveryRest)
+            return .backingOff(LockTable.recoveryBackoff)
         case .open(_, let birth, _, _):
             put(.closed(outcome, nil, birth: birth), for: task)
         case nil:
             // It may have ended so long ago that only its birth is remembered.
             if isCollected(task, birth) { return .collected }
-            guard !isFull else { return .resting(LockTable.fullRest) }
+            guard !isFull else { return .backingOff(LockTable.fullTableBackoff) }
             put(.closed(outcome, nil, birth: birth), for: task)
         }
         return .closed(outcome, nil)

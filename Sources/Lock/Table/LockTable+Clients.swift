@@ -6,7 +6,7 @@ extension LockTable {
     struct Client: Hashable, Sendable {
         /// The last request of an earlier life of the node, and its answer: it may not be over,
         /// when a copy of the node was listened to for a while.
-        struct Life: Hashable, Sendable {
+        struct Instance: Hashable, Sendable {
             var boot: BootID
             var sequence: UInt64
             var results: [LockResult]
@@ -18,7 +18,7 @@ extension LockTable {
         /// The entry that held the request.
         var index: UInt64
         /// Earlier lives, the latest last: copies of their requests may still be under way.
-        var earlier: [Life] = []
+        var earlier: [Instance] = []
 
         /// How many earlier lives are remembered.
         static let earlierMax = 4
@@ -52,20 +52,21 @@ extension LockTable {
             return request.sequence < client.sequence ? .stale : .fresh
         }
         guard !mutation.isOn(.forgetsEarlierLives),
-            let life = client.earlier.last(where: { $0.boot == request.boot })
+            let instance = client.earlier.last(where: { $0.boot == request.boot })
         else { return .fresh }
-        if request.sequence == life.sequence { return .repeated(life.results) }
-        return request.sequence < life.sequence ? .stale : .fresh
+        if request.sequence == instance.sequence { return .repeated(instance.results) }
+        return request.sequence < instance.sequence ? .stale : .fresh
     }
 
     /// Remembers an applied request in place of its node's last one.
     mutating func remember(_ request: LockRequest, _ results: [LockResult], at index: UInt64) {
-        var earlier: [Client.Life] = []
+        var earlier: [Client.Instance] = []
         if let last = clients[request.client] {
             earlier = last.earlier.filter { $0.boot != request.boot }
             if last.boot != request.boot {
                 earlier.append(
-                    Client.Life(boot: last.boot, sequence: last.sequence, results: last.results))
+                    Client.Instance(boot: last.boot, sequence: last.sequence, results: last.results)
+                )
             }
         }
         put(
@@ -99,7 +100,7 @@ extension LockResult {
         case .closed(let outcome, _): 32 + outcome.reason.bytes.count
         case .held: 48
         case .granted: 32
-        case .succeeds, .resting, .done, .collected, .noSession, .alive, .full, .overtaken: 16
+        case .succeeds, .backingOff, .done, .collected, .noSession, .alive, .full, .overtaken: 16
         }
     }
 }
@@ -126,7 +127,7 @@ extension LockTable.Client: WireCodable {
             (reader) throws(CodecError) in
             let boot = try BootID(from: &reader)
             let sequence = try reader.varint()
-            return Life(
+            return Instance(
                 boot: boot, sequence: sequence, results: try LockTable.Client.results(&reader))
         }
     }

@@ -21,8 +21,8 @@ extension LockTable: WireCodable {
         collected.encode(into: &writer)
         collectedTasks.encode(into: &writer)
         // Earlier versions know of none.
-        guard !amendments.all.isEmpty else { return }
-        writer.list(amendments.all) { $1.encode(into: &$0) }
+        guard !ringChanges.all.isEmpty else { return }
+        writer.list(ringChanges.all) { $1.encode(into: &$0) }
     }
 
     init(from reader: inout ByteReader) throws(CodecError) {
@@ -56,9 +56,9 @@ extension LockTable: WireCodable {
         collected = try BirthIntervals(from: &reader)
         restore(try CollectedTasks(from: &reader))
         guard reader.remaining > 0 else { return }
-        amendments = try Amendments(from: &reader)
+        ringChanges = try KeyRingChanges(from: &reader)
         // None are left out, so that one table has one encoding.
-        guard !amendments.all.isEmpty else { throw .malformed }
+        guard !ringChanges.all.isEmpty else { throw .malformed }
     }
 
     /// Files an entry, and with it what is derived from the entries.

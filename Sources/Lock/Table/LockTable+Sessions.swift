@@ -11,7 +11,7 @@ extension LockTable {
     /// stay there, and others with the session that claimed them, until it expires.
     mutating func open(
         _ opening: Session, _ session: SessionID, keeping kept: [ContainerID],
-        after last: SessionID?, leaseRest: UInt64, notice: (Notice) -> Void
+        after last: SessionID?, leaseRemaining: UInt64, notice: (Notice) -> Void
     ) -> LockResult {
         let node = opening.node
         guard leaseLength > .zero, sessions[session] == nil, session != lastSessions[node] else {
@@ -47,7 +47,7 @@ extension LockTable {
                 } else if !isHome {
                     replaced.claims.insert(task)
                 } else {
-                    lose(task, restingFor: leaseRest, notice: notice)
+                    lose(task, backoff: leaseRemaining, notice: notice)
                 }
             }
             sessions[old] = replaced.claims.isEmpty ? nil : replaced
@@ -103,7 +103,7 @@ extension LockTable {
         for task in expired.claims.sorted() {
             guard case .held(let claim) = entries[task] else { continue }
             if claim.waits, !mutation.isOn(.freesWaiting),
-                !amendments.evicted.contains(expired.node)
+                !ringChanges.evicted.contains(expired.node)
             {
                 leaveWaiting(task, claim, for: expired.node)
             } else {

@@ -45,7 +45,7 @@ struct LockTable: Hashable, Sendable {
         case expired(NodeID, SessionID, [ContainerID])
         case closedAsLost(TaskID, FencingToken, TaskOutcome)
         case dropped(ContainerID)
-        case amended(Amendment)
+        case ringChanged(KeyRingChange)
     }
 
     var generation: UInt32 = 1
@@ -69,7 +69,7 @@ struct LockTable: Hashable, Sendable {
     var collected = BirthIntervals()
     private(set) var collectedTasks = CollectedTasks()
     /// Who may not speak any more, in the order in which that was agreed.
-    var amendments = Amendments()
+    var ringChanges = KeyRingChanges()
     /// About how many bytes entries, and clients, take in a snapshot; never too few.
     private(set) var entriesSizeBytes = 0
     private(set) var clientsSizeBytes = 0
@@ -90,7 +90,7 @@ struct LockTable: Hashable, Sendable {
     /// Seven eighths of what a snapshot may hold, for everything in it.
     static let sizeBytesMax = 56 << 20
     /// How long a task rests that finds the table full.
-    static let fullRest: Duration = .seconds(30)
+    static let fullTableBackoff: Duration = .seconds(30)
 
     /// Applies a committed entry; a repetition gives the first answer again.
     ///
@@ -109,12 +109,12 @@ struct LockTable: Hashable, Sendable {
         let token = FencingToken(generation: generation, index: index)
         // What a node had under way when it was shut out is void, whenever it arrives.
         let isVoid =
-            amendments.evicted.contains(request.client) && !mutation.isOn(.servesEvicted)
+            ringChanges.evicted.contains(request.client) && !mutation.isOn(.servesEvicted)
         let results = request.operations.map {
             isVoid
                 ? .noSession
                 : apply(
-                    $0, of: request.client, token: token, leaseRest: payload.leaseRest,
+                    $0, of: request.client, token: token, leaseRemaining: payload.leaseRemaining,
                     notice: notice)
         }
         remember(request, results, at: index)
@@ -122,14 +122,14 @@ struct LockTable: Hashable, Sendable {
     }
 
     private mutating func apply(
-        _ operation: LockOperation, of client: NodeID, token: FencingToken, leaseRest: UInt64,
+        _ operation: LockOperation, of client: NodeID, token: FencingToken, leaseRemaining: UInt64,
         notice: (Notice) -> Void
     ) -> LockResult {
         switch operation {
         case .openSession(let session, let kept, let last, let machine):
             open(
                 Session(node: client, machine: machine), session, keeping: kept, after: last,
-                leaseRest: leaseRest, notice: notice)
+                leaseRemaining: leaseRemaining, notice: notice)
         case .expireSession(let session):
             expire(session, notice: notice)
         case .acquire(let request, let session):
@@ -152,8 +152,8 @@ struct LockTable: Hashable, Sendable {
             settleLeaseLength()
         case .endRecovery:
             endRecovery(notice: notice)
-        case .amend(let change):
-            amend(change, by: client, at: token, notice: notice)
+        case .changeRing(let change):
+            changeRing(change, by: client, at: token, notice: notice)
         }
     }
 
@@ -161,7 +161,7 @@ struct LockTable: Hashable, Sendable {
 
     /// An attempt is lost: the task is open again, or ends when it may not run again.
     mutating func lose(
-        _ task: TaskID, restingFor rest: UInt64 = 0, notice: (Notice) -> Void
+        _ task: TaskID, backoff backoff: UInt64 = 0, notice: (Notice) -> Void
     ) {
         guard case .held(let claim) = entries[task] else { return }
         if claim.isLastAttempt {
@@ -173,7 +173,7 @@ struct LockTable: Hashable, Sendable {
                 .open(
                     lastToken: claim.token, birth: claim.birth,
                     next: claim.count.next(after: .loss),
-                    notBefore: clock.saturatingAdding(rest)), for: task)
+                    notBefore: clock.saturatingAdding(backoff)), for: task)
         }
     }
 
@@ -212,7 +212,7 @@ struct LockTable: Hashable, Sendable {
 
     /// About how many bytes the table takes in a snapshot; never too few.
     var sizeBytes: Int {
-        entriesSizeBytes + clientsSizeBytes + collected.sizeBytes + amendments.sizeBytes
+        entriesSizeBytes + clientsSizeBytes + collected.sizeBytes + ringChanges.sizeBytes
             + 64 * (1 + sessions.count + lastSessions.count) + 16 * collectedTasks.count
     }
 

@@ -94,13 +94,13 @@ package enum VoterChoice {
         // Without neighbours there is nothing to spread, and no need to look at everybody.
         while let crowded = seats.mostCrowded(but: situation.leader, situation),
             seats.neighbours(of: crowded) > 1,
-            let newcomer = seats.best(
+            let joiner = seats.best(
                 of: candidates.filter { situation.now - $0.since >= situation.replaceAfter },
                 situation),
-            seats.neighbours(of: crowded) > seats.neighbours(of: newcomer.id) + 1
+            seats.neighbours(of: crowded) > seats.neighbours(of: joiner.id) + 1
         {
             seats.chosen.removeAll { $0 == crowded }
-            seats.chosen.append(newcomer.id)
+            seats.chosen.append(joiner.id)
         }
     }
 

@@ -34,7 +34,7 @@ package enum NodeReply: Sendable {
     /// The mean CPU and the peak memory of each interval.
     case useHistory(TimeSeries<Resources>)
     /// Which call it is, and what the node that runs the task says.
-    case call(Call, ExecSessionReply)
+    case execSession(ExecSessionHandle, ExecSessionReply)
     /// How far a member has come with its drain.
     indirect case drain(DrainReport)
     /// This node now belongs to the cluster.
@@ -48,7 +48,7 @@ package enum NodeReply: Sendable {
 }
 
 /// A call as the node that its client asks knows it.
-package struct Call: Hashable, Sendable {
+package struct ExecSessionHandle: Hashable, Sendable {
     /// Its number at this node.
     package var number: UInt64
     /// The attempt whose program or container it goes to.

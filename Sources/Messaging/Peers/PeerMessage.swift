@@ -23,9 +23,9 @@ package enum PeerMessage {
     /// A `UseMessage`; only for peers with `FeatureLevel.schedules`.
     case nodeUse(ArraySlice<UInt8>)
     /// Carry out a call's command at a container of yours; the number is that of the call.
-    case callQuery(CallQueryID, ContainerID, number: UInt64, ExecSessionCommand)
+    case execQuery(ExecQueryID, ContainerID, number: UInt64, ExecSessionCommand)
     /// What came of a call's command.
-    case callAnswer(CallQueryID, ExecSessionReply)
+    case execAnswer(ExecQueryID, ExecSessionReply)
     /// Send a signal to a container of yours.
     case signal(MeasureID, ContainerID, Int32)
     /// Whether there was such a container for a signal to go to.
@@ -83,8 +83,8 @@ package enum PeerMessage {
         case signalAnswer = 23
         case forgotten = 24
         case nodeUse = 28
-        case callQuery = 30
-        case callAnswer = 31
+        case execQuery = 30
+        case execAnswer = 31
         case image = 40
         case blobs = 41
         case cancel = 42
@@ -155,14 +155,14 @@ package enum PeerMessage {
             writer.varint(id.value)
             writer.bool(sample != nil)
             sample?.encode(into: &writer)
-        case .callQuery(let id, let container, let number, let command):
-            writer.byte(Kind.callQuery.rawValue)
+        case .execQuery(let id, let container, let number, let command):
+            writer.byte(Kind.execQuery.rawValue)
             writer.varint(id.value)
             container.encode(into: &writer)
             writer.varint(number)
             command.encode(into: &writer)
-        case .callAnswer(let id, let answer):
-            writer.byte(Kind.callAnswer.rawValue)
+        case .execAnswer(let id, let answer):
+            writer.byte(Kind.execAnswer.rawValue)
             writer.varint(id.value)
             answer.encode(into: &writer)
         case .signal(let id, let container, let signal):
@@ -228,14 +228,14 @@ package enum PeerMessage {
         case .usageAnswer:
             let id = MeasureID(try reader.varint())
             self = .usageAnswer(id, try reader.bool() ? try UsageSample(from: &reader) : nil)
-        case .callQuery:
-            let id = CallQueryID(try reader.varint())
+        case .execQuery:
+            let id = ExecQueryID(try reader.varint())
             let container = try ContainerID(from: &reader)
             let number = try reader.varint()
-            self = .callQuery(id, container, number: number, try ExecSessionCommand(from: &reader))
-        case .callAnswer:
-            let id = CallQueryID(try reader.varint())
-            self = .callAnswer(id, try ExecSessionReply(from: &reader))
+            self = .execQuery(id, container, number: number, try ExecSessionCommand(from: &reader))
+        case .execAnswer:
+            let id = ExecQueryID(try reader.varint())
+            self = .execAnswer(id, try ExecSessionReply(from: &reader))
         case .signal:
             let id = MeasureID(try reader.varint())
             let container = try ContainerID(from: &reader)

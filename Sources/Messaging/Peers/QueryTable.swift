@@ -7,7 +7,7 @@ package typealias LogReadID = Serial<LogChunk>
 package typealias MeasureID = Serial<UsageSample>
 
 /// Names one command of a call; drawn by the core.
-package typealias CallQueryID = Serial<ExecSessionReply>
+package typealias ExecQueryID = Serial<ExecSessionReply>
 
 /// Numbers all queries of one process.
 package struct QueryCounter: Sendable {

@@ -17,7 +17,7 @@ package struct CheckpointSpec: Hashable, Sendable {
     /// The folders that the user named, relative to `/work`; see `hasValidFolders`.
     package var folders: [String]
     /// Whether somebody works in the task, so that the rest of `/work` is stored too, file by file.
-    package var isDesk = false
+    package var hasLiveSync = false
     /// How often it is stored if it has changed; within `intervals`.
     package var interval: Duration
     /// What a retry starts from until it has a checkpoint of its own.
@@ -67,12 +67,12 @@ package struct CheckpointSpec: Hashable, Sendable {
 
     /// Whether there is something to store, and each folder is `wholeWork` or lies below it.
     package var hasValidFolders: Bool {
-        (isDesk || !folders.isEmpty) && folders.count <= Self.foldersMax
+        (hasLiveSync || !folders.isEmpty) && folders.count <= Self.foldersMax
             && folders.allSatisfy { $0 == Self.wholeWork || Self.isValid(folder: $0) }
     }
 
     /// Whether all of `/work` is stored.
-    package var coversWork: Bool { isDesk || folders.contains(Self.wholeWork) }
+    package var coversWork: Bool { hasLiveSync || folders.contains(Self.wholeWork) }
 
     /// Whether it is one folder below `/work`, which is all that release 0.3.0 knows.
     package var isSingleFolder: Bool { folders.count == 1 && !coversWork }
@@ -100,7 +100,7 @@ extension CheckpointSpec: WireCodable {
         writer.string(isSingleFolder ? folder : "")
         if !isSingleFolder {
             writer.list(folders) { $0.string($1) }
-            writer.bool(isDesk)
+            writer.bool(hasLiveSync)
         }
         writer.signed(interval.nanoseconds)
         writer.bool(start != nil)
@@ -119,7 +119,7 @@ extension CheckpointSpec: WireCodable {
             folders = try reader.list(max: Self.foldersMax) { (reader) throws(CodecError) in
                 try reader.string(max: TaskFiles.pathSizeBytesMax)
             }
-            isDesk = try reader.bool()
+            hasLiveSync = try reader.bool()
         }
         interval = .nanoseconds(try reader.signed())
         start = try reader.bool() ? try Checkpoint(from: &reader) : nil

@@ -83,20 +83,20 @@ final class BlobServer: Sendable {
     ) throws {
         let socket = BlobSocket(channel, limits: context.limits)
         var key: NodeID?
-        var isStranger = false
+        var isUnauthenticated = false
         let pipeline = channel.pipeline.syncOperations
         try pipeline.addHandler(
             identity.blobListener { [context] shown in
                 key = shown
                 let answer = context.isMember(shown).hop(to: channel.eventLoop)
-                answer.assumeIsolated().whenSuccess { isStranger = !$0 }
+                answer.assumeIsolated().whenSuccess { isUnauthenticated = !$0 }
                 return answer
             })
         try pipeline.addHandler(
             HandshakeWatch(limit: context.handshakeTime, speaking: StreamIdentity.blobProtocolName)
             { [self] refusal in
                 handshake.succeed()
-                if let refusal { return context.refused(isStranger ? .notMember : refusal) }
+                if let refusal { return context.refused(isUnauthenticated ? .notMember : refusal) }
                 if let key { begin(socket, of: key) }
             })
         try pipeline.addHandler(socket)

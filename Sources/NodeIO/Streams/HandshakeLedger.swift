@@ -15,7 +15,7 @@ struct HandshakeLedger {
         var source: PeerAddress
     }
 
-    private struct Stranger {
+    private struct UnauthenticatedPeer {
         var id: ID
         var endsAt: Instant
     }
@@ -25,7 +25,7 @@ struct HandshakeLedger {
     /// The oldest first.
     private var handshakes: [Handshake] = []
     /// The oldest first.
-    private var strangers: [Stranger] = []
+    private var unauthenticated: [UnauthenticatedPeer] = []
     private var rate: RateLimit
     private var rates: SourceLimiter
 
@@ -38,7 +38,7 @@ struct HandshakeLedger {
     /// How many handshakes are under way.
     var handshakeCount: Int { handshakes.count }
     /// How many strangers there are.
-    var strangerCount: Int { strangers.count }
+    var unauthenticatedCount: Int { unauthenticated.count }
 
     // MARK: Events
 
@@ -64,24 +64,25 @@ struct HandshakeLedger {
     mutating func complete(_ id: ID, isMember: Bool, until end: Instant) -> ID? {
         handshakes.removeAll { $0.id == id }
         guard !isMember else { return nil }
-        strangers.append(Stranger(id: id, endsAt: end))
-        return strangers.count > limits.strangersMax ? strangers.removeFirst().id : nil
+        unauthenticated.append(UnauthenticatedPeer(id: id, endsAt: end))
+        return unauthenticated.count > limits.unauthenticatedMax
+            ? unauthenticated.removeFirst().id : nil
     }
 
     /// A stranger has become a member.
     mutating func promote(_ id: ID) {
-        strangers.removeAll { $0.id == id }
+        unauthenticated.removeAll { $0.id == id }
     }
 
     /// A connection has ended.
     mutating func end(_ id: ID) {
         handshakes.removeAll { $0.id == id }
-        strangers.removeAll { $0.id == id }
+        unauthenticated.removeAll { $0.id == id }
     }
 
     /// The strangers whose time is over.
     func overdue(at now: Instant) -> [ID] {
-        strangers.prefix { $0.endsAt <= now }.map(\.id)
+        unauthenticated.prefix { $0.endsAt <= now }.map(\.id)
     }
 
     // MARK: Places

@@ -21,7 +21,7 @@ final class PeerConnection: @unchecked Sendable {
         case connecting
         case open(any NIOCore.Channel)
         /// The node could not be reached, and is left alone for a while.
-        case resting
+        case backingOff
         case closed
     }
 
@@ -48,7 +48,7 @@ final class PeerConnection: @unchecked Sendable {
     /// How many bytes wait for a connection or its peer; what comes on top is dropped.
     static let waitingSizeBytesMax = 16 << 20
     /// How long a peer that could not be reached is left alone.
-    static let rest: TimeAmount = .milliseconds(100)
+    static let backoff: TimeAmount = .milliseconds(100)
 
     init(
         _ destination: Destination, as identity: StreamIdentity, limits: StreamLimits,
@@ -84,7 +84,7 @@ final class PeerConnection: @unchecked Sendable {
         case .idle:
             enqueue(frame)
             connect()
-        case .resting, .closed:
+        case .backingOff, .closed:
             break
         }
     }
@@ -96,7 +96,7 @@ final class PeerConnection: @unchecked Sendable {
         switch state {
         case .open(let channel) where waitingSizeBytes == 0: channel.close(promise: nil)
         case .open, .connecting: break
-        case .idle, .resting, .closed: close()
+        case .idle, .backingOff, .closed: close()
         }
     }
 
@@ -208,10 +208,10 @@ final class PeerConnection: @unchecked Sendable {
 
     private func fail() {
         guard case .connecting = state else { return }
-        state = .resting
+        state = .backingOff
         waiting = []
         waitingSizeBytes = 0
-        loop.assumeIsolated().scheduleTask(in: PeerConnection.rest) { [self] in end() }
+        loop.assumeIsolated().scheduleTask(in: PeerConnection.backoff) { [self] in end() }
     }
 
     /// The connection is of no use any more.

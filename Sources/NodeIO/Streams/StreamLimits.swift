@@ -17,9 +17,9 @@ package struct StreamLimits: Sendable {
     /// How long a handshake may take.
     package var handshakeTime: TimeAmount = .seconds(3)
     /// The most connections of strangers.
-    package var strangersMax = 64
+    package var unauthenticatedMax = 64
     /// How long a stranger may stay: time to ask for admission, and to be answered by another way.
-    package var strangerTime: TimeAmount = .seconds(10)
+    package var unauthenticatedTime: TimeAmount = .seconds(10)
     /// How long the machine at the other end may leave unconfirmed what was said on a connection; then
     /// that one is closed, and the next frame opens another.
     ///

@@ -136,10 +136,10 @@ final class StreamListener: @unchecked Sendable {
         if let own = ofKey[key], own.count > limits.incomingOfOneMax {
             close(own[0], for: .tooManyConnections)
         }
-        let end = StreamListener.now + .nanoseconds(limits.strangerTime.nanoseconds)
+        let end = StreamListener.now + .nanoseconds(limits.unauthenticatedTime.nanoseconds)
         let displaced = ledger.complete(
             id, isMember: hooks.standing(key).isMember, until: end)
-        if let displaced { close(displaced, for: .strangerEnded) }
+        if let displaced { close(displaced, for: .unauthenticatedEnded) }
     }
 
     private func frameSizeBytesMax(on id: HandshakeLedger.ID) -> Int {
@@ -189,7 +189,7 @@ final class StreamListener: @unchecked Sendable {
             if let key = connections[id]?.key, hooks.standing(key).isMember {
                 ledger.promote(id)
             } else {
-                close(id, for: .strangerEnded)
+                close(id, for: .unauthenticatedEnded)
             }
         }
         let silent = connections.filter { $0.value.lastUsed + limits.silenceTime < .now() }

@@ -19,7 +19,7 @@ package enum StreamRefusal: String, Hashable, Sendable, CaseIterable {
     /// As many connections are open as may be, in all or of this key.
     case tooManyConnections = "too many connections"
     /// A stranger has had its time, or its place was needed.
-    case strangerEnded = "stranger ended"
+    case unauthenticatedEnded = "stranger ended"
     /// Nothing was heard for so long that the other end must be gone.
     case silent = "silent"
     /// A frame has no length that is allowed.

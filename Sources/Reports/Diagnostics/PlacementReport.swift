@@ -292,7 +292,7 @@ struct PlacementReport {
         if ownTroubles.contains(.memoryLow) {
             return "the node \(NodeTrouble.memoryLow.predicate())"
         }
-        if stealer.isResting {
+        if stealer.isBackingOff {
             return "the node could not create a container, and will try again within a minute"
         }
         let noRoom = "the node has no room at the moment"

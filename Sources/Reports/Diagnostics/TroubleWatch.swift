@@ -107,7 +107,7 @@ package struct TroubleWatch: Sendable {
             // Below its budget the store makes room by itself.
             case .blobStoreFull: return trees.room.isOverBudget
             case .resultsAtRisk: return trees.room.endangersResults
-            case .voteLost: return lock.isForsworn
+            case .voteLost: return lock.isPermanentNonVoter
             case .leaving: return lifecycle.isDeparting
             case .duplicateKey: return duplicateSeen.map { now - $0 < Self.recentSpan } ?? false
             }

@@ -27,7 +27,7 @@ struct CheckpointFolder: Sendable {
     private var rollbackFile: String { "\(records)/rollback" }
     private var cache: UploadCache { UploadCache(path: "\(records)/cache") }
 
-    private static let deskWord = "desk"
+    private static let liveSyncMarker = "desk"
     /// Follows the tree in `rollbackFile`, unless the folder was refused.
     private static let mergedWord = "merged"
 
@@ -46,7 +46,7 @@ struct CheckpointFolder: Sendable {
         let words = recorded ?? ["-", "-", settings[0]]
         guard words.count >= 2,
             let scope = try? CheckpointScope(
-                folders: Array(words.dropFirst(2)), isDesk: words[0] == Self.deskWord)
+                folders: Array(words.dropFirst(2)), hasLiveSync: words[0] == Self.liveSyncMarker)
         else { return nil }
         (self.work, self.scope) = (work, scope)
         (interval, mountPoint) = (.nanoseconds(nanoseconds), settings[2])
@@ -60,7 +60,7 @@ struct CheckpointFolder: Sendable {
     var namedPaths: [TreePath] { scope.namedPaths }
 
     /// Whether the rest of `/work` is stored beside those.
-    var isDesk: Bool { scope.isDesk }
+    var hasLiveSync: Bool { scope.hasLiveSync }
 
     /// Those of a desk's folders that are judged as a whole; `nil` if it has none.
     var namedPart: CheckpointFolder? {
@@ -86,7 +86,7 @@ struct CheckpointFolder: Sendable {
         }
         try Files.makeDirectory(records(of: work))
         let tree = spec.start.map { "\($0.tree.digest)" } ?? "-"
-        try write([spec.isDesk ? deskWord : "-", tree] + spec.folders, as: "scope")
+        try write([spec.hasLiveSync ? liveSyncMarker : "-", tree] + spec.folders, as: "scope")
         try write([spec.folder, "\(spec.interval.nanoseconds)", mountPoint], as: "settings")
         guard let start = spec.start, let folder = CheckpointFolder(in: work),
             let survey = try? folder.survey()

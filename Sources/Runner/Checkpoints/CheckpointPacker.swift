@@ -48,7 +48,9 @@ struct CheckpointPacker: Sendable {
     func storeFinal(
         _ folder: CheckpointFolder, _ request: CheckpointRequest, _ paths: ContainerPaths
     ) throws -> CheckpointResult {
-        if let desk = DeskPacker(folder, self) { return try desk.storeFinal(request, paths) }
+        if let liveSync = LiveSyncPacker(folder, self) {
+            return try liveSync.storeFinal(request, paths)
+        }
         let end = try FolderEnd(of: folder, request.occasion, paths)
         guard request.step == .whole else {
             let moves = FolderJournal.savedMoves(of: folder)

@@ -6,27 +6,27 @@ struct CheckpointScope: Sendable {
     /// The folders that the user named, which may include the root.
     let namedPaths: [TreePath]
     /// Whether the rest of `/work` is stored beside those.
-    let isDesk: Bool
+    let hasLiveSync: Bool
     /// The topmost named folders below the root, in order: each is stored and replaced as a whole.
     let wholePaths: [TreePath]
 
     init(_ spec: CheckpointSpec) throws {
-        try self.init(folders: spec.folders, isDesk: spec.isDesk)
+        try self.init(folders: spec.folders, hasLiveSync: spec.hasLiveSync)
     }
 
-    init(folders: [String], isDesk: Bool) throws {
-        self.init(namedPaths: try folders.map { try TreePath($0) }, isDesk: isDesk)
+    init(folders: [String], hasLiveSync: Bool) throws {
+        self.init(namedPaths: try folders.map { try TreePath($0) }, hasLiveSync: hasLiveSync)
     }
 
-    private init(namedPaths: [TreePath], isDesk: Bool) {
-        (self.namedPaths, self.isDesk) = (namedPaths, isDesk)
+    private init(namedPaths: [TreePath], hasLiveSync: Bool) {
+        (self.namedPaths, self.hasLiveSync) = (namedPaths, hasLiveSync)
         wholePaths = namedPaths.sorted().reduce(into: []) { topmost, path in
             if !path.isRoot, topmost.last?.contains(path) != true { topmost.append(path) }
         }
     }
 
     /// Whether all changes to the inputs are stored.
-    var coversWork: Bool { isDesk || namedPaths.contains(.root) }
+    var coversWork: Bool { hasLiveSync || namedPaths.contains(.root) }
 
     /// The topmost folders that are covered.
     var paths: [TreePath] { coversWork ? [.root] : wholePaths }
@@ -37,7 +37,7 @@ struct CheckpointScope: Sendable {
     /// What is put back among the outputs when a final checkpoint is refused; `nil` for nothing.
     var refusedPart: CheckpointScope? {
         guard !wholePaths.isEmpty, !namedPaths.contains(.root) else { return nil }
-        return CheckpointScope(namedPaths: namedPaths, isDesk: false)
+        return CheckpointScope(namedPaths: namedPaths, hasLiveSync: false)
     }
 
     func contains(_ path: TreePath) -> Bool {

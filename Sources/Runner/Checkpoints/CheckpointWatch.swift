@@ -42,7 +42,7 @@ final class CheckpointWatch: @unchecked Sendable {
     /// Only for a rank.
     private let journal: FolderJournal?
     /// Takes the place of `activity` for a desk.
-    private let desk: DeskWatch?
+    private let liveSync: LiveSyncWatch?
     private let isEnded = Atomic(false)
     private let queue = DispatchQueue(label: "magpie.checkpoint")
     /// Guarded by `queue`, like the rest.
@@ -59,7 +59,7 @@ final class CheckpointWatch: @unchecked Sendable {
     ) {
         (self.folder, self.paths, self.packer) = (folder, paths, packer)
         activity = FolderActivity(of: folder, processes: processes)
-        desk = DeskPacker(folder, packer).map { DeskWatch($0, processes: processes) }
+        liveSync = LiveSyncPacker(folder, packer).map { LiveSyncWatch($0, processes: processes) }
         journal = PartPacker(folder: folder, blobs: packer.blobs).prepared.flatMap {
             FolderJournal(of: folder, started: $0)
         }
@@ -133,7 +133,7 @@ final class CheckpointWatch: @unchecked Sendable {
         nextTick.take()?.cancel()
         let start = ContinuousClock.now
         var pause = min(
-            folder.interval / 20, desk == nil ? Self.pauses.upperBound : DeskWatch.pause)
+            folder.interval / 20, liveSync == nil ? Self.pauses.upperBound : LiveSyncWatch.pause)
         guard !isEnded.load(ordering: .relaxed) else { return }
         if isPaused {
             if let due = request?.due, due <= start { request.take()?.answer(Self.abandoned) }
@@ -150,7 +150,7 @@ final class CheckpointWatch: @unchecked Sendable {
         } else if !isStopping {
             glance()
         } else if paths.program != nil {
-            desk?.glance(isStopping: true)
+            liveSync?.glance(isStopping: true)
         }
         let rest = min(
             (ContinuousClock.now - start) * Self.pausePerLookTime, Self.pauses.upperBound)
@@ -161,13 +161,13 @@ final class CheckpointWatch: @unchecked Sendable {
     }
 
     private func glance() {
-        if let desk { desk.glance() } else { activity.glance() }
+        if let liveSync { liveSync.glance() } else { activity.glance() }
     }
 
     private func step(for request: Request) -> Step {
         do {
-            if let desk {
-                let result = try desk.store(
+            if let liveSync {
+                let result = try liveSync.store(
                     previous: request.previous, quietTime: quietTime,
                     isCanceled: { [self] in isEnded.load(ordering: .relaxed) },
                     isStopping: { isStopping || isPaused })

@@ -18,7 +18,7 @@ struct ContainerExits {
     private var processes: ContainerProcesses { runtime.processes }
 
     /// Reads the exit file; `nil` when there is none.
-    func collect(_ paths: ContainerPaths, _ made: ContainerLife.Made) -> ContainerEvent? {
+    func collect(_ paths: ContainerPaths, _ made: ContainerStateMachine.Made) -> ContainerEvent? {
         guard let noted = paths.exitCode else { return nil }
         // What is still left of the processes that the program started ends now.
         processes.endAll(paths)
@@ -41,7 +41,8 @@ struct ContainerExits {
         if paths.hasExitedBeforeStop { tell.yield((paths.id, .exitedBeforeStop)) }
         if let verdict { tell.yield((paths.id, .killed(because: verdict.cause))) }
         if let time = Files.written(paths.exitFile) { tell.yield((paths.id, .stopped(at: time))) }
-        if code == 137, !isOutOfMemory, verdict == nil, guards.haveKilled(paths, made.guardLife) {
+        if code == 137, !isOutOfMemory, verdict == nil, guards.haveKilled(paths, made.guardInstance)
+        {
             return .guardDied
         }
         if Files.exists(paths.inputCutMark) { return .inputCut }
@@ -53,12 +54,12 @@ struct ContainerExits {
     /// With an exit file it did its work; without, the status is lost. Where a full disk is to blame, the task
     /// has failed: it may have filled the disk itself, and would do so again and again.
     func investigateMonitor(
-        _ paths: ContainerPaths, _ made: ContainerLife.Made, wasStarted: Bool
+        _ paths: ContainerPaths, _ made: ContainerStateMachine.Made, wasStarted: Bool
     ) -> ContainerEvent? {
         if Files.exists(paths.exitFile) { return collect(paths, made) }
         // Asked first: what the runtime then removes makes room for that much.
         let isUnwritten =
-            wasStarted && !guards.haveKilled(paths, made.guardLife)
+            wasStarted && !guards.haveKilled(paths, made.guardInstance)
             && DiskSpace.isMissing(beside: paths.exitFile)
         runtime.destroy(paths)
         guard isUnwritten else { return .monitorDied }

@@ -115,7 +115,7 @@ struct ContainerJanitor {
     ///
     /// - Throws: `RunnerError` for root where an ordinary user has containers: they would be nobody's.
     private static func claim(_ configuration: RunnerConfiguration) throws(RunnerError) {
-        let runDirectory = RunnerConfiguration.ordinaryRunDirectory(
+        let runDirectory = RunnerConfiguration.rootlessRunDirectory(
             for: configuration.dataDirectory)
         guard configuration.rootlessUser != nil else {
             guard Files.names(in: "\(runDirectory)/bundles").isEmpty else {

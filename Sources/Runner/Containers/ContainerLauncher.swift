@@ -29,11 +29,11 @@ struct ContainerLauncher {
     /// - Returns: It, the guard that it ends with, if any, and how often a guard was lost before.
     func openSandbox(
         _ spec: TaskSpec, root: UnixAccount? = nil, _ paths: ContainerPaths
-    ) throws(RunnerError) -> (sandbox: Sandbox, life: Guard.Life?, lossCount: Int) {
+    ) throws(RunnerError) -> (sandbox: Sandbox, instance: Guard.Instance?, lossCount: Int) {
         let binding = Guards.Binding(spec.onPartition)
         let isLeaseBound = binding != .none
         let guardian = binding == .pauses ? guards.pausing : guards.killing
-        let (sandbox, life, lossCount) = try guardian.open(
+        let (sandbox, instance, lossCount) = try guardian.open(
             isLeaseBound: isLeaseBound, hasUsers: spec.options.hasUserNamespace, root: root,
             pids: FirstProcessID(of: paths.id.task, chunk: spec.chunk))
         do throws(RunnerError) {
@@ -46,7 +46,7 @@ struct ContainerLauncher {
             sandbox.end()
             throw error
         }
-        return (sandbox, isLeaseBound ? life : nil, lossCount)
+        return (sandbox, isLeaseBound ? instance : nil, lossCount)
     }
 
     /// Writes the bundle, starts the monitor, which makes the container, and reads its one line of report.

@@ -30,13 +30,13 @@ struct ContainerMaker {
     /// Blocks, on the container's queue; `EarlyEnd(after:)` says what an error means.
     func make(
         _ spec: TaskSpec, _ devices: [Device], _ paths: ContainerPaths, _ notes: inout [String]
-    ) throws -> ContainerLife.Made {
+    ) throws -> ContainerStateMachine.Made {
         var plan = try planner.plan(spec, devices, paths, &notes)
         do {
             // Large inputs take their time, too.
             plan = try work.stage(plan, chunk: spec.chunk, paths, &notes)
         } catch let failure as ContainerFailure where failure.code == 125 {
-            throw hindrance(behind: failure, paths) ?? failure
+            throw machineFault(behind: failure, paths) ?? failure
         }
         try resources.reserveMemory(of: plan.spec, for: paths.id)
         turns.wait()
@@ -45,22 +45,22 @@ struct ContainerMaker {
             if plan.work == nil { try resources.quota.limitLayer(plan.spec, paths) }
             try makeLayer(plan, paths)
         } catch let failure as ContainerFailure {
-            throw hindrance(behind: failure, paths) ?? failure
+            throw machineFault(behind: failure, paths) ?? failure
         }
         let root = plan.spec.options.hasUserNamespace ? spec.rootAccount : nil
-        let (sandbox, life, lossCount) = try launcher.openSandbox(plan.spec, root: root, paths)
+        let (sandbox, instance, lossCount) = try launcher.openSandbox(plan.spec, root: root, paths)
         if let root, let note = RootMapping.note(on: sandbox, for: root) { notes.append(note) }
         do {
             let program = try launcher.launch(plan, paths, sandbox)
             watcher.watch(paths.id, log: paths.log, monitor: paths.monitor)
             try resources.checkLimits(plan.spec, paths, &notes)
-            return ContainerLife.Made(program: program, guardLife: life)
+            return ContainerStateMachine.Made(program: program, guardInstance: instance)
         } catch let failure as ContainerFailure {
             try planner.devices.checkHooks(after: failure, paths)
-            if let end = hindrance(behind: failure, paths) { throw end }
+            if let end = machineFault(behind: failure, paths) { throw end }
             // A guard that is lost has ended what was being made: it may be made elsewhere.
             let guards = launcher.guards
-            guard guards.haveKilled(paths, life) || lossCount != guards[paths].lossCount else {
+            guard guards.haveKilled(paths, instance) || lossCount != guards[paths].lossCount else {
                 throw failure
             }
             throw EarlyEnd(.guardDied)
@@ -95,7 +95,7 @@ struct ContainerMaker {
 
     /// Nobody can tell whose fault it is that a container was not made on a disk that is full; and it
     /// is not the task's where none can be made.
-    private func hindrance(behind failure: ContainerFailure, _ paths: ContainerPaths) -> (
+    private func machineFault(behind failure: ContainerFailure, _ paths: ContainerPaths) -> (
         any Error
     )? {
         // Of a layer with a limit the file system tells what is left of that.

@@ -29,10 +29,11 @@ struct ContainerPauses: Sendable {
     /// Looks for frozen containers once the guard has its new deadline; returns at once.
     func findFrozen() {
         guardian.arming.async {
-            let calmLife = guardian.lifeIfNoneIsFrozen
+            let calmInstance = guardian.instanceIfNoneIsFrozen
             for id in table.running() {
                 let paths = ContainerPaths(id, runtime.configuration)
-                guard let life = table.life(of: id).made?.guardLife, life != calmLife,
+                guard let instance = table.lifecycle(of: id).made?.guardInstance,
+                    instance != calmInstance,
                     paths.binding == .pauses
                 else { continue }
                 table.queuePastCreation(of: id)?.async { report(after: "state", paths) }
@@ -58,10 +59,10 @@ struct ContainerPauses: Sendable {
 
     /// Sends the guard a request, and returns since when the container is frozen, if it says that it is.
     private func freezing(after verb: String, _ paths: ContainerPaths) -> Instant? {
-        guard let made = table.life(of: paths.id).made, paths.binding == .pauses,
+        guard let made = table.lifecycle(of: paths.id).made, paths.binding == .pauses,
             let sandbox = paths.recordedSandbox
         else { return nil }
-        guard !guardian.hasLost(made.guardLife) else {
+        guard !guardian.hasLost(made.guardInstance) else {
             // On cgroup v1, frozen processes outlive their guard until they are thawed.
             runtime.processes.endAll(paths)
             return nil

@@ -21,7 +21,7 @@ struct ContainerProcess {
         isAlive = fields[0] != "Z"
     }
 
-    static func lives(_ id: pid_t) -> Bool { ContainerProcess(id)?.isAlive == true }
+    static func isRunning(_ id: pid_t) -> Bool { ContainerProcess(id)?.isAlive == true }
 
     private var settings: [ArraySlice<UInt8>] {
         Files.read("/proc/\(id)/environ")?.split(separator: 0) ?? []

@@ -132,7 +132,7 @@ struct ContainerProcesses {
         if paths.wasStarted, !Cgroups.isFrozen(paths.group), let parent = paths.parent {
             if paths.program == parent { endWait(paths) } else { signal(paths, SIGKILL) }
             for _ in 0..<Self.parentRoundsMax {
-                guard ContainerProcess.lives(parent), !Files.exists(paths.heldExitFile) else {
+                guard ContainerProcess.isRunning(parent), !Files.exists(paths.heldExitFile) else {
                     break
                 }
                 usleep(1_000)

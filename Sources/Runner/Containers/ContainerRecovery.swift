@@ -8,7 +8,7 @@ struct ContainerRecovery {
     let rotator: LogRotator
 
     /// What the core is told, what the container's life is told, and the monitor to watch, if it lives.
-    typealias Finding = (AdoptedContainer, ContainerLife.Event, monitor: pid_t?)
+    typealias Finding = (AdoptedContainer, ContainerStateMachine.Event, monitor: pid_t?)
 
     func find(_ paths: ContainerPaths) -> Finding {
         func aborted(_ state: ContainerEvent) -> Finding {
@@ -36,8 +36,9 @@ struct ContainerRecovery {
             runtime.destroy(paths)
             return aborted(.vanished("the daemon stopped while the program was starting"))
         }
-        let life = paths.binding == .none ? nil : guards[paths].current ?? 0
-        let made = ContainerLife.Made(program: Files.number(paths.pidFile), guardLife: life)
+        let instance = paths.binding == .none ? nil : guards[paths].current ?? 0
+        let made = ContainerStateMachine.Made(
+            program: Files.number(paths.pidFile), guardInstance: instance)
         let found = AdoptedContainer(
             id: paths.id, state: wasStarted ? .started : .created,
             age: paths.program.flatMap(ProcessUsage.age))

@@ -4,7 +4,9 @@ import Synchronization
 
 /// The life and the queue of each container that is not forgotten.
 final class ContainerTable: Sendable {
-    private let entries = Mutex<[ContainerID: (queue: DispatchQueue, life: ContainerLife)]>([:])
+    private let entries = Mutex<
+        [ContainerID: (queue: DispatchQueue, lifecycle: ContainerStateMachine)]
+    >([:])
     /// For the logs of containers that are gone: thousands of tasks may expire at once.
     private let leftovers = DispatchQueue(label: "magpie.leftovers")
 
@@ -24,26 +26,28 @@ final class ContainerTable: Sendable {
 
     /// That queue, unless a creation may hang on it.
     func queuePastCreation(of id: ContainerID) -> DispatchQueue? {
-        entries.withLock { $0[id].flatMap { $0.life.isPastCreation ? $0.queue : nil } }
+        entries.withLock { $0[id].flatMap { $0.lifecycle.isPastCreation ? $0.queue : nil } }
     }
 
-    func handle(_ event: ContainerLife.Event, of id: ContainerID) -> ContainerLife.Action? {
+    func handle(_ event: ContainerStateMachine.Event, of id: ContainerID) -> ContainerStateMachine
+        .Action?
+    {
         entries.withLock {
-            var life = $0[id]?.life ?? .forgotten
-            let action = life.handle(event)
-            if life.isForgotten { $0[id] = nil } else { $0[id]?.life = life }
+            var lifecycle = $0[id]?.lifecycle ?? .forgotten
+            let action = lifecycle.handle(event)
+            if lifecycle.isForgotten { $0[id] = nil } else { $0[id]?.lifecycle = lifecycle }
             return action
         }
     }
 
-    func life(of id: ContainerID) -> ContainerLife {
-        entries.withLock { $0[id]?.life ?? .forgotten }
+    func lifecycle(of id: ContainerID) -> ContainerStateMachine {
+        entries.withLock { $0[id]?.lifecycle ?? .forgotten }
     }
 
     var isEmpty: Bool { entries.withLock { $0.isEmpty } }
 
     /// The containers whose programs run, in order.
     func running() -> [ContainerID] {
-        entries.withLock { $0.filter(\.value.life.isRunning).keys.sorted() }
+        entries.withLock { $0.filter(\.value.lifecycle.isRunning).keys.sorted() }
     }
 }

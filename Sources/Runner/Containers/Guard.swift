@@ -12,7 +12,7 @@ final class Guard: @unchecked Sendable {
     /// A guard's life: containers of an earlier one have died with it.
     ///
     /// Named by the process that made its socket, so that it is the same however often it is called.
-    typealias Life = pid_t
+    typealias Instance = pid_t
 
     /// Where the guard is armed, asked to confirm and released, in order.
     let arming = DispatchQueue(label: "magpie.guard")
@@ -82,7 +82,7 @@ final class Guard: @unchecked Sendable {
     func open(
         isLeaseBound: Bool, hasUsers: Bool = false, root: UnixAccount? = nil,
         pids: FirstProcessID? = nil
-    ) throws(RunnerError) -> (sandbox: Sandbox, life: Life, lossCount: Int) {
+    ) throws(RunnerError) -> (sandbox: Sandbox, instance: Instance, lossCount: Int) {
         lock.lock()
         defer { lock.unlock() }
         try connect()
@@ -102,7 +102,7 @@ final class Guard: @unchecked Sendable {
             throw RunnerError(
                 "magpie-guard did not create a PID namespace: \(words.joined(separator: " "))")
         }
-        return (Sandbox(process: process, namespace: namespace), life, lastLossCount)
+        return (Sandbox(process: process, namespace: namespace), instance, lastLossCount)
     }
 
     /// Has the namespace ended when the container's monitor ends.
@@ -126,20 +126,20 @@ final class Guard: @unchecked Sendable {
     }
 
     /// The life of a guard that had no frozen container when it was last armed.
-    var lifeIfNoneIsFrozen: Life? {
-        lock.withLock { armed != nil && frozenCount == 0 ? life : nil }
+    var instanceIfNoneIsFrozen: Instance? {
+        lock.withLock { armed != nil && frozenCount == 0 ? instance : nil }
     }
 
     /// The present guard's life; one is found, but none is started.
-    var current: Life? {
+    var current: Instance? {
         lock.withLock {
-            if connection >= 0, (try? request("ping")) != nil { return life }
-            return reach() ? life : nil
+            if connection >= 0, (try? request("ping")) != nil { return instance }
+            return reach() ? instance : nil
         }
     }
 
     /// Whether a container that hangs on this life of the guard, if on any, has died with it.
-    func hasLost(_ life: Life?) -> Bool { life != nil && life != current }
+    func hasLost(_ instance: Instance?) -> Bool { instance != nil && instance != current }
 
     /// How often a guard was lost, because it died or was too slow to answer: it has ended what was being
     /// made then.
@@ -197,7 +197,7 @@ final class Guard: @unchecked Sendable {
     }
 
     /// That of the guard at the other end.
-    private var life: Life { magpie_listener(connection) }
+    private var instance: Instance { magpie_listener(connection) }
 
     private func hangUp() {
         if connection >= 0 {

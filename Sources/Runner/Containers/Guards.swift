@@ -36,9 +36,9 @@ struct Guards: Sendable {
     subscript(paths: ContainerPaths) -> Guard { paths.binding == .pauses ? pausing : killing }
 
     /// Whether a container has died with this life of its guard, or at its hands.
-    func haveKilled(_ paths: ContainerPaths, _ life: Guard.Life?) -> Bool {
+    func haveKilled(_ paths: ContainerPaths, _ instance: Guard.Instance?) -> Bool {
         // The guard has made its mark by the time that it answers.
-        self[paths].hasLost(life) || Files.exists(paths.killedMark)
+        self[paths].hasLost(instance) || Files.exists(paths.killedMark)
     }
 
     /// Calls back once both have the deadline that is wanted, or do not exist.

@@ -56,19 +56,24 @@ final class ExecSession: SessionEndpoint {
             oci.priorityOptions + ["--here", oci.configuration.runtime] + oci.options
             + ["--log", file("log"), "exec", "--process", file("json"), "--pid-file", file("pid")]
             + (program.terminal == nil ? [] : ["--console-socket", file("sock")]) + ["\(paths.id)"]
-        var call = Invocation(
+        var invocation = Invocation(
             helper: oci.configuration.launcher, arguments, environment: oci.environment)
-        guard program.terminal == nil else { return try startWithTerminal(&call) }
+        guard program.terminal == nil else { return try startWithTerminal(&invocation) }
         var ends = SessionPump.Ends()
-        ends.outputs = [(try call.pipe(\.output), .stdout), (try call.pipe(\.errors), .stderr)]
-        if program.hasInput { ends.input = try call.pipe(\.input) }
+        ends.outputs = [
+            (try invocation.pipe(\.output), .stdout), (try invocation.pipe(\.errors), .stderr),
+        ]
+        if program.hasInput { ends.input = try invocation.pipe(\.input) }
         // The program's user opens them again as `/dev/stdout` and the like.
-        for case let pipe? in [call.input, call.output, call.errors] { fchmod(pipe.number, 0o666) }
-        ends.witness = try start(call)
+        for case let pipe? in [invocation.input, invocation.output, invocation.errors] {
+            fchmod(pipe.number, 0o666)
+        }
+        ends.witness = try start(invocation)
         return ends
     }
 
-    private func startWithTerminal(_ call: inout Invocation) throws(RunnerError) -> SessionPump.Ends
+    private func startWithTerminal(_ invocation: inout Invocation) throws(RunnerError)
+        -> SessionPump.Ends
     {
         // runc hands a terminal over only when it does not wait for the program's end.
         guard !oci.configuration.isRunc else {
@@ -78,9 +83,9 @@ final class ExecSession: SessionEndpoint {
         }
         let listener = Descriptor(magpie_listen(file("sock")))
         guard let listener else { throw Files.failure("listen on", file("sock")) }
-        call.errors = try Files.open(file("err"), O_WRONLY | O_CREAT, to: "write")
-        call.output = call.errors
-        let witness = try start(call)
+        invocation.errors = try Files.open(file("err"), O_WRONLY | O_CREAT, to: "write")
+        invocation.output = invocation.errors
+        let witness = try start(invocation)
         var ends = SessionPump.Ends(witness: witness)
         let limit = Int32(ExecSession.startTimeMax / .milliseconds(1))
         let terminal = Descriptor(magpie_receive_descriptor(listener.number, witness.number, limit))
@@ -97,8 +102,8 @@ final class ExecSession: SessionEndpoint {
     private weak var terminal: Descriptor?
 
     /// Starts the runtime, and returns what tells of its end.
-    private func start(_ call: Invocation) throws(RunnerError) -> Descriptor {
-        let child = try call.start()
+    private func start(_ invocation: Invocation) throws(RunnerError) -> Descriptor {
+        let child = try invocation.start()
         runtime = child
         guard let witness = Descriptor(process: child.id) else {
             Glibc.kill(child.id, SIGKILL)

@@ -18,7 +18,7 @@ final class ExecSessions: @unchecked Sendable {
     private let isRunning: @Sendable (ContainerID) -> Bool
     private let opening = DispatchQueue(label: "magpie.exec", attributes: .concurrent)
     private let lock = NSLock()
-    private var calls: [ExecSessionKey: OpenSession] = [:]
+    private var sessions: [ExecSessionKey: OpenSession] = [:]
     private var inputs: [ContainerID: SessionPump] = [:]
     /// Numbers are not used again by a later daemon: a runtime that an earlier one called may yet write.
     private var lastSessionNumber = UInt64.random(in: 0..<1 << 30)
@@ -30,30 +30,30 @@ final class ExecSessions: @unchecked Sendable {
 
     private var configuration: RunnerConfiguration { runtime.configuration }
     /// How many sessions are open.
-    var count: Int { lock.withLock { calls.count } }
+    var count: Int { lock.withLock { sessions.count } }
 
-    func call(
+    func execSession(
         _ id: ContainerID, _ key: ExecSessionKey, _ command: ExecSessionCommand,
         _ answer: @escaping @Sendable (ExecSessionReply) -> Void
     ) {
         if case .open(let target) = command {
             return opening.async { [self] in answer(open(id, key, target)) }
         }
-        let call = lock.withLock { calls[key] }
-        guard let call, call.container == id else {
+        let execSession = lock.withLock { sessions[key] }
+        guard let execSession, execSession.container == id else {
             return answer(
                 .refused(
                     .gone, "the session has ended, or the daemon on the task's node was restarted"))
         }
-        if case .close = command, call.isInput { lock.withLock { calls[key] = nil } }
-        call.pump.handle(command, answer)
+        if case .close = command, execSession.isInput { lock.withLock { sessions[key] = nil } }
+        execSession.pump.handle(command, answer)
     }
 
     private func open(_ id: ContainerID, _ key: ExecSessionKey, _ target: ExecSessionTarget)
         -> ExecSessionReply
     {
-        if let call = lock.withLock({ calls[key] }), call.container == id {
-            return call.pump.opened
+        if let execSession = lock.withLock({ sessions[key] }), execSession.container == id {
+            return execSession.pump.opened
         }
         guard isRunning(id) else {
             return .refused(.gone, "the task is no longer running on this node")
@@ -73,14 +73,14 @@ final class ExecSessions: @unchecked Sendable {
         _ id: ContainerID, _ key: ExecSessionKey, _ program: ExecProgram
     ) -> ExecSessionReply {
         let pump: SessionPump? = lock.withLock {
-            let count = calls.values.count { !$0.isInput }
-            guard calls[key] == nil, count < Self.countMax else { return nil }
+            let count = sessions.values.count { !$0.isInput }
+            guard sessions[key] == nil, count < Self.countMax else { return nil }
             lastSessionNumber += 1
             let endpoint = ExecSession(
                 runtime, ContainerPaths(id, configuration), program, number: lastSessionNumber)
             let pump = SessionPump(
-                endpoint, endsWithSilence: true, silenceMax: configuration.callSilenceMax)
-            calls[key] = OpenSession(container: id, pump: pump)
+                endpoint, endsWithSilence: true, silenceMax: configuration.execSilenceMax)
+            sessions[key] = OpenSession(container: id, pump: pump)
             return pump
         }
         guard let pump else {
@@ -89,7 +89,7 @@ final class ExecSessions: @unchecked Sendable {
                 "the task's node has reached its limit of \(Self.countMax) exec "
                     + "sessions; try again when one has ended")
         }
-        pump.start { [weak self] in self?.lock.withLock { self?.calls[key] = nil } }
+        pump.start { [weak self] in self?.lock.withLock { self?.sessions[key] = nil } }
         return .opened(inputAt: 0)
     }
 
@@ -97,8 +97,8 @@ final class ExecSessions: @unchecked Sendable {
         let pump: SessionPump? = lock.withLock {
             guard let pump = inputs[id] else { return nil }
             // Whoever comes last has it: a client that has lost its node comes back by another one.
-            calls = calls.filter { !($0.value.isInput && $0.value.container == id) }
-            calls[key] = OpenSession(container: id, pump: pump, isInput: true)
+            sessions = sessions.filter { !($0.value.isInput && $0.value.container == id) }
+            sessions[key] = OpenSession(container: id, pump: pump, isInput: true)
             return pump
         }
         guard let pump else {
@@ -120,14 +120,14 @@ final class ExecSessions: @unchecked Sendable {
         else { return }
         let pump = SessionPump(
             AttachSession(paths, kind), endsWithSilence: false,
-            silenceMax: configuration.callSilenceMax)
+            silenceMax: configuration.execSilenceMax)
         lock.withLock { inputs[paths.id] = pump }
         pump.start {}
     }
 
     /// Gives the clients of a container's programs more time, since an outage has silenced them.
     func hold(of id: ContainerID) {
-        let open = lock.withLock { calls.values.filter { $0.container == id && !$0.isInput } }
+        let open = lock.withLock { sessions.values.filter { $0.container == id && !$0.isInput } }
         for session in open { session.pump.excuseSilence() }
     }
 
@@ -144,7 +144,7 @@ final class ExecSessions: @unchecked Sendable {
     /// Programs die with it. Their sessions stay until the client has fetched the rest, or falls silent.
     func end(of id: ContainerID) {
         let input = lock.withLock {
-            calls = calls.filter { !($0.value.isInput && $0.value.container == id) }
+            sessions = sessions.filter { !($0.value.isInput && $0.value.container == id) }
             return inputs.removeValue(forKey: id)
         }
         input?.close()
@@ -153,7 +153,7 @@ final class ExecSessions: @unchecked Sendable {
     /// Ends all programs of clients, and waits until they have: nothing of them outlives the daemon.
     func endAll() {
         let pumps = lock.withLock {
-            calls.values.filter { !$0.isInput }.map(\.pump) + Array(inputs.values)
+            sessions.values.filter { !$0.isInput }.map(\.pump) + Array(inputs.values)
         }
         for pump in pumps { pump.close() }
         for pump in pumps { pump.waitForEnd() }

@@ -7,7 +7,7 @@ struct ContainerLogs {
     private static let flushTimeMax: Duration = .seconds(2)
 
     private let configuration: RunnerConfiguration
-    private let life: @Sendable (ContainerID) -> ContainerLife
+    private let lifecycle: @Sendable (ContainerID) -> ContainerStateMachine
     private let rotator: LogRotator
     private let packer: LogPacker
     private let ended: EndedLogs
@@ -18,9 +18,9 @@ struct ContainerLogs {
 
     init(
         _ configuration: RunnerConfiguration, rotator: LogRotator, packer: LogPacker,
-        life: @escaping @Sendable (ContainerID) -> ContainerLife
+        lifecycle: @escaping @Sendable (ContainerID) -> ContainerStateMachine
     ) {
-        (self.configuration, self.life) = (configuration, life)
+        (self.configuration, self.lifecycle) = (configuration, lifecycle)
         (self.rotator, self.packer) = (rotator, packer)
         ended = EndedLogs(configuration, packer: packer)
     }
@@ -59,7 +59,7 @@ struct ContainerLogs {
         let directory = ContainerPaths(id, configuration).log
         let chunk = LogReader(directory: directory).read(from: start, isOver: isOver(id))
         // Checked afterwards, since it may be removed meanwhile. One that is being made will have a log.
-        if Files.isDirectory(directory) || life(id).expectsLog { return chunk }
+        if Files.isDirectory(directory) || lifecycle(id).expectsLog { return chunk }
         guard ended.wasEmpty(id) else { return nil }
         return LogChunk(entries: [], begin: .beginning, next: .beginning, isEnd: true)
     }
@@ -67,8 +67,8 @@ struct ContainerLogs {
     /// Whether nothing more will be written into a container's log, also where the disk has not taken
     /// in the mark that says so.
     private func isOver(_ id: ContainerID) -> Bool {
-        let life = life(id)
-        if life.isPastCreation { return life.isOver }
+        let lifecycle = lifecycle(id)
+        if lifecycle.isPastCreation { return lifecycle.isOver }
         // A bundle is made before its log: one that is missing was removed, or the machine has restarted.
         let paths = ContainerPaths(id, configuration)
         return Files.exists(paths.log) && !Files.exists(paths.bundle)

@@ -13,7 +13,7 @@ final class LogRotator: Sendable {
     }
 
     private let configuration: RunnerConfiguration
-    private let life: @Sendable (ContainerID) -> ContainerLife
+    private let lifecycle: @Sendable (ContainerID) -> ContainerStateMachine
     private let packer: LogPacker
     private let reserves: LogReserves
     private let queue = DispatchQueue(label: "magpie.rotation")
@@ -23,9 +23,9 @@ final class LogRotator: Sendable {
 
     init(
         _ configuration: RunnerConfiguration, packer: LogPacker,
-        life: @escaping @Sendable (ContainerID) -> ContainerLife
+        lifecycle: @escaping @Sendable (ContainerID) -> ContainerStateMachine
     ) {
-        (self.configuration, self.packer, self.life) = (configuration, packer, life)
+        (self.configuration, self.packer, self.lifecycle) = (configuration, packer, lifecycle)
         reserves = LogReserves(segmentSizeBytes: configuration.logSegmentSizeBytesMax)
     }
 
@@ -105,11 +105,11 @@ final class LogRotator: Sendable {
     /// Rotates a log that has grown too large or has lost output; the monitor opens a new file on request.
     private func rotateIfDue(_ id: ContainerID) {
         let paths = ContainerPaths(id, configuration)
-        let life = life(id)
-        guard !life.isOver else { return }
+        let lifecycle = lifecycle(id)
+        guard !lifecycle.isOver else { return }
         // Once the program is gone its monitor hears no request, and notes the end only when nothing comes
         // for a moment: what was left behind may write on and on, and ends here.
-        if let program = life.made?.program, kill(program, 0) != 0, errno == ESRCH {
+        if let program = lifecycle.made?.program, kill(program, 0) != 0, errno == ESRCH {
             paths.sandbox?.kill()
             return
         }
@@ -156,7 +156,7 @@ final class LogRotator: Sendable {
         let segmentSize = configuration.logSegmentSizeBytesMax
         // The one that the monitor writes has its room beside the others, unless it has outgrown that.
         let size = reader.files.size(of: "log") ?? 0
-        let isWritten = !life(id).isOver && size <= segmentSize && bound == .max
+        let isWritten = !lifecycle(id).isOver && size <= segmentSize && bound == .max
         let files = (segments.rotated + (isWritten ? [] : [segments.current])).map { segment in
             let path = "\(paths.log)/\(reader.name(of: segment, in: segments))"
             return SegmentFile(segment: segment, path: path, sizeBytes: Files.size(path) ?? 0)

@@ -23,7 +23,7 @@ extension RootlessUser {
     ) throws(RunnerError) {
         guard geteuid() != 0 else { return }
         let launcher = try Programs.own("magpie-launch")
-        let run = RunnerConfiguration.ordinaryRunDirectory(for: dataDirectory)
+        let run = RunnerConfiguration.rootlessRunDirectory(for: dataDirectory)
         try Files.makeDirectory(run)
         let entrance = RootlessSetup.arguments()
         try probe(launcher, entrance, in: run)

@@ -53,7 +53,7 @@ final class HeldExit: Sendable {
     var hasEnded: Bool {
         switch state.withLock({ $0 }) {
         case .traced: false
-        case .untraced: !ContainerProcess.lives(process)
+        case .untraced: !ContainerProcess.isRunning(process)
         case .exited: true
         }
     }

@@ -67,7 +67,7 @@ struct WorkerStop {
     ///
     /// A signal now would replace the launcher's exit code, which alone vouches for that save.
     private func stopIfLingering(_ launcher: pid_t) {
-        for _ in 0..<Self.lingerLooksMax where ContainerProcess.lives(launcher) {
+        for _ in 0..<Self.lingerLooksMax where ContainerProcess.isRunning(launcher) {
             usleep(Self.lookIntervalMicroseconds)
         }
         processes.signal(paths, signal)
@@ -77,7 +77,7 @@ struct WorkerStop {
         // Before the look, which then finds what the ended ones have left behind.
         let ended = holds.values.filter(\.hasEnded)
         hasFailed = hasFailed || ended.contains { !$0.hasSucceeded }
-        launchers = launchers.filter(ContainerProcess.lives)
+        launchers = launchers.filter(ContainerProcess.isRunning)
         signalNew(in: Launch(in: paths, processes, known: Set(holds.keys)))
         guard !ended.isEmpty, ended.count == holds.count else { return }
         if !hasFailed { watch?.workersSucceeded() }

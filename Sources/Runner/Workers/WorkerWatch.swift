@@ -90,9 +90,9 @@ final class WorkerWatch: @unchecked Sendable {
         }
         if var record = state.record {
             let known = record.workers.union(launch?.workers ?? [])
-            let living = known.filter(ContainerProcess.lives)
+            let living = known.filter(ContainerProcess.isRunning)
             record.see(living, lastLook: state.lastLook, at: now)
-            if record.launchers.contains(where: ContainerProcess.lives) {
+            if record.launchers.contains(where: ContainerProcess.isRunning) {
                 state.launcherSeen = start
             } else if let others = launch?.launchers, !others.isEmpty {
                 record.replaceLaunchers(with: others)

@@ -7,7 +7,7 @@ import Table
 /// Priorities count as they were submitted: with ageing, a victim would rise above its preemptor.
 struct PreemptionRules {
     /// What a submitter holds in the cluster, without programs that have exited.
-    private struct Holding {
+    private struct Allocation {
         var resources = Resources.zero
         /// Whether one of its claims has not started yet, and so may still wait for its victims.
         var isWaiting = false
@@ -40,7 +40,7 @@ struct PreemptionRules {
             .filter { $0.ground == .priority || !spared.contains($0.key.submitter) }
         if let victims = choice.choose(from: lower) { return victims }
         guard byShare else { return nil }
-        let own = holding(of: key.submitter)
+        let own = allocation(of: key.submitter)
         guard !own.isWaiting || mutation.isOn(.preemptsOnStaleShares) else { return nil }
         let capacity = holders.shares.capacity
         let ownShare = (own.resources + waiter.resources).dominantShare(of: capacity)
@@ -52,7 +52,7 @@ struct PreemptionRules {
         for index in equals.indices { equals[index].ground = .share }
         var held: [String: Resources] = [:]
         for name in equals.map(\.key.submitter) where held[name] == nil {
-            held[name] = holding(of: name).resources
+            held[name] = allocation(of: name).resources
         }
         return choice.choose(from: lower + equals) { victim, chosen in
             guard victim.ground == .share, let all = held[victim.key.submitter] else { return true }
@@ -129,16 +129,16 @@ struct PreemptionRules {
         return victim
     }
 
-    private func holding(of submitter: String) -> Holding {
-        var holding = Holding()
+    private func allocation(of submitter: String) -> Allocation {
+        var allocation = Allocation()
         for task in holders.tasks(ofSubmitter: submitter) {
             guard let record = table.record(task), record.latestAttempt?.isStoringOutputs == false,
                 !holders.exited.contains(task),
                 !running.contains(where: { $0.id.task == task && $0.isStopping })
             else { continue }
-            holding.resources = holding.resources + record.spec.resources
-            if record.state == .claimed { holding.isWaiting = true }
+            allocation.resources = allocation.resources + record.spec.resources
+            if record.state == .claimed { allocation.isWaiting = true }
         }
-        return holding
+        return allocation
     }
 }

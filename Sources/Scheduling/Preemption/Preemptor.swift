@@ -94,7 +94,7 @@ struct Preemptor: Sendable {
     }
 
     /// A round begins; only its look sets a new deadline.
-    mutating func rest() { nextDeadline = nil }
+    mutating func clearDeadline() { nextDeadline = nil }
 
     /// Whether a look is due; if not, one follows later.
     mutating func mayLook(at now: Instant) -> Bool {
@@ -207,7 +207,7 @@ struct Preemptor: Sendable {
                 }
             }
             .min { $0.age < $1.age }?.0
-        guard let oldest, queue.key(of: oldest.task) == key, !oldest.isResting,
+        guard let oldest, queue.key(of: oldest.task) == key, !oldest.isBackingOff,
             oldest.since + timing.shareWait <= now
         else { return nil }
         return oldest

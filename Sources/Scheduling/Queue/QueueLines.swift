@@ -70,11 +70,11 @@ struct QueueLines: Sendable {
     }
 
     /// Ends the postponements that are over, and returns when the next one is.
-    mutating func endRests(at now: Instant) -> Instant? {
+    mutating func endBackoffs(at now: Instant) -> Instant? {
         var next: Instant?
-        for line in queues.indices where queues[line].rests.count > 0 {
-            queues[line].endRests(at: now)
-            next.bringForward(to: queues[line].rests.next)
+        for line in queues.indices where queues[line].backoffs.count > 0 {
+            queues[line].endBackoffs(at: now)
+            next.bringForward(to: queues[line].backoffs.next)
         }
         return next
     }

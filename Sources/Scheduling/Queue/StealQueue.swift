@@ -27,13 +27,13 @@ struct StealQueue: Sendable {
         /// Even nodes of one rank then prefer different ones, so that they do not all ask for the first.
         fileprivate(set) var isChunk = false
         /// Whether it is postponed: nobody looks at it.
-        fileprivate(set) var isResting = false
+        fileprivate(set) var isBackingOff = false
         /// Whether a `RankPlan` says when it is claimed: no query finds it.
         fileprivate(set) var isPlanned = false
         /// Whether it has left the queue, and is a hole in the order.
         fileprivate var isRemoved = false
 
-        fileprivate var isVisible: Bool { !isResting && !isRemoved && !isPlanned }
+        fileprivate var isVisible: Bool { !isBackingOff && !isRemoved && !isPlanned }
 
         /// When it is this task's turn on a node that is `lag` ranks behind its first candidate.
         ///
@@ -46,7 +46,7 @@ struct StealQueue: Sendable {
     }
 
     /// Until when a candidate is put off; void once it was put off for longer, or is gone.
-    struct Rest: Sendable {
+    struct Backoff: Sendable {
         var task: TaskID
         var end: Instant
     }
@@ -61,7 +61,7 @@ struct StealQueue: Sendable {
     ///
     /// A busy node asks about the same room again and again, and then needs no search.
     private var head = (position: 0, room: Resources.zero)
-    private(set) var rests = TimerHeap<Rest>()
+    private(set) var backoffs = TimerHeap<Backoff>()
     /// What limits leave to the line's submitter; no query finds a task that needs more.
     var allowance: LimitAllowance?
 
@@ -76,7 +76,7 @@ struct StealQueue: Sendable {
     /// is no younger task at all.
     static let rankAge: Duration = .seconds(1)
     /// So many void rests are not worth the work.
-    static let restsSlack = 4_096
+    static let backoffsSlack = 4_096
     /// Bounds the work of one look at what is passed over.
     static let placesMax = 16_384
     /// Tasks of so many sizes may be passed over and get their turn.
@@ -110,10 +110,10 @@ struct StealQueue: Sendable {
     mutating func postpone(_ task: TaskID, until instant: Instant) {
         guard let position = positions[task], order[position].notBefore < instant else { return }
         order[position].notBefore = instant
-        order[position].isResting = true
-        rests.insert(Rest(task: task, end: instant), due: instant)
-        guard rests.count > 2 * count + StealQueue.restsSlack else { return }
-        rests.keep { [positions, order] in
+        order[position].isBackingOff = true
+        backoffs.insert(Backoff(task: task, end: instant), due: instant)
+        guard backoffs.count > 2 * count + StealQueue.backoffsSlack else { return }
+        backoffs.keep { [positions, order] in
             positions[$0.task].map { order[$0].notBefore } == $0.end
         }
     }
@@ -136,15 +136,15 @@ struct StealQueue: Sendable {
     }
 
     /// Shows the tasks again that were put off until now at most; the next rest is not void then.
-    mutating func endRests(at now: Instant) {
-        while let rest = rests.first {
-            if let position = positions[rest.task], order[position].notBefore == rest.end {
-                guard rest.end <= now else { return }
-                order[position].isResting = false
+    mutating func endBackoffs(at now: Instant) {
+        while let backoff = backoffs.first {
+            if let position = positions[backoff.task], order[position].notBefore == backoff.end {
+                guard backoff.end <= now else { return }
+                order[position].isBackingOff = false
                 head.position = min(head.position, position)
                 sizes.add(order[position].resources, toBlock: position / StealQueue.blockCount)
             }
-            _ = rests.popDue(at: rest.end)
+            _ = backoffs.popDue(at: backoff.end)
         }
     }
 

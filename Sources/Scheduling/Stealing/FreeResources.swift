@@ -21,9 +21,9 @@ struct FreeResources: Sendable {
     /// The memory that was reserved since the last one and is not free again, in bytes.
     private var newlyReservedBytes: UInt64 = 0
     /// Until when the node takes no tasks, since it could not make a container.
-    private(set) var restEnd: Instant?
+    private(set) var backoffEnd: Instant?
     /// How many such rests there were since it last made one.
-    private var restCount = 0
+    private var backoffCount = 0
 
     /// One core of many would not outweigh a first candidate's head start over idle nodes.
     private static let loadStep = 0.25
@@ -66,21 +66,21 @@ struct FreeResources: Sendable {
     /// Begins a rest of a second, and of twice as long each time after that, up to a minute.
     ///
     /// - Returns: Its length; `nil` during a rest, since what was claimed before that says nothing new.
-    mutating func rest(at now: Instant) -> Duration? {
-        if let end = restEnd, end > now { return nil }
-        let rest = RestartBackoff.delay(doublings: restCount)
-        restEnd = now + rest
-        restCount += 1
-        return rest
+    mutating func backOff(at now: Instant) -> Duration? {
+        if let end = backoffEnd, end > now { return nil }
+        let backoff = RestartBackoff.delay(doublings: backoffCount)
+        backoffEnd = now + backoff
+        backoffCount += 1
+        return backoff
     }
 
     /// Ends a rest that is over.
-    mutating func endRest(at now: Instant) {
-        if let end = restEnd, end <= now { restEnd = nil }
+    mutating func endBackoff(at now: Instant) {
+        if let end = backoffEnd, end <= now { backoffEnd = nil }
     }
 
     /// The node has made a container: it rests no more, and the next rest is a short one.
-    mutating func recover() { (restEnd, restCount) = (nil, 0) }
+    mutating func recover() { (backoffEnd, backoffCount) = (nil, 0) }
 
     // MARK: Queries
 
@@ -117,7 +117,7 @@ struct FreeResources: Sendable {
             room.counts = room.counts.left(
                 after: ResourceCounts([ResourceCounts.gpu: busyGPUCount]))
         }
-        guard restEnd == nil, pressure?.isDiskFull != true else { return .zero }
+        guard backoffEnd == nil, pressure?.isDiskFull != true else { return .zero }
         guard let forTasks = memoryForTasks.min() else { return room }
         room.memoryBytes = min(room.memoryBytes, forTasks - min(forTasks, taken.memoryBytes))
         return room

@@ -247,7 +247,7 @@ package struct Scheduler: Sendable {
     ) -> Round? {
         if stealer.candidateCount > 0 { holders.updateCapacity(membership) }
         if !mayClaim { stealer.giveUpRoom() }
-        preemptor.rest()
+        preemptor.clearDeadline()
         stealer.withhold(gpuCount: supervisor.devices.busyCount)
         let shares = stealer.candidateCount > 1 ? holders.liveShares : holders.shares
         guard let pass = stealer.beginPass(mayAsk: mayAsk, shares: shares, at: now) else {

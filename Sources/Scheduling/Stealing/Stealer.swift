@@ -157,9 +157,9 @@ package struct Stealer: Sendable {
         isPassNeeded = false
         nextPass = nil
         guard mayAsk, asked.isEmpty, queue.count > 0 else { return nil }
-        nextPass = queue.endRests(at: now)
-        free.endRest(at: now)
-        nextPass.bringForward(to: free.restEnd)
+        nextPass = queue.endBackoffs(at: now)
+        free.endBackoff(at: now)
+        nextPass.bringForward(to: free.backoffEnd)
         if let kept, !kept.resources.fits(within: free.room(beside: .zero)) { self.kept = nil }
         if let kept, !queue.isWithinLimit(kept.task) { (self.kept, nextLook) = (nil, .zero) }
         let contention = Contention(policy, ring, shares, at: now)
@@ -470,20 +470,20 @@ package struct Stealer: Sendable {
     }
 
     /// Whether the node takes no tasks for a while, since it could not make a container.
-    package var isResting: Bool { free.restEnd != nil }
+    package var isBackingOff: Bool { free.backoffEnd != nil }
 
     /// The node could not make a container, and rests; returns for how long, or `nil` if it did so already.
     ///
     /// With room again at once it would be the least loaded node, and go through the whole queue.
     mutating func couldNotMake(at now: Instant) -> Duration? {
-        let rest = free.rest(at: now)
-        if rest != nil { isPassNeeded = true }
-        return rest
+        let backoff = free.backOff(at: now)
+        if backoff != nil { isPassNeeded = true }
+        return backoff
     }
 
     /// The node has made a container: nothing hinders it any more.
     mutating func made() {
-        if isResting { isPassNeeded = true }
+        if isBackingOff { isPassNeeded = true }
         free.recover()
     }
 

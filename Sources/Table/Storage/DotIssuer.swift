@@ -31,7 +31,7 @@ struct DotIssuer: Sendable {
         self.origin = io.random.next() ^ Fingerprint.mix(UInt64(bitPattern: io.now.nanoseconds))
         lastSequence = 0
         lastBirth = 0
-        io.emit(.cloneSuspected)
+        io.emit(.duplicateSuspected)
     }
 }
 

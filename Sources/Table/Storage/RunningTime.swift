@@ -17,7 +17,7 @@ struct RunningTime: Sendable {
     /// How often the count is written by itself in a life that has just begun.
     static let writeInterval: Duration = .seconds(300)
     /// Later, so much of a life is waited for: a stop takes a fifth of it at most.
-    static let lifeShareWaited = 0.25
+    static let runningTimeShareWaited = 0.25
 
     init(startingAt now: Instant) {
         start = now
@@ -44,7 +44,8 @@ struct RunningTime: Sendable {
 
     /// The count is written now.
     mutating func written(at now: Instant) {
-        writeDue = now + max(RunningTime.writeInterval, (now - start) * RunningTime.lifeShareWaited)
+        writeDue =
+            now + max(RunningTime.writeInterval, (now - start) * RunningTime.runningTimeShareWaited)
     }
 
     // MARK: Disk

@@ -113,14 +113,14 @@ struct TaskHistory: Sendable {
         if isAwaited { awaited.insert(record.id) } else { awaited.remove(record.id) }
         // A task that was over a limit returns if its results are learned late, as an array's may be.
         guard old != nil || isAwaited && record.spec.owningSchedule == nil else { return false }
-        let isAnew = !isAwaited && awaitedRetention(of: record) != nil
-        let entry = entry(for: record, since: isAnew ? now : old?.start ?? now, at: now)
+        let isNewlyAwaited = !isAwaited && awaitedRetention(of: record) != nil
+        let entry = entry(for: record, since: isNewlyAwaited ? now : old?.start ?? now, at: now)
         insert(entry, for: record)
         // Otherwise its timer is early enough.
-        if old.map({ isAnew && $0.safeUntil <= now }) ?? true {
+        if old.map({ isNewlyAwaited && $0.safeUntil <= now }) ?? true {
             timers.insert(record.id, due: entry.nextCheck(after: now))
         }
-        return isAnew
+        return isNewlyAwaited
     }
 
     /// Ranks a task again after its close time has changed: two leaders may each record one.

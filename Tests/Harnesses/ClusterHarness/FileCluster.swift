@@ -107,7 +107,7 @@ final class FileCluster {
     func add(_ features: FeatureLevel = .current) throws -> NodeReply? {
         let index = machines.count
         machines.append(Machine(features: features))
-        try start(index, index == 0 ? .found(nonce: 3) : .join)
+        try start(index, index == 0 ? .bootstrap(nonce: 3) : .join)
         guard index > 0, case .token(let token, _)? = reply(0, .issueToken(lifetime: .seconds(60)))
         else { return nil }
         return reply(index, .join(seeds: [FileCluster.address(0)], token: token))

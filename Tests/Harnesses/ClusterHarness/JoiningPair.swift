@@ -37,7 +37,7 @@ struct JoiningPair {
     /// Nodes that are gone: nothing reaches them, and they do nothing.
     private var lost: Set<Int> = []
     /// Whether the second one's disk was found damaged: it has no vote.
-    private let isSecondForsworn: Bool
+    private let isSecondPermanentNonVoter: Bool
     private let settings: (Int, inout NodeConfiguration) -> Void
     private var events: [(node: Int, event: NodeEvent)] = []
     private var token = ""
@@ -50,12 +50,12 @@ struct JoiningPair {
     /// The founder runs this task, if any, and has been alone with it for a while; and for another while
     /// since it ended, if it has.
     init(
-        task: TaskID? = nil, hasEnded: Bool = false, isSecondForsworn: Bool = false,
+        task: TaskID? = nil, hasEnded: Bool = false, isSecondPermanentNonVoter: Bool = false,
         with settings: @escaping (Int, inout NodeConfiguration) -> Void = { _, _ in }
     ) throws {
-        self.isSecondForsworn = isSecondForsworn
+        self.isSecondPermanentNonVoter = isSecondPermanentNonVoter
         self.settings = settings
-        try begin(.found(nonce: 3))
+        try begin(.bootstrap(nonce: 3))
         if let task {
             let request = NodeRequest.submit(
                 TaskSpec(command: ["sleep", "1000"]), id: task, ack: .copies(1))
@@ -75,10 +75,11 @@ struct JoiningPair {
 
     /// Both are members and work, and the second one's disk no longer waits for the test.
     static func working(
-        isSecondForsworn: Bool = false,
+        isSecondPermanentNonVoter: Bool = false,
         with settings: @escaping (Int, inout NodeConfiguration) -> Void = { _, _ in }
     ) throws -> JoiningPair {
-        var pair = try JoiningPair(isSecondForsworn: isSecondForsworn, with: settings)
+        var pair = try JoiningPair(
+            isSecondPermanentNonVoter: isSecondPermanentNonVoter, with: settings)
         pair.isDiskPrompt = true
         pair.answerDisk(failure: nil)
         pair.run(for: .seconds(10))
@@ -105,7 +106,7 @@ struct JoiningPair {
     }
 
     /// Asks the founder for something.
-    mutating func askFounder(_ request: NodeRequest) {
+    mutating func askBootstrapNode(_ request: NodeRequest) {
         answer = nil
         tell(0, .request(JoiningPair.asked, request))
     }
@@ -114,7 +115,7 @@ struct JoiningPair {
         let index = nodes.count
         nodes.append(
             try JoiningPair.node(
-                index, origin, hasLostLock: index == 1 && isSecondForsworn,
+                index, origin, hasLostLock: index == 1 && isSecondPermanentNonVoter,
                 with: { settings(index, &$0) }, at: now))
         events.append((index, .wallClock(JoiningPair.wallTime(at: now))))
         settle()

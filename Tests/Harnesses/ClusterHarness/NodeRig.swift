@@ -46,9 +46,9 @@ struct NodeRig {
     private(set) var measured: [MeasureID] = []
     /// When the guard is to end what hangs on the lease, as it was last told in this life.
     private(set) var guardDeadline: Instant?
-    private(set) var called:
+    private(set) var execAnswered:
         [(
-            id: CallQueryID, container: ContainerID, key: ExecSessionKey,
+            id: ExecQueryID, container: ContainerID, key: ExecSessionKey,
             command: ExecSessionCommand
         )] = []
 
@@ -61,7 +61,7 @@ struct NodeRig {
         self.mutation = mutation
         self.settings = settings
         node = try NodeRig.node(
-            policy, mutation, settings, boot: lastBoot, origin: .found(nonce: 3),
+            policy, mutation, settings, boot: lastBoot, origin: .bootstrap(nonce: 3),
             image: DurableImage(),
             containers: [],
             at: now)
@@ -205,8 +205,8 @@ struct NodeRig {
                 events.append(.image(.stock(image, .lacks([]))))
             case .measure(let id, _): measured.append(id)
             case .armGuard(let until): guardDeadline = until
-            case .call(let id, let container, let key, let command):
-                called.append((id, container, key, command))
+            case .execSession(let id, let container, let key, let command):
+                execAnswered.append((id, container, key, command))
             case .keepKey(let key): keysKept.append(key)
             case .reply(let request, let reply): replies[request] = reply
             case .observe(.notice(.warning, let text, _)): warnings.append(text)

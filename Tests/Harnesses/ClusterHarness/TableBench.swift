@@ -28,7 +28,7 @@ struct TableBench {
     /// Replicas that are gone for good.
     var lost: Set<Int> = []
     /// How often a replica has drawn a new origin.
-    var cloneSuspicions = 0
+    var duplicateSuspicions = 0
     var submitFailures: [TaskID] = []
     /// Who was said to take nothing in any more, by whom.
     var stalls: [Int: [NodeID]] = [:]
@@ -106,7 +106,7 @@ struct TableBench {
             case .persist(let writes, let ticket): pending[index].append((writes, ticket))
             case .stored(let task, let count): copies[task] = max(copies[task] ?? 0, count)
             case .submitFailed(let task, _): submitFailures.append(task)
-            case .cloneSuspected: cloneSuspicions += 1
+            case .duplicateSuspected: duplicateSuspicions += 1
             case .peerStalled(let peer): stalls[index, default: []].append(peer)
             case .changed, .storedLocally, .refusedLocally, .collected, .resultsLapsed: break
             }

@@ -4,9 +4,9 @@ package import Model
 
 /// A node that has joined and left, without the time that this takes.
 package enum PastVisitor {
-    /// What the visitor of this number leaves on each member's disk; `host` has made the token.
+    /// What the visitor of this number leaves on each member's disk; `sponsor` has made the token.
     package static func rows(
-        _ number: Int, by token: JoinToken, host: NodeKey, scheme: any SignatureScheme
+        _ number: Int, by token: JoinToken, sponsor: NodeKey, scheme: any SignatureScheme
     ) -> [DurableWrite] {
         let half = Wide128(high: 1, low: UInt64(number)).bytes
         let key = NodeKey(seed: half + half, scheme: scheme)
@@ -14,8 +14,8 @@ package enum PastVisitor {
             nodeKey: key.publicKey, invitation: token.invitation,
             tokenSignature: scheme.sign(
                 Admission.tokenStatement(nodeKey: key.publicKey, cluster: token.cluster),
-                secret: scheme.keyPair(seed: token.seed).secret), admitter: host.id)
-        entry.signature = host.sign(entry.statement)
+                secret: scheme.keyPair(seed: token.seed).secret), admitter: sponsor.id)
+        entry.signature = sponsor.sign(entry.statement)
         var alive = AliveStatement(
             subject: key.id, incarnation: 1, boot: BootID(1),
             address: PeerAddress(ip: [127, 0, 0, 1], port: 9),
@@ -24,11 +24,11 @@ package enum PastVisitor {
                 isEligible: true
             ).encoded)
         alive.signature = key.sign(alive.statement(in: token.cluster))
-        var goodbye = LeaveStatement(subject: key.id, incarnation: 1)
-        goodbye.signature = key.sign(goodbye.statement(in: token.cluster))
+        var leaveMessage = LeaveStatement(subject: key.id, incarnation: 1)
+        leaveMessage.signature = key.sign(leaveMessage.statement(in: token.cluster))
         return [
             MembershipRows.admission(entry), MembershipRows.member(alive),
-            MembershipRows.leave(goodbye),
+            MembershipRows.leave(leaveMessage),
         ]
     }
 }

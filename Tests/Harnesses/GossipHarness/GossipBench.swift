@@ -23,7 +23,7 @@ final class GossipBench {
     var refusals: [PeerAddress: JoinRefusal] = [:]
     var unreachable: Set<PeerAddress> = []
     /// Who has met a younger life of its key.
-    var elders: Set<PeerAddress> = []
+    var originals: Set<PeerAddress> = []
     /// Who has stopped for an elder life of its key.
     var stopped: Set<PeerAddress> = []
     /// Every state that a node has seen a member in.
@@ -68,14 +68,14 @@ final class GossipBench {
             configuration: GossipConfiguration(profile: .lan),
             metadata: GossipBench.metadata(number), advertise: address, genesis: genesis,
             restored: image, seed: random.next(), wallTime: wallTime, at: now)
-        if genesis != nil { store(membership.foundingRows, address) }
+        if genesis != nil { store(membership.bootstrapRows, address) }
         nodes[address] = membership
         membership.handle(.wallClock(wallTime), at: now) { _ in }
     }
 
     /// Founds with node 1, and lets the others join by its token.
     func form(_ count: Int) throws {
-        try start(1, genesis: Genesis(founder: GossipBench.key(1).publicKey, nonce: 9))
+        try start(1, genesis: Genesis(bootstrapNode: GossipBench.key(1).publicKey, nonce: 9))
         for number in 2...max(count, 2) where number <= count {
             try start(number)
             try join(number, token: token())
@@ -84,11 +84,11 @@ final class GossipBench {
     }
 
     func token(lifetime: Duration = .seconds(3_600)) throws -> JoinToken {
-        let founder = GossipBench.address(1)
-        guard var membership = nodes[founder] else { throw CodecError.malformed }
+        let bootstrapNode = GossipBench.address(1)
+        guard var membership = nodes[bootstrapNode] else { throw CodecError.malformed }
         let issued = try membership.issueToken(lifetime: lifetime, at: now)
-        nodes[founder] = membership
-        store(issued.rows, founder)
+        nodes[bootstrapNode] = membership
+        store(issued.rows, bootstrapNode)
         return issued.token
     }
 
@@ -124,9 +124,10 @@ final class GossipBench {
         case .joinRefused(let refusal): refusals[address] = refusal
         case .joinUnreachable: unreachable.insert(address)
         case .dropped(let reason): dropped[reason, default: 0] += 1
-        case .cloneRefused: elders.insert(address)
-        case .refusedAsClone: stopped.insert(address)
-        case .left, .amended, .shutOut, .keyRenewed, .superseded, .riderCame, .olderJoinerRefused:
+        case .duplicateRefused: originals.insert(address)
+        case .refusedAsDuplicate: stopped.insert(address)
+        case .left, .ringChanged, .ownEviction, .keyRenewed, .superseded, .piggybackReceived,
+            .olderJoinerRefused:
             break
         }
     }

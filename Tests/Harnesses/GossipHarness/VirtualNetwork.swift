@@ -26,20 +26,20 @@ final class VirtualNetwork {
     /// What a machine has told its surroundings.
     struct Notes {
         var delivered: [(from: NodeID, payload: [UInt8])] = []
-        var riders: [(rider: [UInt8], from: NodeID, isAnswer: Bool)] = []
+        var piggybacks: [(piggyback: [UInt8], from: NodeID, isAnswer: Bool)] = []
         var dropped: [String: Int] = [:]
         var changes: [(at: Instant, member: NodeID, state: MembershipState)] = []
         var joinedAt: Instant?
         var refusal: JoinRefusal?
         var isUnreachable = false
         /// Where younger lives of the machine's key were met.
-        var clonesRefused: [PeerAddress] = []
+        var duplicatesRefused: [PeerAddress] = []
         /// The elder for which it has stopped.
-        var elder: PeerAddress?
+        var original: PeerAddress?
         var hasLeft = false
         /// Changes of the ring of keys that it has taken in.
-        var amendments: [Amendment] = []
-        var isShutOut = false
+        var ringChanges: [KeyRingChange] = []
+        var isEvicted = false
         var keysRenewed = 0
         var isSuperseded = false
     }
@@ -152,7 +152,7 @@ final class VirtualNetwork {
         machines[number].backlog = []
         machines[number].membership = membership
         machines[number].streamKey = machines[number].key.publicKey
-        if genesis != nil { store(membership.foundingRows, number) }
+        if genesis != nil { store(membership.bootstrapRows, number) }
         tell(number, .wallClock(wallTime))
     }
 
@@ -173,7 +173,7 @@ final class VirtualNetwork {
 
     /// Founds with machine 0 and lets all others join by its token, one after another.
     func form(settling time: Duration = .seconds(20)) throws {
-        try found()
+        try bootstrap()
         for number in machines.indices.dropFirst() {
             try join(number, by: token())
             run(for: .milliseconds(20))
@@ -181,8 +181,8 @@ final class VirtualNetwork {
         run(for: time)
     }
 
-    func found(nonce: UInt64 = 9) throws {
-        try start(0, genesis: Genesis(founder: machines[0].key.publicKey, nonce: nonce))
+    func bootstrap(nonce: UInt64 = 9) throws {
+        try start(0, genesis: Genesis(bootstrapNode: machines[0].key.publicKey, nonce: nonce))
     }
 
     func token(
@@ -228,8 +228,8 @@ final class VirtualNetwork {
             send(bytes, number, target, of: called, channel)
         case .deliver(let payload, let sender, _):
             machines[number].notes.delivered.append((sender, payload))
-        case .riderCame(let rider, let sender, let isAnswer):
-            machines[number].notes.riders.append((rider, sender, isAnswer))
+        case .piggybackReceived(let piggyback, let sender, let isAnswer):
+            machines[number].notes.piggybacks.append((piggyback, sender, isAnswer))
         case .memberChanged(let member, _):
             machines[number].notes.changes.append((now, member.id, member.state))
             if let cost = processors?.costs.memberChange { processors?.charge(cost, to: number) }
@@ -239,11 +239,12 @@ final class VirtualNetwork {
         case .joinUnreachable: machines[number].notes.isUnreachable = true
         case .dropped(let reason): machines[number].notes.dropped[reason, default: 0] += 1
         case .olderJoinerRefused: break
-        case .cloneRefused(let address): machines[number].notes.clonesRefused.append(address)
-        case .refusedAsClone(let address, _): machines[number].notes.elder = address
+        case .duplicateRefused(let address):
+            machines[number].notes.duplicatesRefused.append(address)
+        case .refusedAsDuplicate(let address, _): machines[number].notes.original = address
         case .left: machines[number].notes.hasLeft = true
-        case .amended(let amendment): machines[number].notes.amendments.append(amendment)
-        case .shutOut: machines[number].notes.isShutOut = true
+        case .ringChanged(let ringChange): machines[number].notes.ringChanges.append(ringChange)
+        case .ownEviction: machines[number].notes.isEvicted = true
         case .keyRenewed(let key):
             machines[number].streamKey = key
             machines[number].notes.keysRenewed += 1
@@ -415,11 +416,11 @@ final class VirtualNetwork {
     ) -> [UInt8] {
         guard let membership = machines[receiver].membership, let cluster = membership.clusterID
         else { return [] }
-        var veil = DatagramCipher(scheme: scheme)
-        let veiled = veil.encrypt(
+        var cipher = DatagramCipher(scheme: scheme)
+        let encrypted = cipher.encrypt(
             payload, by: key, for: membership.identity.key.publicKey, boot: boot, counter: counter)
         return Envelope.seal(
-            channel == .datagram ? veiled ?? [] : payload, by: key, boot: boot, counter: counter,
+            channel == .datagram ? encrypted ?? [] : payload, by: key, boot: boot, counter: counter,
             cluster: cluster, to: id(receiver), via: channel)
     }
 

@@ -23,14 +23,14 @@ struct BenchRecord {
     var generations: [Int: UInt32] = [:]
     var recoveriesRefused = 0
     /// Why a machine did not begin the lock anew, as it said last.
-    var hindrances: [Int: RecoveryRefusal] = [:]
+    var recoveryRefusals: [Int: RecoveryRefusal] = [:]
     /// Machines that have found another lock than theirs, and whether they gave up their own.
     var otherLocks: [Int: Bool] = [:]
     /// How often a leader has asked for what is collected.
     var collectedAsked = 0
     /// What machines have heard of changes of the ring of keys from their own log.
-    var amendments: [Int: Set<Amendment>] = [:]
-    var amendmentAnswers: [(machine: Int, answer: LockAmendmentAnswer)] = []
+    var ringChanges: [Int: Set<KeyRingChange>] = [:]
+    var ringChangeAnswers: [(machine: Int, answer: RingChangeAnswer)] = []
     /// Who wanted to show amendments to whom.
     var shown: [(by: Int, to: Int)] = []
     /// The first close of each task that was told.
@@ -108,11 +108,11 @@ extension LockBench {
             record.released.append(ContainerID(task: task, token: token))
         case .claimsElsewhere(let count):
             record.claimsElsewhere[machine.number] = count
-        case .amended(let amendment):
-            record.amendments[machine.number, default: []].insert(amendment)
-        case .amendmentAnswered(_, let answer):
-            record.amendmentAnswers.append((machine.number, answer))
-        case .showAmendments(let node):
+        case .ringChanged(let ringChange):
+            record.ringChanges[machine.number, default: []].insert(ringChange)
+        case .ringChangeAnswered(_, let answer):
+            record.ringChangeAnswers.append((machine.number, answer))
+        case .sendRingChanges(let node):
             record.shown.append((machine.number, LockBench.number(node)))
         case .askForCollected:
             record.collectedAsked += 1
@@ -123,17 +123,19 @@ extension LockBench {
         case .generationBegan(let generation):
             record.generations[machine.number] = generation
             if opensSessions { openSession(machine.number) }
-        case .signFloor(let mark):
-            let floor = CommitWatermark(
+        case .signWatermark(let mark):
+            let watermark = CommitWatermark(
                 mark: mark, signer: LockBench.id(machine.number), signature: LockBench.signature)
-            step(machine.number, .floorSigned(floor))
-        case .checkFloor(let floor):
-            if floor.signature == LockBench.signature { step(machine.number, .floorChecked(floor)) }
+            step(machine.number, .watermarkSigned(watermark))
+        case .checkWatermark(let watermark):
+            if watermark.signature == LockBench.signature {
+                step(machine.number, .watermarkChecked(watermark))
+            }
         case .logBehind:
             record.behind.insert(machine.number)
-        case .recoveryRefused(let hindrance):
+        case .recoveryRefused(let reason):
             record.recoveriesRefused += 1
-            record.hindrances[machine.number] = hindrance
+            record.recoveryRefusals[machine.number] = reason
         case .otherLock(_, _, let isEntered):
             record.otherLocks[machine.number] = isEntered
         case .logUnreadable:

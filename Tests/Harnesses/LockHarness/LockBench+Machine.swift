@@ -64,7 +64,7 @@ final class Machine {
     /// Until when each session's lease was good at most, as the machine was told.
     var promises: [SessionID: Instant] = [:]
     /// What it thinks of the others; and since when it does not hear them.
-    var view: [Int: LockMember] = [:]
+    var memberList: [Int: LockMember] = [:]
     var unheardSince: [Int: Int64] = [:]
     var joined: Int64
 
@@ -101,14 +101,14 @@ extension LockBench {
             var changed = false
             for other in machines.keys.sorted() where other < 100 {
                 let state = state(of: other, seenFrom: machine)
-                guard machine.view[other]?.state != state else { continue }
+                guard machine.memberList[other]?.state != state else { continue }
                 changed = true
-                machine.view[other] = LockMember(
+                machine.memberList[other] = LockMember(
                     id: LockBench.id(other), state: state, since: machine.local(now),
                     zone: zones[other])
             }
             guard changed else { continue }
-            let members = machine.view.sorted { $0.key < $1.key }.map(\.value)
+            let members = machine.memberList.sorted { $0.key < $1.key }.map(\.value)
             step(number, .members(members))
         }
     }
@@ -127,6 +127,7 @@ extension LockBench {
         }
         let since = machine.unheardSince[other] ?? now
         machine.unheardSince[other] = since
-        return now - since < deathAfter.nanoseconds ? machine.view[other]?.state ?? .alive : .dead
+        return now - since < deathAfter.nanoseconds
+            ? machine.memberList[other]?.state ?? .alive : .dead
     }
 }

@@ -100,7 +100,7 @@ final class LockBench {
     }
 
     /// Makes machines 1…count and lets their locks settle.
-    func found(_ count: Int, settle: Duration = .seconds(4)) {
+    func bootstrap(_ count: Int, settle: Duration = .seconds(4)) {
         for number in 1...count { add(number) }
         run(for: settle)
     }
@@ -123,14 +123,14 @@ final class LockBench {
                 machine: machineID(number), machineBoot: machine.boot,
                 configuration: otherConfigurations[number] ?? configuration,
                 restored: machine.disk.image,
-                isFounder: number == 1,
+                isBootstrapNode: number == 1,
                 hasLostLog: lostLogs.remove(number) != nil || isCopy, seed: random.next(), at: local
             )
         } catch {
             return record.fail("machine \(number) can't read its disk: \(error)", at: now)
         }
         machine.session = machine.node?.session?.id
-        machine.view = [:]
+        machine.memberList = [:]
         look()
         for task in machine.running.keys.sorted() where !isLive(task, on: machine) {
             machine.running[task] = nil
@@ -196,9 +196,9 @@ final class LockBench {
     }
 
     /// The container ends, then its claim is given back.
-    func release(_ number: Int, _ task: TaskID, rest: Duration = .zero) {
+    func release(_ number: Int, _ task: TaskID, backoff: Duration = .zero) {
         guard let token = machines[number]?.running.removeValue(forKey: task) else { return }
-        step(number, .release(task, token, notBefore: rest))
+        step(number, .release(task, token, notBefore: backoff))
     }
 
     /// The container ends, and with it the task.

@@ -93,7 +93,7 @@ struct LockHistory {
             end(task, number, now) { $0.answeredAcquire(.held(holder, token)) }
         case .closed(let outcome, _):
             end(task, number, now) { $0.answeredAcquire(.closed(outcome)) }
-        case .notBefore: end(task, number, now) { $0.answeredAcquire(.resting) }
+        case .notBefore: end(task, number, now) { $0.answeredAcquire(.backingOff) }
         case .collected: break
         case .noSession:
             // Void for its node; what the lock has made of it nobody knows.

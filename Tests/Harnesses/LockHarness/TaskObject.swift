@@ -34,7 +34,7 @@ struct TaskObject: SequentialObject {
         case granted(FencingToken)
         case held(Int, FencingToken)
         case closed(TaskOutcome)
-        case resting
+        case backingOff
         case done
         case opened(SessionID, isKept: Bool)
     }
@@ -111,7 +111,7 @@ struct TaskObject: SequentialObject {
             default: return answer == nil ? [state] : []
             }
         case .open(let token):
-            if answer == .resting { return [state] }
+            if answer == .backingOff { return [state] }
             last = token
         case .absent: break
         }

@@ -24,8 +24,8 @@ extension Connection {
         let end = try await readFrames(path, method: .POST, request) {
             (frames: [ExecSessionFrame]) in
             for frame in frames {
-                if let call = frame.call {
-                    link.begin(.call(call, inputAt: frame.inputAt ?? 0))
+                if let execSession = frame.call {
+                    link.begin(.execSession(execSession, inputAt: frame.inputAt ?? 0))
                     terminal?.makeRaw()
                 }
                 do {

@@ -16,7 +16,7 @@ package final class InputForwarder: @unchecked Sendable {
     /// To whom input goes.
     package enum Receiver: Sendable {
         /// A call that is open.
-        case call(String, inputAt: UInt64)
+        case execSession(String, inputAt: UInt64)
         /// A task; the link opens calls to its input itself.
         case task(String)
     }
@@ -27,7 +27,7 @@ package final class InputForwarder: @unchecked Sendable {
     private let lock = NSLock()
     private let source = DispatchQueue(label: "magpie.input")
     /// The open call, and the only node that knows it.
-    private var call: (id: String, node: Connection)?
+    private var execSession: (id: String, node: Connection)?
     private var tasks: [Task<Void, Never>] = []
     private var pending: PendingInput
 
@@ -50,10 +50,10 @@ package final class InputForwarder: @unchecked Sendable {
     package func begin(_ receiver: Receiver) {
         var tasks: [Task<Void, Never>] = []
         switch receiver {
-        case .call(let id, let place): connect(to: id, on: connection, at: place)
+        case .execSession(let id, let place): connect(to: id, on: connection, at: place)
         case .task(let id):
             heard()
-            tasks.append(Task { [self] in await holdCall(to: id) })
+            tasks.append(Task { [self] in await holdExecSession(to: id) })
         }
         if sendsInput { tasks.append(Task { [self] in await sendAll() }) }
         terminal?.onResize { [self] in Task { await self.tellSize() } }
@@ -75,12 +75,12 @@ package final class InputForwarder: @unchecked Sendable {
     private func connect(to id: String, on node: Connection, at place: UInt64) {
         lock.withLock {
             pending.connected(at: place)
-            call = (id, node)
+            execSession = (id, node)
         }
     }
 
     /// Keeps a call to a task's input open until the task has ended.
-    private func holdCall(to task: String) async {
+    private func holdExecSession(to task: String) async {
         while !Task.isCancelled {
             do {
                 let node = try await connection.pinned()
@@ -103,7 +103,7 @@ package final class InputForwarder: @unchecked Sendable {
                 // The node is away; whoever reads the task's output tells of it.
                 if !(error is ServerError) { lock.withLock { pending.missedNode() } }
             }
-            lock.withLock { call = nil }
+            lock.withLock { execSession = nil }
             try? await Task.sleep(for: InputForwarder.pause)
         }
     }
@@ -128,9 +128,11 @@ package final class InputForwarder: @unchecked Sendable {
     private func heard() { lock.withLock { pending.heard(at: .now) } }
 
     private func tellSize() async {
-        guard terminal != nil, let size = Terminal.sizeHere, let call = lock.withLock({ call })
+        guard terminal != nil, let size = Terminal.sizeHere,
+            let execSession = lock.withLock({ execSession })
         else { return }
-        _ = try? await call.node.ask(.POST, APIPaths.call(call.id) + "/resize", size)
+        _ = try? await execSession.node.ask(
+            .POST, APIPaths.execSession(execSession.id) + "/resize", size)
     }
 
     // MARK: Input
@@ -148,11 +150,11 @@ package final class InputForwarder: @unchecked Sendable {
 
     /// Sends what is pending; whether the node has said something about it.
     private func sendOnce() async -> Bool {
-        let (known, input) = lock.withLock { (self.call, pending) }
-        guard let call = known else { return false }
+        let (known, input) = lock.withLock { (self.execSession, pending) }
+        guard let execSession = known else { return false }
         let end = input.isAtEnd ? "&end=true" : ""
-        let path = "\(APIPaths.call(call.id))/input?at=\(input.place)\(end)"
-        let answer = try? await call.node.upload(
+        let path = "\(APIPaths.execSession(execSession.id))/input?at=\(input.place)\(end)"
+        let answer = try? await execSession.node.upload(
             .POST, path, .bytes(ByteBuffer(bytes: input.bytes)))
         guard let view: InputView = try? answer?.decoded() else { return false }
         lock.withLock { pending.confirm(upTo: view.taken) }

@@ -12,7 +12,7 @@ extension StatusPage {
         }
         let none = task.array != nil ? "one for each member" : task.isTerminal ? "none" : "none yet"
         var fields: [Field] = [
-            task.isPlainDesk
+            task.hasOnlyLiveSync
                 ? ("Desk", "changed files are stored while it runs")
                 : ("Checkpoint", folders.joined(separator: " ") + (interval ?? ""))
         ]

@@ -26,8 +26,8 @@ struct AttachedRun {
         let checkpoints = CheckpointNotices(for: submission.request.spec)
         let isUrgent = typing != nil || task.ranks?.count == 1
         let lines = LogLines(isTagged: isTagged, urgentRank: isUrgent ? 0 : nil)
-        let desk = submission.desk(of: task)
-        let following = Task { [task] in await desk?.follow(task.id) }
+        let liveSync = submission.liveSync(of: task)
+        let following = Task { [task] in await liveSync?.follow(task.id) }
         var attachment = Attachment(to: task.id, .init(), lines, connection.following([task]))
         attachment.isInteractive = true
         let ending: LogFeed.Ending
@@ -37,7 +37,7 @@ struct AttachedRun {
             ending = try await attachment.print(follows: true)
         } catch {
             await Self.end(following)
-            throw await failure(after: error, desk)
+            throw await failure(after: error, liveSync)
         }
         await Self.end(following)
         terminal?.restore()
@@ -47,7 +47,7 @@ struct AttachedRun {
         if let ended = ending.task {
             FileNotices.show(ended, isAttached: true)
             checkpoints.show(of: ended)
-            fileCode = await returnFiles(of: ended, desk)
+            fileCode = await returnFiles(of: ended, liveSync)
         }
         if let loss = typing?.loss { throw ClientFailure(loss, code: 125) }
         Output.notice(ending.gap)
@@ -66,10 +66,10 @@ struct AttachedRun {
     }
 
     /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
-    private func returnFiles(of ended: TaskView, _ desk: Desk?) async -> Int32? {
-        let code = await desk?.finish(ended)
+    private func returnFiles(of ended: TaskView, _ liveSync: LiveSync?) async -> Int32? {
+        let code = await liveSync?.finish(ended)
         var files = submission.fileReturn
-        files.desk = desk?.files
+        files.liveSync = liveSync?.files
         return await files.run(for: ended) ?? code
     }
 
@@ -84,7 +84,7 @@ struct AttachedRun {
     }
 
     /// Stops the task if its output cannot be written, and still fetches its files.
-    private func failure(after error: any Error, _ desk: Desk?) async -> any Error {
+    private func failure(after error: any Error, _ liveSync: LiveSync?) async -> any Error {
         // Who reads the output may have been ended by the same signal.
         let isHungUp = interrupts.heedTerminal()
         await interrupts.settle()
@@ -93,7 +93,7 @@ struct AttachedRun {
             var waiter = TaskWaiter(of: [task], connection)
             if isHungUp || Output.failure != nil, let ended = try? await waiter.end(of: task.id) {
                 interrupts.stop()
-                _ = await returnFiles(of: ended, desk)
+                _ = await returnFiles(of: ended, liveSync)
             } else {
                 let command = FileReturn.command(for: task.id, to: submission.fileReturn.folder)
                 Output.notice("to get the task's files, run: \(command)")

@@ -254,7 +254,7 @@ final class SignalForwarder: @unchecked Sendable {
                 let prospect = StopAuthority(of: view, among: nodes)
                 let isStuck = patience.isOver(prospect, at: .now)
                 if let told = attempt {
-                    guard isStuck || SignalForwarder.isAnew(view, after: told) else { continue }
+                    guard isStuck || SignalForwarder.hasMovedOn(view, after: told) else { continue }
                     try await cancelTask(connection)
                     attempt = nil
                 }
@@ -277,7 +277,7 @@ final class SignalForwarder: @unchecked Sendable {
     }
 
     /// Whether a task that has not ended is done with an attempt.
-    static func isAnew(_ task: TaskView, after attempt: String) -> Bool {
+    static func hasMovedOn(_ task: TaskView, after attempt: String) -> Bool {
         task.state == .queued || task.token != attempt
     }
 

@@ -37,7 +37,7 @@ extension RunRequest {
             isDetached
             ? nil
             : SignalForwarder(task: id, runsAgain: runsAgain, isArray: isArray, terminal: terminal)
-        let reply = try await isDesk ? submission.submitDesk() : submission.submit()
+        let reply = try await hasLiveSync ? submission.submitWithLiveSync() : submission.submit()
         idFile?.write(reply.task.id)
         // Before the notices, which a user may answer with Ctrl-C.
         interrupts?.attach(to: connection)
@@ -63,7 +63,7 @@ extension RunRequest {
     }
 
     /// Whether files come back while the task runs.
-    var isDesk: Bool {
+    var hasLiveSync: Bool {
         files.here && !isDetached && !isArray && spec.nodes == nil
             && (spec.terminal != nil || !ports.isEmpty)
     }

@@ -20,7 +20,7 @@ package struct FileReturn: Sendable {
     var catchesSignals = true
     var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
     /// The downloads that were made while the task ran, if it is a desk.
-    package var desk: DeskFiles?
+    package var liveSync: LiveSyncFiles?
     /// Compares `folder` with the task's, if the files are copied.
     package var comparison: LocalComparison?
 
@@ -34,7 +34,7 @@ package struct FileReturn: Sendable {
     /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
     package func run(for task: TaskView) async -> Int32? {
         // A desk has named what an attempt left behind when that happened.
-        let notices = desk == nil ? await stoppedAttempts(of: task) : []
+        let notices = liveSync == nil ? await stoppedAttempts(of: task) : []
         defer { for notice in notices { Output.error(notice) } }
         if task.ranks == nil, let error = task.outputs?.error {
             Output.notice(
@@ -97,7 +97,8 @@ package struct FileReturn: Sendable {
         async throws
     {
         let download = TreeDownload(
-            api: api, tree: tree.digest, task: task, cache: cache, records: records, desk: desk,
+            api: api, tree: tree.digest, task: task, cache: cache, records: records,
+            liveSync: liveSync,
             patterns: patterns, comparison: comparison)
         if catchesSignals { download.interruption.begin() }
         try await download.read { manifest, source in

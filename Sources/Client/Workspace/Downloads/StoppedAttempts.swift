@@ -106,7 +106,7 @@ package struct StoppedAttempts: Sendable {
                     return try CheckpointMarks.unfinished(in: manifest, from: source).text
                 })
             else { continue }
-            let text = DeskText.unfinished(names, attempt: attempt.attempt)
+            let text = LiveSyncText.unfinished(names, attempt: attempt.attempt)
             findings.append(Finding(text: text, attempt: attempt.attempt))
         }
         return findings

@@ -15,7 +15,7 @@ struct TreeDownload: Sendable {
     var cache: UploadCache?
     var records: @Sendable () -> UploadCacheFolder? = { UploadCacheFolder() }
     /// The earlier downloads that this one continues, if the task is a desk.
-    var desk: DeskFiles?
+    var liveSync: LiveSyncFiles?
     /// The task's patterns, if its view lacks them.
     var patterns: [String]?
     var comparison: LocalComparison?
@@ -49,17 +49,18 @@ struct TreeDownload: Sendable {
     func merge(_ selection: FileSelection, from source: BlobDownloader, into destination: String)
         throws -> Bool
     {
-        let local = desk?.local ?? LocalMerge(of: task.id, records: records())
+        let local = liveSync?.local ?? LocalMerge(of: task.id, records: records())
         var options = local.options(for: selection, into: destination, hasEnded: task.isTerminal)
         let isOutputs = try task.outputs?.files?.tree().digest == tree
         let marks = try LocalComparison.marks(
             of: isOutputs ? task.outputs : nil, api, source.prefetch)
         comparison?.comparison.add(marks)
         options.heed(marks, patterns: patterns ?? task.spec?.files?.download, comparison)
-        let sizeBytes = try desk?.narrow(&options, to: self, source) ?? selection.sizeBytes
+        let sizeBytes = try liveSync?.narrow(&options, to: self, source) ?? selection.sizeBytes
         // While a desk runs, the terminal is its program's.
         let bar =
-            desk == nil || task.isTerminal ? ProgressBar("downloading", totalBytes: sizeBytes) : nil
+            liveSync == nil || task.isTerminal
+            ? ProgressBar("downloading", totalBytes: sizeBytes) : nil
         defer {
             bar?.finish()
             local.report()
@@ -69,7 +70,7 @@ struct TreeDownload: Sendable {
         options.cache = cache
         options.progress = { bar?.update(doneBytes: $0.sizeBytes) }
         options.isCanceled = { interruption.signal != nil }
-        options.conflict = { if desk?.isNews($0) != false { local.conflicts.add($0) } }
+        options.conflict = { if liveSync?.isNews($0) != false { local.conflicts.add($0) } }
         try DamagedFiles.merge(tree, from: source, into: destination, options: options)
         return local.untouchedCount == 0
     }

@@ -57,13 +57,13 @@ package struct FileSubmission {
     }
 
     /// What brings the task's files back while it runs, if it was submitted as a desk.
-    package func desk(of task: TaskView) -> Desk? {
-        guard request.spec.desk == true else { return nil }
-        let files = DeskFiles(
+    package func liveSync(of task: TaskView) -> LiveSync? {
+        guard request.spec.liveSync == true else { return nil }
+        let files = LiveSyncFiles(
             of: task.id, in: files.top, inputs: request.spec.files?.inputs,
             patterns: plain.spec.files?.download ?? [],
             namedFolders: plain.spec.checkpointFolders, records: UploadCacheFolder())
-        return Desk(api: api, files: files, cache: fileReturn.cache)
+        return LiveSync(api: api, files: files, cache: fileReturn.cache)
     }
 
     /// Uploads the files and the entries, if there are any; no task exists before `submit`.
@@ -156,14 +156,14 @@ package struct FileSubmission {
     }
 
     /// Submits the task as a desk; a cluster that refuses only that runs it without.
-    package mutating func submitDesk() async throws -> SubmitReply {
-        request.spec.desk = true
+    package mutating func submitWithLiveSync() async throws -> SubmitReply {
+        request.spec.liveSync = true
         do {
             return try await submit()
         } catch let failure as ClientFailure
             where [400, 409].contains(failure.refusal?.status) && plain.spec.delete != true
         {
-            request.spec.desk = nil
+            request.spec.liveSync = nil
             let reply = try await submit()
             Output.notice(
                 "files come back only when the task ends, and are lost if it moves, since "

@@ -51,19 +51,19 @@ struct ExecController: Sendable {
         of task: TaskID, _ target: ExecSessionTarget, audit: AuditEntry
     ) async throws -> Response {
         // Refusals come before the headers, so that they can be errors.
-        let reply = try await driver.ask(.openCall(task, target), audit: audit)
-        guard case .call(let call, let answer) = reply else { throw Self.noResponse }
-        let first = ExecSessionFrame(call: call.text, inputAt: try Self.place(in: answer))
+        let reply = try await driver.ask(.openExecSession(task, target), audit: audit)
+        guard case .execSession(let execSession, let answer) = reply else { throw Self.noResponse }
+        let first = ExecSessionFrame(call: execSession.text, inputAt: try Self.place(in: answer))
         return Response { write in
             do {
                 try await write(try ByteBuffer(json: first))
-                try await Self.passOutput(ask: { try await ask(call, to: $0) }, write: write)
+                try await Self.passOutput(ask: { try await ask(execSession, to: $0) }, write: write)
             } catch {
                 // The program is not to outlive its client.
-                _ = try? await ask(call, to: .close)
+                _ = try? await ask(execSession, to: .close)
                 throw error
             }
-            _ = try? await ask(call, to: .close)
+            _ = try? await ask(execSession, to: .close)
         }
     }
 
@@ -147,7 +147,7 @@ struct ExecController: Sendable {
     // MARK: To the program
 
     func input(_ context: APIContext) async throws -> Response {
-        let call = try call(context.id)
+        let execSession = try execSession(context.id)
         guard let place = context.query.get("at").flatMap({ UInt64($0) }) else {
             throw InvalidInput("at: expected the byte offset in the input at which the body starts")
         }
@@ -157,17 +157,17 @@ struct ExecController: Sendable {
                 "the request body is larger than \(Self.inputSizeBytesMax >> 10) KiB; send "
                     + "the input in smaller parts")
         }
-        switch try await answer(of: call, to: .write(bytes, at: place, isEnd: isEnd)) {
+        switch try await answer(of: execSession, to: .write(bytes, at: place, isEnd: isEnd)) {
         case .taken(let taken): return try .json(InputView(taken: taken))
         default: throw Refusal(.unavailable, "the input was not acknowledged; try again")
         }
     }
 
     func resize(_ context: APIContext) async throws -> Response {
-        let call = try call(context.id)
+        let execSession = try execSession(context.id)
         let size: TerminalView = try await context.decode()
         _ = try await answer(
-            of: call, to: .resize(TerminalSize(rows: size.rows, columns: size.columns)))
+            of: execSession, to: .resize(TerminalSize(rows: size.rows, columns: size.columns)))
         return .accepted
     }
 
@@ -185,36 +185,38 @@ struct ExecController: Sendable {
 
     /// The owner of the task that a session is in.
     func owned(_ session: String) async throws -> Owned {
-        let id = try call(session).container.task
+        let id = try execSession(session).container.task
         let spec = try await driver.read { $0.spec(of: id) }
         let task = try await finder.owned("\(spec?.owningTask ?? spec?.owningArray ?? id)")
         return Owned(id: session, description: task.description, owner: task.owner)
     }
 
-    private func call(_ text: String) throws -> Call {
-        guard let call = Call(text) else {
+    private func execSession(_ text: String) throws -> ExecSessionHandle {
+        guard let execSession = ExecSessionHandle(text) else {
             throw Refusal(.notFound, "there is no exec or attach session \(text)")
         }
-        return call
+        return execSession
     }
 
-    private func answer(of call: Call, to command: ExecSessionCommand) async throws
+    private func answer(of execSession: ExecSessionHandle, to command: ExecSessionCommand)
+        async throws
         -> ExecSessionReply
     {
-        let answer = try await ask(call, to: command)
+        let answer = try await ask(execSession, to: command)
         guard case .refused(let code, let reason) = answer else { return answer }
         throw Refusal(code == .invalid ? .invalid : .notFound, reason)
     }
 
-    private func ask(_ call: Call, to command: ExecSessionCommand) async throws -> ExecSessionReply
+    private func ask(_ execSession: ExecSessionHandle, to command: ExecSessionCommand) async throws
+        -> ExecSessionReply
     {
-        let reply = try await driver.ask(.call(call, command), audit: nil)
-        guard case .call(_, let answer) = reply else { throw Self.noResponse }
+        let reply = try await driver.ask(.execSession(execSession, command), audit: nil)
+        guard case .execSession(_, let answer) = reply else { throw Self.noResponse }
         return answer
     }
 }
 
-extension Call {
+extension ExecSessionHandle {
     /// All that a node needs to know of a call: what it is asked next needs no memory of it.
     var text: String { "\(number)-\(holder)-\(container)" }
 

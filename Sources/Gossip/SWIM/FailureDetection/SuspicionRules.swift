@@ -20,7 +20,7 @@ enum SuspicionRules {
         /// With enough others about the same member to confirm the suspicion.
         case quorum
         /// In another member's whole view.
-        case view
+        case memberList
     }
 
     /// What another member's accusation led to.
@@ -131,7 +131,7 @@ enum SuspicionRules {
             return .ignored
         }
         var suspicion = member.suspicion ?? suspicion(among: table.livingCount, context: context)
-        if origin == .view { suspicion.needsRefutation = true }
+        if origin == .memberList { suspicion.needsRefutation = true }
         if origin == .quorum, member.accusations.isConfirmed {
             // Its first holder has waited for one probe interval, so all timers end together.
             suspicion.started = min(suspicion.started, now - context.configuration.probeInterval)

@@ -8,7 +8,7 @@ enum GossipDecoders {
     static let all: [ByteDecoder] = [
         ByteDecoder(Admission.self),
         ByteDecoder(AliveStatement.self),
-        ByteDecoder(AmendmentCertificate.self),
+        ByteDecoder(KeyRingChangeCertificate.self),
         ByteDecoder(Genesis.self),
         ByteDecoder(GossipMessage.self),
         ByteDecoder(GossipMessage.JoinRequest.self),
@@ -29,7 +29,7 @@ enum GossipDecoders {
             guard let envelope = Envelope.open(bytes, cluster: cluster) else {
                 throw CodecError.malformed
             }
-            _ = GossipMessage.strangerKey(in: envelope.payload)
+            _ = GossipMessage.claimedKey(in: envelope.payload)
             return []
         },
     ]

@@ -6,8 +6,8 @@ import ProtocolInspection
 enum ModelDecoders {
     /// One line for each; new ones go here.
     static let all: [ByteDecoder] = [
-        ByteDecoder(Amendment.self),
-        ByteDecoder(Amendment.Change.self),
+        ByteDecoder(KeyRingChange.self),
+        ByteDecoder(KeyRingChange.Kind.self),
         ByteDecoder(ArrayRole.self),
         ByteDecoder(ArraySpec.self),
         ByteDecoder(AttemptCount.self),
@@ -51,7 +51,7 @@ enum ModelDecoders {
         ByteDecoder(ScheduleRole.self),
         ByteDecoder(ScheduleSpec.self),
         ByteDecoder(SessionID.self),
-        ByteDecoder(Succession.self),
+        ByteDecoder(RotationStatement.self),
         ByteDecoder(TaskFiles.self),
         ByteDecoder(TaskID.self),
         ByteDecoder(TaskOutcome.self),

@@ -1,0 +1,81 @@
+import APIClient
+import Console
+package import ControlAPI
+import FileTrees
+import Glibc
+import Model
+
+/// Brings the files of a task at which somebody works to this machine while it runs.
+///
+/// The task's node stores them as its checkpoint, and this downloads each new one.
+package struct LiveSync: Sendable {
+    /// The pause between two looks at the task.
+    private static let pause: Duration = .seconds(2)
+    /// The further pause after a download has failed.
+    private static let backoff: Duration = .seconds(10)
+
+    let api: BlobAPI
+    /// What has come back so far.
+    package let files: LiveSyncFiles
+    /// The upload cache of the folder, which learns of the files that are written.
+    var cache: UploadCache?
+
+    /// Downloads until it is canceled, and returns only when nothing is being written any more.
+    package func follow(_ task: String) async {
+        while (try? await Task.sleep(for: Self.pause)) != nil {
+            guard
+                let view = try? await api.connection.task(task), !view.isTerminal
+            else { continue }
+            guard let failure = await update(to: view), !Task.isCancelled else { continue }
+            if files.noteFailure() {
+                Output.notice(
+                    "the files that the task has saved did not all come back: "
+                        + "\(failure.message); retrying")
+            }
+            try? await Task.sleep(for: Self.backoff)
+        }
+    }
+
+    /// Catches up with a task that has ended, as far as the download of its outputs will not.
+    ///
+    /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
+    package func finish(_ ended: TaskView) async -> Int32? {
+        // A short last attempt may have come and gone between two looks.
+        if ended.attempts.count > 1, let whole = try? await api.connection.task(ended.id) {
+            await StoppedAttempts(api: api, task: whole).unfinished().forEach(files.tell)
+        }
+        let hasOutputs = ended.outputs?.files != nil
+        guard let failure = await update(to: ended, onlyWithdraws: hasOutputs) else { return nil }
+        let what =
+            hasOutputs
+            ? "files that the task has removed may still be here"
+            : "the files that the task has saved did not all come back"
+        Output.notice("\(what): \(failure.message)")
+        return hasOutputs ? nil : failure.code
+    }
+
+    /// Downloads the task's newest checkpoint, unless that has come back already.
+    func update(to task: TaskView, onlyWithdraws: Bool = false) async -> ClientFailure? {
+        files.heedAttempts(of: task)
+        guard let newest = task.checkpoint, files.lacks(newest), !(onlyWithdraws && files.isEmpty)
+        else { return nil }
+        do {
+            try await reporting(code: 125) {
+                let download = TreeDownload(
+                    api: api, tree: try newest.files.tree().digest, task: task, cache: cache,
+                    liveSync: files)
+                try await withTaskCancellationHandler {
+                    try await download.read { [files] manifest, source in
+                        try files.update(
+                            to: newest, download, manifest, source, onlyWithdraws: onlyWithdraws)
+                    }
+                } onCancel: {
+                    download.interruption.note(SIGINT)
+                }
+            }
+            return nil
+        } catch {
+            return ClientFailure(error, code: 125)
+        }
+    }
+}

@@ -1,0 +1,168 @@
+import FileTrees
+import Model
+
+/// Stores all changes to the `/work` of a task in which somebody works, whatever ignore rules say.
+///
+/// Nothing holds back the whole: a file that may be half-written keeps its version of the tree before,
+/// and so do the named folders together.
+struct LiveSyncPacker: Sendable {
+    /// What may be half-written.
+    struct Doubts {
+        var paths: Set<TreePath>
+        /// Whether the named folders are among it.
+        var hasNamed = false
+        /// Whether no later tree will have those paths' changes, so that the user must be told.
+        var isFinal = false
+    }
+
+    let folder: CheckpointFolder
+    private let packer: CheckpointPacker
+
+    /// A file that changed this shortly before a kill may have been opened after the last look.
+    private static let unseenTime = LiveSyncWatch.pause + CheckpointPacker.quietTimeMin
+
+    /// `nil` unless the folder is a desk; one whose user has named all of `/work` is stored as a whole.
+    init?(_ folder: CheckpointFolder, _ packer: CheckpointPacker) {
+        guard folder.hasLiveSync, !folder.namedPaths.contains(.root) else { return nil }
+        (self.folder, self.packer) = (folder, packer)
+    }
+
+    private var namedPaths: [TreePath] { folder.namedPart?.paths ?? [] }
+
+    /// Walks the files; blocks.
+    func look(open: Set<TreePath>) throws -> LiveSyncScan {
+        let named = namedPaths
+        return try LiveSyncScan(
+            of: folder.work, without: named,
+            open: open.filter { path in !named.contains { $0.contains(path) } })
+    }
+
+    /// Why the named folders cannot be stored, however quiet they are.
+    static func flaw(in survey: FolderSurvey) -> CheckpointFailure? {
+        if survey.finding == .notFolder { return CheckpointFailure(.notFolder) }
+        return survey.hasFiles ? nil : CheckpointFailure(.empty)
+    }
+
+    /// Stores the desk; blocks.
+    ///
+    /// - Parameters:
+    ///   - look: What a walk has found; its open files are not read.
+    ///   - mapped: The mapped files of the named folders; `nil` if those folders are not read.
+    ///   - previous: The tree that the core knows.
+    ///   - isCanceled: Ends the reading.
+    ///   - judge: Is asked when all is read.
+    /// - Returns: `nil` if `judge` has returned that.
+    /// - Throws: An error for `CheckpointFailure.init(_:in:)`.
+    func store(
+        after look: LiveSyncScan, named mapped: Set<TreePath>?, previous: BlobDigest?,
+        isCanceled: @escaping () -> Bool = { false }, judge: () throws -> Doubts?
+    ) throws -> CheckpointResult? {
+        let before = latestTree(previous)
+        defer { withExtendedLifetime(before) {} }
+        return try packer.limit.run { ticket -> CheckpointResult? in
+            let writer = packer.blobs.writer(for: .outputs)
+            var options = PackOptions()
+            options.sizeBytesMax = packer.sizeBytesMax
+            options.progress = { ticket.admit($0, isCanceled: isCanceled) }
+            options.isCanceled = isCanceled
+            var files = try packLoose(without: look.open, into: writer, options)
+            let named = try mapped.flatMap { try packNamed(mapped: $0, into: writer, options) }
+            guard let doubts = try judge() else { return nil }
+            let old = try before.map { try FileListing($0.tree, from: $0.reader) } ?? FileListing()
+            files.take(doubts.paths, from: old)
+            files.take(Set(namedPaths), from: doubts.hasNamed ? old : named ?? old)
+            files.markUnfinished(doubts.isFinal ? doubts.paths.filter(look.hasFile) : [])
+            // An empty tree is needed only to say that earlier changes are undone.
+            if files.items.isEmpty, previous == nil, folder.lastTree == nil { return .unchanged }
+            let tree = try files.write(into: writer)
+            try writer.commit(tree)
+            // No look has the second as its version.
+            folder.remember(tree.digest, as: doubts.paths == look.open ? look.version : tree.digest)
+            return tree.digest == previous ? .unchanged : .stored(tree)
+        }
+    }
+
+    /// Stores the desk of a container that has ended; blocks.
+    func storeFinal(_ request: CheckpointRequest, _ paths: ContainerPaths) throws
+        -> CheckpointResult
+    {
+        let stop = folder.stopTime ?? Files.written(paths.endCauseFile)
+        let isKilled = request.occasion == .killed
+        let wasCutShort = isKilled || request.occasion == .failed && stop != nil
+        let look = try self.look(open: wasCutShort ? LiveSyncWriters.recorded(in: folder) : [])
+        var doubts = Doubts(paths: look.open, isFinal: true)
+        if isKilled {
+            let now = WallTime(milliseconds: FolderSurvey.nowNanoseconds / 1_000_000)
+            let unseen = (Files.written(paths.exitFile) ?? now) + (.zero - Self.unseenTime)
+            doubts.paths.formUnion(look.files(changedSince: max(unseen, stop ?? unseen)))
+        }
+        let obstacle = try judgeNamed(request, paths)
+        let result = try store(
+            after: look, named: obstacle == nil ? [] : nil, previous: request.previous
+        ) { doubts }
+        guard let obstacle else { return result ?? .unchanged }
+        guard case .stored(let tree)? = result else { return .notStored(obstacle) }
+        return .storedWithRemark(tree, CheckpointRemark(.folderKept, detail: obstacle.message))
+    }
+
+    /// Why the named folders of an ended container are not taken; if half-written, nor as outputs.
+    private func judgeNamed(_ request: CheckpointRequest, _ paths: ContainerPaths) throws
+        -> CheckpointFailure?
+    {
+        guard let part = folder.namedPart else { return nil }
+        let end = try FolderEnd(of: part, request.occasion, paths)
+        guard let file = end.doubtfulFile else { return Self.flaw(in: end.survey) }
+        if let (tree, reader) = latestTree(request.previous) {
+            let old = try FileListing(tree, from: reader)
+            if part.paths.contains(where: { old.items[$0] != nil }) {
+                folder.planRollback(to: tree)
+            }
+        }
+        return CheckpointFailure(.interrupted, detail: FileTreeError.quoted("\(file)"))
+    }
+
+    /// The core names no tree while the latest one waits for its copy.
+    private func latestTree(_ previous: BlobDigest?) -> (tree: BlobDigest, reader: TreeReader)? {
+        for case let tree? in [folder.lastTree, previous, folder.startTree] {
+            if let reader = try? packer.blobs.reader(of: tree) { return (tree, reader) }
+        }
+        return nil
+    }
+
+    /// Packs the changes outside the named folders.
+    private func packLoose(
+        without open: Set<TreePath>, into writer: TreeWriter, _ options: PackOptions
+    ) throws -> FileListing {
+        let cache = UploadCache(path: "\(folder.records)/desk-cache")
+        let omitted = open.union(namedPaths + [CheckpointMarks.folder])
+        var options = options
+        options.cache = cache
+        options.presentBlobs = Set(try cache.blobs().filter(writer.contains))
+        options.filter = { path, _ in omitted.contains(path) ? .skip : .include }
+        return try folder.work.view { top, changes in
+            options.selection = changes
+            options.marks = CheckpointMarks(
+                deleted: try DeletedInputs(in: top, changes: changes).paths)
+            return try listing(of: folder.work.pack(top, into: writer, options))
+        }
+    }
+
+    /// `nil` if there are no named folders, or they have just gone.
+    private func packNamed(mapped: Set<TreePath>, into writer: TreeWriter, _ options: PackOptions)
+        throws -> FileListing?
+    {
+        var options = options
+        options.uncachedPaths = mapped
+        do {
+            return try folder.namedPart.map {
+                try listing(of: $0.pack(into: writer, options: options))
+            }
+        } catch is CheckpointFailure {
+            return nil
+        }
+    }
+
+    private func listing(of tree: FileTree) throws -> FileListing {
+        try FileListing(tree.digest, from: packer.blobs.treeSource)
+    }
+}

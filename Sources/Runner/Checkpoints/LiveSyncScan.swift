@@ -1,0 +1,56 @@
+import FileTrees
+import Model
+
+/// What one walk finds in the part of a desk that is stored file by file; it reads no file.
+struct LiveSyncScan {
+    /// The task's own entries; a folder's size and times are left out, since its entries tell.
+    private var entries: [TreePath: FileStatus] = [:]
+    /// The files that are open for writing.
+    let open: Set<TreePath>
+    /// Changes with all but the content of those.
+    let version: BlobDigest
+
+    /// Walks the task's own files, without the folders that are stored as a whole.
+    init(of work: WorkFolder, without whole: [TreePath], open: Set<TreePath>) throws {
+        var (entries, hasher) = ([TreePath: FileStatus](), BlobHasher())
+        var options = PackOptions()
+        options.isUntrusted = true
+        options.filter = { path, found in
+            guard !whole.contains(path) else { return .skip }
+            var status = found
+            if status.kind == .folder || open.contains(path) {
+                (status.sizeBytes, status.modifiedNanoseconds, status.changedNanoseconds) = (
+                    0, 0, 0
+                )
+            }
+            entries[path] = status
+            var stamp = ByteWriter()
+            stamp.blob(path.bytes)
+            for number in [status.inode, status.sizeBytes, UInt64(status.mode)] {
+                stamp.varint(number)
+            }
+            stamp.signed(status.changedNanoseconds)
+            hasher.update(stamp.bytes)
+            return .include
+        }
+        _ = try TreePacker.measure([PackSource(path: work.root)], options: work.confined(options))
+        (self.entries, self.open, version) = (entries, open, hasher.digest())
+    }
+
+    /// The paths that were open at either look, or have come, gone or changed between them.
+    func busyPaths(until later: LiveSyncScan) -> Set<TreePath> {
+        let changed = entries.filter { later.entries[$0.key] != $0.value }.keys
+        let new = later.entries.keys.filter { entries[$0] == nil }
+        return open.union(later.open).union(changed).union(new)
+    }
+
+    func hasFile(_ path: TreePath) -> Bool { entries[path]?.kind == .file }
+
+    /// The regular files that have changed at or after a time.
+    func files(changedSince time: WallTime) -> [TreePath] {
+        entries.filter {
+            $0.value.kind == .file
+                && WallTime(milliseconds: $0.value.changedNanoseconds / 1_000_000) >= time
+        }.map(\.key)
+    }
+}

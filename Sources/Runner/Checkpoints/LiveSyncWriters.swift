@@ -1,0 +1,50 @@
+import FileTrees
+import Glibc
+import Synchronization
+
+/// Follows which files of a desk are open for writing, and records those that a kill would cut short.
+final class LiveSyncWriters: Sendable {
+    private struct History {
+        var latest: Set<TreePath>
+        var recorded: Set<TreePath>
+        /// What was recorded when the stop began, which may have closed them unfinished.
+        var atStop: Set<TreePath>?
+    }
+
+    private let folder: CheckpointFolder
+    private let processes: @Sendable () -> [pid_t]
+    private let history: Mutex<History>
+
+    init(of folder: CheckpointFolder, processes: @escaping @Sendable () -> [pid_t]) {
+        (self.folder, self.processes) = (folder, processes)
+        let recorded = Self.recorded(in: folder)
+        history = Mutex(History(latest: recorded, recorded: recorded))
+    }
+
+    /// The files that were open at the stop, or at one of the last two looks.
+    ///
+    /// The very last look may have come after their process was killed.
+    static func recorded(in folder: CheckpointFolder) -> Set<TreePath> {
+        let bytes = Files.read(file(in: folder)) ?? []
+        return Set(bytes.split(separator: 0).compactMap { TreePath(valid: Array($0)) })
+    }
+
+    /// The files that are open now; blocks.
+    @discardableResult
+    func look() -> Set<TreePath> {
+        let open = OpenWriters(among: processes(), in: folder).paths
+        history.withLock { history in
+            if history.atStop == nil, folder.stopTime != nil { history.atStop = history.recorded }
+            let record = open.union(history.latest).union(history.atStop ?? [])
+            if record != history.recorded {
+                try? Files.replace(Self.file(in: folder), with: record.flatMap { $0.bytes + [0] })
+            }
+            (history.latest, history.recorded) = (open, record)
+        }
+        return open
+    }
+
+    private static func file(in folder: CheckpointFolder) -> String {
+        "\(folder.records)/desk-open"
+    }
+}

@@ -1,0 +1,134 @@
+import StateLiterals
+import ArgumentParser
+import ControlAPI
+import FileTrees
+import Foundation
+import Model
+import TestSupport
+import Testing
+import TreeFixtures
+
+@testable import APIClient
+@testable import Client
+@testable import Submission
+@testable import Workspace
+
+/// Which runs are desks, what an older cluster gets, and what the user is told.
+@Suite(.sharesCore, .timeLimit(.minutes(30))) struct LiveSyncTests {
+    private static let id = "019b0000-0000-7000-8000-000000000001"
+    private static let task = TaskView(id: id, state: "running", command: ["sh"], submitted: "t")
+
+    @Test(arguments: [
+        ("--here -p 80", true), ("--here -t", true), ("--here -t --checkpoint ckpt", true),
+        ("--here", false), ("--here -i", false), ("-p 80", false), ("--upload a -t", false),
+        ("--here -t -d", false), ("--here -p 80 --nodes 2", false),
+    ])
+    func `an attached run from here with a port or a terminal is a desk`(
+        options: String, hasLiveSync: Bool
+    ) throws {
+        let run = try RunCommand.parse(options.split(separator: " ").map(String.init) + ["sh"])
+        #expect(try run.request().hasLiveSync == hasLiveSync)
+    }
+
+    /// An older node knows no such field, and a newer one refuses while it has older members.
+    @Test(arguments: [201, 400, 409, 403])
+    func `a cluster that refuses a desk runs the task without`(status: Int) async throws {
+        try await FakeNode.run { request, _ in
+            guard status != 201, request.body.contains("desk") else {
+                return .whole(201, try FakeNode.text(SubmitReply(task: Self.task, copies: 1)))
+            }
+            return try FakeNode.refusal(status, "refused")
+        } _: { node, connection in
+            let (spec, files) = (SpecView(command: ["sh"]), FileOptions())
+            var submission = FileSubmission(
+                SubmitRequest(id: Self.id, spec: spec), try UploadPlan(files, for: spec), files,
+                to: BlobAPI(connection))
+            let reply = try? await submission.submitWithLiveSync()
+            #expect((reply == nil) == (status == 403))
+            #expect(node.requests.count == ([400, 409].contains(status) ? 2 : 1))
+            if reply != nil { #expect((submission.desk(of: Self.task) != nil) == (status == 201)) }
+        }
+    }
+
+    private static func resumed(from time: String?, caveat: String? = nil) -> TaskView {
+        var task = task
+        var attempt = AttemptView(
+            attempt: 2, token: "1.9", node: "b", state: "running", exitCode: nil, claimed: nil,
+            started: nil, ended: nil, reason: "")
+        attempt.began = AttemptStartView(
+            checkpoint: time, caveat: caveat, message: caveat.map { _ in "a checkpoint is lost" })
+        task.attempts = [attempt]
+        task.spec = SpecView(command: ["sh"])
+        task.spec?.desk = true
+        return task
+    }
+
+    /// Runs `body` with a desk, and a task whose checkpoint has each of these texts as `nb`.
+    private func withLiveSync(
+        saving texts: [String],
+        _ body: (LiveSync, ScratchFolder, [CheckpointView]) async throws -> Void
+    ) async throws {
+        let home = try ScratchFolder()
+        let trees = try texts.map { text in
+            let work = try ScratchFolder()
+            try work.write(text, to: "nb")
+            return try work.packed()
+        }
+        let views = trees.enumerated().map { index, packed in
+            CheckpointView(
+                folder: ".", files: TreeView(packed.0), time: "2027-01-01T10:00:0\(index).000Z",
+                final: false)
+        }
+        try await FakeNode.run { request, _ in
+            let digest = BlobDigest(String(request.path.dropFirst("/v1/blobs/".count).prefix(71)))
+            let bytes = digest.flatMap { digest in trees.compactMap { $0.1[digest] }.first }
+            return try bytes.map { .bytes($0) } ?? FakeNode.refusal(404, "not_found")
+        } _: { _, connection in
+            let files = LiveSyncFiles(
+                of: Self.id, in: home.path, patterns: [], namedFolders: [], records: nil)
+            try await body(LiveSync(api: BlobAPI(connection), files: files), home, views)
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `an attempt that began behind what is at home does not replace that`(isBehind: Bool)
+        async throws
+    {
+        try await withLiveSync(saving: ["old", "new", "next"]) { desk, home, saves in
+            var task = Self.task
+            task.checkpoint = saves[1]
+            #expect(await desk.update(to: task) == nil)
+            task = Self.resumed(from: saves[isBehind ? 0 : 1].time, caveat: "unconfirmed")
+            task.checkpoint = saves[2]
+            #expect(await desk.update(to: task) == nil)
+            #expect(home.files == (isBehind ? ["nb": "new", "nb.task": "next"] : ["nb": "next"]))
+        }
+    }
+
+    @Test(arguments: ["edit", "removal"])
+    func `the last download keeps an edit at home, and brings what is missing`(change: String)
+        async throws
+    {
+        try await withLiveSync(saving: ["saved", "saved"]) { desk, home, saves in
+            var task = Self.task
+            task.checkpoint = saves[0]
+            #expect(await desk.update(to: task) == nil)
+            try FileManager.default.removeItem(atPath: "\(home.path)/nb")
+            if change == "edit" { try home.write("mine", to: "nb") }
+            (task.state, task.outputs) = ("complete", OutputsView(files: saves[1].files))
+            var files = FileReturn(api: desk.api, isWanted: true, patterns: [])
+            (files.folder, files.catchesSignals, files.desk) = (home.path, false, desk.files)
+            #expect(await files.run(for: task) == nil)
+            #expect(home.files == ["nb": change == "edit" ? "mine" : "saved"])
+        }
+    }
+
+    @Test func `who has asked for no checkpoint reads of none`() {
+        var task = Self.resumed(from: "2027-01-01T10:00:00.000Z", caveat: "lost")
+        task.checkpointWarning = CheckpointWarningView(cause: "no_space", message: "it is full")
+        let lines = CheckpointNotices().lines(about: task)
+        #expect(lines.count == 2 && !lines.joined().contains("checkpoint"), "\(lines)")
+        let spec = task.spec.take()
+        #expect(CheckpointNotices(for: spec).lines(about: task) == lines)
+    }
+}

@@ -1,0 +1,484 @@
+import Gossip
+import Lock
+import Model
+import TestSupport
+import Testing
+
+@testable import Administration
+@testable import Cluster
+@testable import ClusterHarness
+@testable import Content
+@testable import Execution
+@testable import Messaging
+@testable import Reports
+@testable import Scheduling
+@testable import Table
+
+/// The life of a claim on one node: what its lease allows, and what is told of it.
+@Suite struct ClaimLifecycleTests {
+    private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63))
+
+    private func spec(
+        _ onPartition: PartitionPolicy, restart: RestartPolicy = .onNodeLoss
+    ) -> TaskSpec {
+        var spec = TaskSpec(command: ["true"])
+        spec.onPartition = onPartition
+        spec.restart = restart
+        return spec
+    }
+
+    @Test func `a claim is granted, made, started and closed`() throws {
+        var rig = try NodeRig()
+        let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
+        let id = try #require(made)
+        #expect(!rig.wasTold(id, .start))
+        rig.step(.container(id, .created))
+        #expect(rig.wasTold(id, .start))
+        rig.step(.container(id, .started))
+        rig.step(.container(id, .exited(ExitStatus(code: 0))))
+        rig.run(for: .seconds(1))
+        #expect(rig.node.task(ClaimLifecycleTests.task)?.state == .complete)
+        #expect(rig.node.task(ClaimLifecycleTests.task)?.isUnconfirmed == false)
+    }
+
+    /// The disk is full when the program ends; then the daemon goes on, or another one starts.
+    @Test(arguments: [false, true])
+    func `what tells how a program ended stays until the disk knows it`(restarts: Bool) throws {
+        var rig = try NodeRig()
+        let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
+        let id = try #require(made)
+        rig.step(.container(id, .created))
+        rig.step(.container(id, .started))
+        rig.refusesWrites = true
+        let end = ContainerEvent.exited(ExitStatus(code: 0))
+        rig.step(.container(id, end))
+        #expect(!rig.wasTold(id, .remove))
+        #expect(rig.wasTold(id, .removeLayer))
+        rig.refusesWrites = false
+        if restarts { try rig.restart(finding: [AdoptedContainer(id: id, state: end)]) }
+        rig.run(for: .seconds(4))
+        #expect(rig.wasTold(id, .remove))
+        let status = try #require(rig.node.task(ClaimLifecycleTests.task))
+        #expect(status.state == .complete && !status.isUnconfirmed)
+        #expect(status.attempt == 1)
+    }
+
+    @Test func `a signal for a program that is being started reaches it, within a bound`() throws {
+        var rig = try NodeRig()
+        let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
+        let id = try #require(made)
+        rig.step(.container(id, .created))
+        for signal in 1...Int32(Allocation.signalsMax + 1) {
+            let request = rig.ask(.signal(ClaimLifecycleTests.task, signal))
+            guard case .accepted? = rig.replies[request] else {
+                Issue.record("signal \(signal) was not accepted")
+                return
+            }
+        }
+        #expect(!rig.wasTold(id, .signal(1)))
+        rig.step(.container(id, .started))
+        for signal in 1...Int32(Allocation.signalsMax) {
+            #expect(rig.wasTold(id, .signal(signal)))
+        }
+        #expect(!rig.wasTold(id, .signal(Int32(Allocation.signalsMax + 1))))
+    }
+
+    @Test func `a signal to a node that is gone is refused, and a cancel is not`() throws {
+        var rig = try NodeRig()
+        var spec = spec(.rerun)
+        spec.constraints = ["elsewhere=1"]
+        _ = rig.ask(.submit(spec, id: ClaimLifecycleTests.task, ack: .copies(1)))
+        let row = AttemptRow(
+            token: FencingToken(generation: 1, index: 9), session: SessionID(3),
+            node: NodeID(Wide128(high: 9, low: 9)), phase: .running)
+        rig.hear(row, of: ClaimLifecycleTests.task)
+        #expect(rig.node.task(ClaimLifecycleTests.task)?.state == .running)
+        let signal = rig.ask(.signal(ClaimLifecycleTests.task, 15))
+        guard case .refused(let refusal)? = rig.replies[signal] else {
+            Issue.record("nobody passes it on")
+            return
+        }
+        #expect(refusal.code == .conflict)
+        let cancel = rig.ask(.cancel(ClaimLifecycleTests.task))
+        guard case .accepted? = rig.replies[cancel] else {
+            Issue.record("the table keeps the wish")
+            return
+        }
+    }
+
+    /// Its node reports the end and is lost; a client reads that, and cancels what it leaves behind.
+    @Test func `a reported end stands, though the task is canceled before the lock knows`() throws {
+        var rig = try NodeRig()
+        var spec = spec(.rerun)
+        spec.constraints = ["elsewhere=1"]
+        _ = rig.ask(.submit(spec, id: ClaimLifecycleTests.task, ack: .copies(1)))
+        var row = AttemptRow(
+            token: FencingToken(generation: 1, index: 9), session: SessionID(3),
+            node: NodeID(Wide128(high: 9, low: 9)), phase: .complete)
+        row.exit = ExitStatus(code: 0)
+        rig.hear(row, of: ClaimLifecycleTests.task)
+        #expect(rig.node.task(ClaimLifecycleTests.task)?.isUnconfirmed == true)
+        // The second one finds the wish of the first.
+        for _ in 1...2 {
+            let cancel = rig.ask(.cancel(ClaimLifecycleTests.task))
+            guard case .refused(let refusal)? = rig.replies[cancel] else {
+                Issue.record("the end is shown already, and stands")
+                return
+            }
+            #expect(refusal.code == .conflict && refusal.message.contains("has ended (complete)"))
+        }
+        // Whoever does not know that end is not to run the task again.
+        #expect(rig.node.task(ClaimLifecycleTests.task)?.isCancelRequested == true)
+        rig.run(for: .seconds(30))
+        let status = try #require(rig.node.task(ClaimLifecycleTests.task))
+        #expect(status.state == .complete && !status.isUnconfirmed)
+    }
+
+    @Test func `a cancel that the only disk refuses is answered at once, and carried out`() throws {
+        var rig = try NodeRig()
+        let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
+        let id = try #require(made)
+        rig.step(.container(id, .created))
+        rig.step(.container(id, .started))
+        rig.refusesWrites = true
+        let cancel = rig.ask(.cancel(ClaimLifecycleTests.task))
+        guard case .refused(let refusal)? = rig.replies[cancel] else {
+            Issue.record("it heard \(String(describing: rig.replies[cancel]))")
+            return
+        }
+        #expect(refusal.code == .storage)
+        #expect(rig.wasTold(id, .noteEnd(.canceled)))
+    }
+
+    /// Found with `simulate run --faults fulldisk,…`.
+    @Test func `a task whose end the disk refuses to keep can be canceled`() throws {
+        var rig = try NodeRig()
+        let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
+        let id = try #require(made)
+        rig.step(.container(id, .created))
+        rig.refusesWrites = true
+        rig.step(.container(id, .started))
+        _ = rig.ask(.cancel(ClaimLifecycleTests.task))
+        #expect(rig.node.task(ClaimLifecycleTests.task)?.isCancelRequested == true)
+        #expect(rig.wasTold(id, .noteEnd(.canceled)))
+    }
+
+    @Test func `a cancel that the own disk refuses is accepted when others know of it`() throws {
+        var pair = try JoiningPair(task: ClaimLifecycleTests.task)
+        for _ in 0..<3 {
+            pair.answerDisk(failure: nil)
+            pair.run(for: .seconds(5))
+        }
+        pair.answerDisk(failure: nil)
+        pair.ask(.cancel(ClaimLifecycleTests.task))
+        #expect(pair.answer == nil)
+        pair.answerDisk(failure: "it is full")
+        guard case .accepted? = pair.answer else {
+            Issue.record("it heard \(String(describing: pair.answer))")
+            return
+        }
+    }
+
+    /// The lock is told by whoever finds that nobody holds it: it needs no room for that.
+    @Test func `a canceled task of a node that is gone ends while many others wait for room`()
+        throws
+    {
+        var rig = try NodeRig()
+        var spec = spec(.rerun)
+        spec.resources.cpuMillis = 4_000
+        let made = rig.submit(spec, id: ClaimLifecycleTests.task)
+        let id = try #require(made)
+        rig.step(.container(id, .created))
+        rig.step(.container(id, .started))
+        let waiting = (1...UInt64(Stealer.windowCount) + 50).map {
+            TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | $0))
+        }
+        for task in waiting { _ = rig.ask(.submit(spec, id: task, ack: .copies(1))) }
+        let last = try #require(waiting.last)
+        let row = AttemptRow(
+            token: FencingToken(generation: 1, index: 9), session: SessionID(3),
+            node: NodeID(Wide128(high: 9, low: 9)), phase: .running)
+        rig.hear(row, of: last)
+        _ = rig.ask(.cancel(last))
+        #expect(rig.node.task(last)?.state == .running)
+        rig.run(for: .seconds(60))
+        #expect(rig.node.task(last)?.state == .canceled)
+        #expect(rig.node.task(waiting[0])?.state == .queued)
+    }
+
+    @Test func `only output that is gone with its node is passed over for a later attempt's`()
+        throws
+    {
+        var rig = try NodeRig()
+        var spec = spec(.rerun)
+        spec.constraints = ["elsewhere=1"]
+        _ = rig.ask(.submit(spec, id: ClaimLifecycleTests.task, ack: .copies(1)))
+        let gone = NodeID(Wide128(high: 9, low: 9))
+        let tokens = (1...3).map { FencingToken(generation: 1, index: $0) }
+        for (token, node) in zip(tokens, [gone, rig.node.id, gone]) {
+            let row = AttemptRow(
+                token: token, session: SessionID(3), node: node, phase: .failed)
+            rig.hear(row, of: ClaimLifecycleTests.task)
+        }
+        let next = tokens.map { rig.node.attempt(afterLost: $0, of: ClaimLifecycleTests.task) }
+        #expect(next == [tokens[2], nil, nil])
+    }
+
+    /// Check, pause, start: the machine sleeps while the container is made, and the first thing
+    /// that it sees on waking is that it is ready.
+    @Test(arguments: [PartitionPolicy.rerun, .wait])
+    func `what is ready after its lease is not started, and runs later`(
+        onPartition: PartitionPolicy
+    ) throws {
+        var rig = try NodeRig()
+        let made = rig.submit(spec(onPartition), id: ClaimLifecycleTests.task)
+        let id = try #require(made)
+        rig.sleep(for: .seconds(30))
+        rig.step(.container(id, .created))
+        #expect(!rig.wasTold(id, .start))
+        #expect(rig.wasTold(id, .kill))
+        let failure = ContainerFailure(code: 125, message: "killed before it was started")
+        rig.step(.container(id, .failed(failure)))
+        for _ in 0..<600 where rig.creates(of: ClaimLifecycleTests.task).count < 2 {
+            rig.run(for: .milliseconds(100))
+        }
+        // It has not failed: nothing has run.
+        #expect(rig.node.task(ClaimLifecycleTests.task)?.state == .claimed)
+        let again = try #require(rig.creates(of: ClaimLifecycleTests.task).last)
+        #expect(again.token > id.token)
+        rig.step(.container(again, .created))
+        #expect(rig.wasTold(again, .start))
+    }
+
+    @Test func `a node that does not look at its lease again starts what it must not`() throws {
+        var rig = try NodeRig(mutation: .startsUnchecked)
+        let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
+        let id = try #require(made)
+        rig.sleep(for: .seconds(30))
+        rig.step(.container(id, .created))
+        #expect(rig.wasTold(id, .start))
+    }
+
+    /// Found with `simulate run --faults all --seed 122`: the session outlived the daemon, and under
+    /// it the lock granted the same token for another run.
+    @Test func `a claim that the disk forgot is not taken up again under its token`() throws {
+        // Some time between submission and claim.
+        var rig = try NodeRig(policy: .random(upTo: .seconds(1)))
+        rig.run(for: .seconds(2))
+        _ = rig.ask(.submit(spec(.rerun), id: ClaimLifecycleTests.task, ack: .copies(1)))
+        let before = rig
+        #expect(before.creates(of: ClaimLifecycleTests.task).isEmpty)
+        for _ in 0..<100 where rig.creates(of: ClaimLifecycleTests.task).isEmpty {
+            rig.run(for: .milliseconds(50))
+        }
+        let id = try #require(rig.creates(of: ClaimLifecycleTests.task).first)
+        rig.step(.container(id, .created))
+        rig.step(.container(id, .started))
+        rig.forget(.task, since: before)
+        rig.forget(.context, since: before)
+        try rig.restart(finding: [AdoptedContainer(id: id, state: .started)])
+        #expect(rig.wasTold(id, .kill))
+        rig.run(for: .seconds(3))
+        // Its old program is still being ended.
+        #expect(rig.creates(of: ClaimLifecycleTests.task).isEmpty)
+        rig.step(.container(id, .exited(ExitStatus(code: 137))))
+        for _ in 0..<600 where rig.creates(of: ClaimLifecycleTests.task).isEmpty {
+            rig.run(for: .milliseconds(100))
+        }
+        let again = try #require(rig.creates(of: ClaimLifecycleTests.task).first)
+        #expect(again.token > id.token)
+    }
+
+    /// A node that leaves tells of it at once, and the lock hears of it a moment later.
+    @Test func `a task that is given back is taken soon by whoever asked too early`() throws {
+        // Some time between submission and claim.
+        var rig = try NodeRig(policy: .random(upTo: .seconds(1)))
+        rig.run(for: .seconds(2))
+        _ = rig.ask(.submit(spec(.rerun), id: ClaimLifecycleTests.task, ack: .copies(1)))
+        let other = NodeID(Wide128(high: 9, low: 9))
+        let token = FencingToken(generation: 1, index: 1)
+        rig.hear(
+            AttemptRow(token: token, session: SessionID(3), node: other, phase: .lost),
+            of: ClaimLifecycleTests.task)
+        #expect(
+            !rig.node.dispatcher.scheduler.stealer.isAsking
+                && rig.creates(of: ClaimLifecycleTests.task).isEmpty)
+        let denial = LockDenial.heldBy(other, token, retryAfter: .seconds(120))
+        rig.lockSays(.denied(ClaimLifecycleTests.task, denial))
+        rig.run(for: .seconds(1))
+        #expect(rig.creates(of: ClaimLifecycleTests.task).isEmpty)
+        rig.run(for: .seconds(9))
+        #expect(rig.creates(of: ClaimLifecycleTests.task).count == 1)
+    }
+
+    @Test func `a lease that ends kills what hangs on it, and spares what waits`() throws {
+        for onPartition in [PartitionPolicy.rerun, .wait] {
+            var rig = try NodeRig()
+            let made = rig.submit(spec(onPartition), id: ClaimLifecycleTests.task)
+            let id = try #require(made)
+            rig.step(.container(id, .created))
+            rig.step(.container(id, .started))
+            rig.sleep(for: .seconds(30))
+            rig.step(.deadlineReached)
+            #expect(rig.wasTold(id, .kill) == (onPartition == .rerun))
+        }
+    }
+
+    // MARK: Containers that are never finished
+
+    /// Its volume hangs, say; the task wants all that the node has.
+    private func hang(in rig: inout NodeRig) throws -> ContainerID {
+        var spec = spec(.rerun)
+        spec.resources = rig.node.configuration.capacity
+        let made = rig.submit(spec, id: ClaimLifecycleTests.task)
+        return try #require(made)
+    }
+
+    @Test(.slow) func `a container that is never made does not keep its task, but its room`() throws
+    {
+        var rig = try NodeRig()
+        let id = try hang(in: &rig)
+        rig.run(for: ContainerSupervisor.creationTimeMax - .seconds(1))
+        #expect(rig.node.task(ClaimLifecycleTests.task)?.state == .claimed)
+        rig.run(for: .seconds(120))
+        let status = try #require(rig.node.task(ClaimLifecycleTests.task))
+        #expect(status.state == .queued)
+        #expect(status.reason.contains("not created within"), "\(status.reason)")
+        #expect(rig.creates(of: ClaimLifecycleTests.task) == [id])
+        // It is made in the end.
+        rig.step(.container(id, .created))
+        #expect(!rig.wasTold(id, .start) && rig.wasTold(id, .kill))
+        rig.step(.container(id, .exited(ExitStatus(code: 137))))
+        #expect(rig.wasTold(id, .remove))
+        rig.run(for: .seconds(1))
+        let again = try #require(rig.creates(of: ClaimLifecycleTests.task).last)
+        #expect(again.token > id.token)
+        rig.step(.container(again, .created))
+        #expect(rig.wasTold(again, .start))
+    }
+
+    @Test func `a task is canceled though its container is never made`() throws {
+        var rig = try NodeRig()
+        let id = try hang(in: &rig)
+        _ = rig.ask(.cancel(ClaimLifecycleTests.task))
+        rig.run(for: ContainerSupervisor.abortTimeMax - .seconds(1))
+        #expect(rig.node.task(ClaimLifecycleTests.task)?.state.isTerminal == false)
+        rig.run(for: .seconds(2))
+        let status = try #require(rig.node.task(ClaimLifecycleTests.task))
+        #expect(status.state == .canceled && !status.isUnconfirmed)
+        rig.step(.container(id, .created))
+        #expect(!rig.wasTold(id, .start) && rig.wasTold(id, .kill))
+    }
+
+    @Test func `a node leaves though a container is never made`() throws {
+        var rig = try NodeRig()
+        _ = try hang(in: &rig)
+        let request = rig.ask(.leave)
+        rig.run(for: .seconds(30))
+        #expect(hasLeft(rig, by: request))
+    }
+
+    @Test func `a node has a lease again though a container is never made`() throws {
+        var rig = try NodeRig()
+        _ = try hang(in: &rig)
+        rig.sleep(for: .seconds(30))
+        rig.step(.deadlineReached)
+        rig.run(for: .seconds(30))
+        #expect(rig.node.lock.holdsLease(at: rig.now))
+    }
+
+    private func hasLeft(_ rig: NodeRig, by request: RequestID) -> Bool {
+        if case .accepted? = rig.replies[request] { true } else { false }
+    }
+
+    @Test func `a node that is granted a task while it leaves gives it back, and leaves`() throws {
+        var rig = try NodeRig()
+        rig.run(for: .seconds(2))
+        // The lock can't answer before its disk does.
+        rig.refusesWrites = true
+        _ = rig.ask(.submit(spec(.wait), id: ClaimLifecycleTests.task, ack: .copies(1)))
+        try #require(rig.node.dispatcher.scheduler.stealer.isAsking)
+        let request = rig.ask(.leave)
+        rig.refusesWrites = false
+        rig.run(for: .seconds(10))
+        #expect(hasLeft(rig, by: request))
+        #expect(rig.creates(of: ClaimLifecycleTests.task).isEmpty)
+        // It was held, and is not any more.
+        #expect(rig.node.lock.endedBirths.count == 1)
+    }
+
+    @Test func `a node leaves when its lease ends before what hung on it`() throws {
+        var rig = try NodeRig()
+        let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
+        let id = try #require(made)
+        rig.step(.container(id, .created))
+        rig.step(.container(id, .started))
+        let request = rig.ask(.leave)
+        rig.sleep(for: .seconds(30))
+        rig.step(.deadlineReached)
+        #expect(!hasLeft(rig, by: request))
+        rig.step(.container(id, .exited(ExitStatus(code: 137))))
+        rig.run(for: .seconds(10))
+        #expect(hasLeft(rig, by: request))
+    }
+
+    /// Found with `simulate run --seed 110984`: the kill hung until the old lease had ended, and the guard
+    /// had been armed for the new one.
+    @Test func `the guard hears of no later lease while something lives that it does not cover`()
+        throws
+    {
+        var rig = try NodeRig()
+        let made = rig.submit(spec(.rerun), id: ClaimLifecycleTests.task)
+        let id = try #require(made)
+        rig.step(.container(id, .created))
+        rig.step(.container(id, .started))
+        let granted = try #require(rig.guardDeadline)
+        // The lock has given the claim away, as after a copy's session; the kill hangs.
+        let next = SessionID(77)
+        rig.lockSays(.sessionOpened(next, kept: [], leaseUntil: granted + .seconds(1)))
+        #expect(rig.wasTold(id, .kill))
+        rig.lockSays(.leaseExtended(next, until: granted + .seconds(2)))
+        #expect(rig.guardDeadline == granted)
+        rig.step(.container(id, .exited(ExitStatus(code: 137))))
+        #expect(rig.guardDeadline == granted + .seconds(2))
+        rig.lockSays(.leaseExtended(next, until: granted + .seconds(3)))
+        #expect(rig.guardDeadline == granted + .seconds(3))
+    }
+
+    @Test func `what a member signs about the lock is good for that statement and signer alone`()
+        throws
+    {
+        let rig = try NodeRig()
+        let membership = rig.node.membership
+        let statement: [UInt8] = [1, 2, 3]
+        let signature = try #require(membership.sign(lock: statement))
+        #expect(membership.verifies(signature, ofLock: statement, by: membership.id))
+        #expect(!membership.verifies(signature, ofLock: [1, 2, 4], by: membership.id))
+        let other = NodeID(Wide128(high: 1, low: 1))
+        #expect(!membership.verifies(signature, ofLock: statement, by: other))
+        var forged = signature
+        forged[0] ^= 1
+        #expect(!membership.verifies(forged, ofLock: statement, by: membership.id))
+    }
+
+    @Test func `a lock that works is not recovered`() throws {
+        var rig = try NodeRig()
+        rig.run(for: .seconds(2))
+        let request = rig.ask(.recoverLock)
+        guard case .refused(let refusal)? = rig.replies[request] else {
+            Issue.record("it must be refused")
+            return
+        }
+        #expect(refusal.code == .conflict)
+    }
+
+    @Test func `forgetting somebody who is not there is refused`() throws {
+        var rig = try NodeRig()
+        let request = rig.ask(.forget(NodeID(Wide128(high: 1, low: 1))))
+        guard case .refused(let refusal)? = rig.replies[request] else {
+            Issue.record("it must be refused")
+            return
+        }
+        #expect(refusal.code == .notFound)
+    }
+}
