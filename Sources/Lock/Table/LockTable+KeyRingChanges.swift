@@ -59,7 +59,7 @@ extension KeyRingChanges {
 extension KeyRingChange {
     /// How many nodes it names.
     var namedCount: Int {
-        switch change {
+        switch kind {
         case .eviction(let eviction): eviction.count
         case .rotation(let rotation): rotation.spared.count + 1
         }

@@ -161,7 +161,7 @@ struct LockTable: Hashable, Sendable {
 
     /// An attempt is lost: the task is open again, or ends when it may not run again.
     mutating func lose(
-        _ task: TaskID, backoff backoff: UInt64 = 0, notice: (Notice) -> Void
+        _ task: TaskID, backoff: UInt64 = 0, notice: (Notice) -> Void
     ) {
         guard case .held(let claim) = entries[task] else { return }
         if claim.isLastAttempt {

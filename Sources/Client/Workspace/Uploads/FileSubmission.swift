@@ -58,7 +58,7 @@ package struct FileSubmission {
 
     /// What brings the task's files back while it runs, if it was submitted as a desk.
     package func liveSync(of task: TaskView) -> LiveSync? {
-        guard request.spec.liveSync == true else { return nil }
+        guard request.spec.desk == true else { return nil }
         let files = LiveSyncFiles(
             of: task.id, in: files.top, inputs: request.spec.files?.inputs,
             patterns: plain.spec.files?.download ?? [],
