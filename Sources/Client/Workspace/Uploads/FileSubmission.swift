@@ -157,13 +157,13 @@ package struct FileSubmission {
 
     /// Submits the task as a desk; a cluster that refuses only that runs it without.
     package mutating func submitWithLiveSync() async throws -> SubmitReply {
-        request.spec.liveSync = true
+        request.spec.desk = true
         do {
             return try await submit()
         } catch let failure as ClientFailure
             where [400, 409].contains(failure.refusal?.status) && plain.spec.delete != true
         {
-            request.spec.liveSync = nil
+            request.spec.desk = nil
             let reply = try await submit()
             Output.notice(
                 "files come back only when the task ends, and are lost if it moves, since "
