@@ -105,7 +105,7 @@ import TreeFixtures
         } _: { _, connection in
             code = await FileReturn(
                 api: BlobAPI(connection), isWanted: isWanted, patterns: patterns,
-                folder: folder.path, catchesSignals: false, records: { nil }
+                destination: .init(path: folder.path, records: { nil }), catchesSignals: false
             ).run(for: task)
         }
         let (kept, files) = (
@@ -165,16 +165,18 @@ import TreeFixtures
     @Test func `cp rescues files that could not be stored`() async throws {
         let tree = try ScratchFolder(["a"]).packed().tree
         var task = Self.task()
+        task.spec = SpecView(command: ["sh"])
+        task.spec?.files = FilesView()
         task.outputs = OutputsView(error: "disk full")
         try await FakeNode.run { _, number in
             number == 0
                 ? .whole(200, try FakeNode.text(TreeView(tree)))
                 : try FakeNode.refusal(404, "not_found")
         } _: { _, connection in
-            let found = try await TaskTree.find(of: task, path: "a", connection)
-            #expect(found.digest == tree.digest)
+            let found = try await TaskResults(of: task, .init(path: "a"), BlobAPI(connection))
+            #expect(found.parts.map(\.files) == [TreeView(tree)])
             let failure = await #expect(throws: ClientFailure.self) {
-                try await TaskTree.find(of: task, path: "b", connection)
+                try await TaskResults(of: task, .init(path: "b"), BlobAPI(connection))
             }
             #expect(failure?.message.contains("disk full") == true)
         }
@@ -192,12 +194,17 @@ import TreeFixtures
                 ? try FakeNode.refusal(409, "conflict")
                 : .whole(200, try FakeNode.text(number < 2 ? running : ended))
         } _: { _, connection in
-            let found = try await TaskTree.find(of: running, path: "a", connection)
-            #expect(found.digest == tree.digest)
+            let api = BlobAPI(connection)
+            let found = try await TaskResults(of: running, .init(path: "a"), api)
+            #expect(found.parts.map(\.files) == [TreeView(tree)] && found.task.isTerminal)
+            ended.outputs?.lost = true
+            running.state = "queued"
+            for (task, problem) in [(ended, "lost its files"), (running, "has not started")] {
+                let failure = await #expect(throws: ClientFailure.self) {
+                    try await TaskResults(of: task, .init(), api)
+                }
+                #expect(failure?.message.contains(problem) == true)
+            }
         }
-        ended.outputs?.lost = true
-        #expect(TaskTree.problem(of: ended)?.contains("lost its files") == true)
-        running.state = "queued"
-        #expect(TaskTree.problem(of: running)?.contains("has not started") == true)
     }
 }

@@ -80,8 +80,8 @@ import TreeFixtures
         let folder = try ScratchFolder()
         try await serve { api in
             let files = FileReturn(
-                api: api, isWanted: true, patterns: [], folder: folder.path, catchesSignals: false,
-                records: { nil })
+                api: api, isWanted: true, patterns: [],
+                destination: .init(path: folder.path, records: { nil }), catchesSignals: false)
             #expect(await files.run(for: task) == nil)
         }
         return folder.files

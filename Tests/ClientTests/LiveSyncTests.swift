@@ -13,7 +13,7 @@ import TreeFixtures
 @testable import Submission
 @testable import Workspace
 
-/// Which runs are desks, what an older cluster gets, and what the user is told.
+/// Which runs get live sync, what an older cluster gets, and what the user is told.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct LiveSyncTests {
     private static let id = "019b0000-0000-7000-8000-000000000001"
     private static let task = TaskView(id: id, state: "running", command: ["sh"], submitted: "t")
@@ -23,7 +23,7 @@ import TreeFixtures
         ("--here", false), ("--here -i", false), ("-p 80", false), ("--upload a -t", false),
         ("--here -t -d", false), ("--here -p 80 --nodes 2", false),
     ])
-    func `an attached run from here with a port or a terminal is a desk`(
+    func `an attached run from here with a port or a terminal gets live sync`(
         options: String, hasLiveSync: Bool
     ) throws {
         let run = try RunCommand.parse(options.split(separator: " ").map(String.init) + ["sh"])
@@ -32,7 +32,7 @@ import TreeFixtures
 
     /// An older node knows no such field, and a newer one refuses while it has older members.
     @Test(arguments: [201, 400, 409, 403])
-    func `a cluster that refuses a desk runs the task without`(status: Int) async throws {
+    func `a cluster that refuses live sync runs the task without it`(status: Int) async throws {
         try await FakeNode.run { request, _ in
             guard status != 201, request.body.contains("desk") else {
                 return .whole(201, try FakeNode.text(SubmitReply(task: Self.task, copies: 1)))
@@ -46,7 +46,9 @@ import TreeFixtures
             let reply = try? await submission.submitWithLiveSync()
             #expect((reply == nil) == (status == 403))
             #expect(node.requests.count == ([400, 409].contains(status) ? 2 : 1))
-            if reply != nil { #expect((submission.desk(of: Self.task) != nil) == (status == 201)) }
+            if reply != nil {
+                #expect((submission.liveSync(of: Self.task) != nil) == (status == 201))
+            }
         }
     }
 
@@ -63,7 +65,7 @@ import TreeFixtures
         return task
     }
 
-    /// Runs `body` with a desk, and a task whose checkpoint has each of these texts as `nb`.
+    /// Runs `body` with live sync, and a task whose checkpoint has each of these texts as `nb`.
     private func withLiveSync(
         saving texts: [String],
         _ body: (LiveSync, ScratchFolder, [CheckpointView]) async throws -> Void
@@ -86,21 +88,24 @@ import TreeFixtures
         } _: { _, connection in
             let files = LiveSyncFiles(
                 of: Self.id, in: home.path, patterns: [], namedFolders: [], records: nil)
-            try await body(LiveSync(api: BlobAPI(connection), files: files), home, views)
+            let ending = FileReturn(
+                api: BlobAPI(connection), isWanted: true, patterns: [],
+                destination: .init(path: home.path), catchesSignals: false)
+            try await body(LiveSync(files, ending: ending), home, views)
         }
     }
 
     @Test(arguments: [false, true])
-    func `an attempt that began behind what is at home does not replace that`(isBehind: Bool)
+    func `an attempt from an older checkpoint does not replace newer synced files`(isBehind: Bool)
         async throws
     {
-        try await withLiveSync(saving: ["old", "new", "next"]) { desk, home, saves in
+        try await withLiveSync(saving: ["old", "new", "next"]) { liveSync, home, saves in
             var task = Self.task
             task.checkpoint = saves[1]
-            #expect(await desk.update(to: task) == nil)
+            #expect(await liveSync.update(to: task) == nil)
             task = Self.resumed(from: saves[isBehind ? 0 : 1].time, caveat: "unconfirmed")
             task.checkpoint = saves[2]
-            #expect(await desk.update(to: task) == nil)
+            #expect(await liveSync.update(to: task) == nil)
             #expect(home.files == (isBehind ? ["nb": "new", "nb.task": "next"] : ["nb": "next"]))
         }
     }
@@ -109,21 +114,19 @@ import TreeFixtures
     func `the last download keeps an edit at home, and brings what is missing`(change: String)
         async throws
     {
-        try await withLiveSync(saving: ["saved", "saved"]) { desk, home, saves in
+        try await withLiveSync(saving: ["saved", "saved"]) { liveSync, home, saves in
             var task = Self.task
             task.checkpoint = saves[0]
-            #expect(await desk.update(to: task) == nil)
+            #expect(await liveSync.update(to: task) == nil)
             try FileManager.default.removeItem(atPath: "\(home.path)/nb")
             if change == "edit" { try home.write("mine", to: "nb") }
             (task.state, task.outputs) = ("complete", OutputsView(files: saves[1].files))
-            var files = FileReturn(api: desk.api, isWanted: true, patterns: [])
-            (files.folder, files.catchesSignals, files.desk) = (home.path, false, desk.files)
-            #expect(await files.run(for: task) == nil)
+            #expect(await liveSync.ending.run(for: task) == nil)
             #expect(home.files == ["nb": change == "edit" ? "mine" : "saved"])
         }
     }
 
-    @Test func `who has asked for no checkpoint reads of none`() {
+    @Test func `messages about live sync do not mention checkpoints`() {
         var task = Self.resumed(from: "2027-01-01T10:00:00.000Z", caveat: "lost")
         task.checkpointWarning = CheckpointWarningView(cause: "no_space", message: "it is full")
         let lines = CheckpointNotices().lines(about: task)

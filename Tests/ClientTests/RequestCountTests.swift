@@ -70,8 +70,8 @@ struct RequestCountTests {
             var ended = task
             ended.outputs = OutputsView(files: TreeView(tree))
             let files = FileReturn(
-                api: BlobAPI(connection), isWanted: true, patterns: [], folder: copy.path,
-                catchesSignals: false, records: { nil })
+                api: BlobAPI(connection), isWanted: true, patterns: [],
+                destination: .init(path: copy.path, records: { nil }), catchesSignals: false)
             #expect(await files.run(for: ended) == nil)
             #expect(isOlder || node.requests.count { !$0.path.hasSuffix("/fetched") } == 6)
         }
@@ -95,12 +95,14 @@ struct RequestCountTests {
         try await FakeNode.run { request, _ in
             request.path.contains("/chunks") ? .whole(200, lines) : try answer(request)
         } _: { node, connection in
-            let download = ArrayDownload(
-                .all(patterns: []), of: task.id, into: copy.path, BlobAPI(connection))
-            var feed = ChunkFeed(of: task.id, connection)
-            try await download.finishing {
-                try await feed.readEnded { try await download.merge($0) }
-            }
+            var array = task
+            array.array = ArrayProgressView(members: count, chunks: count, counts: [:])
+            let results = try await TaskResults(
+                of: array, .init(runPatterns: []), BlobAPI(connection))
+            let download = Download(
+                .all(patterns: []), of: array, for: .copy(force: false),
+                into: .init(path: copy.path), BlobAPI(connection))
+            try await download.finishing { try await results.forEachBatch(download.merge) }
             #expect(node.requests.count { !$0.path.hasSuffix("/fetched") } == 4)
         }
         #expect(copy.files.count == count && copy.files.allSatisfy { $0 == $1 })

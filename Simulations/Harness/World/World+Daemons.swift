@@ -14,7 +14,7 @@ extension World {
         let stored = image[.task].compactMap { Wide128(bytes: $0.key[...]).map { TaskID($0) } }
         checker.found(stored, by: machine.name)
         let origin: NodeOrigin =
-            bootstrapping ? .found(nonce: random.boots.next()) : isNew ? .join : .resume
+            bootstrapping ? .bootstrap(nonce: random.boots.next()) : isNew ? .join : .resume
         var boot = NodeBoot(
             image: image, key: machine.key, bootID: BootID(random.boots.next()),
             seed: random.boots.next(), containers: machine.runtime.adoptable,

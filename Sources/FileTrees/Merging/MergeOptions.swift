@@ -8,6 +8,8 @@ package struct MergeOptions {
     package var origins = FileOrigins()
     /// Takes the local files whose content may exist nowhere else.
     package var replaced = ReplacedFiles()
+    /// Collects the placed entries for a later flush to disk.
+    package var unsynced: UnsyncedWrites?
     /// Whether it also takes those that were sent or downloaded.
     package var keepsAllReplaced = false
     /// What earlier merges by the same author have brought; it learns of this one.

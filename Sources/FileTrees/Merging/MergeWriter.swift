@@ -63,6 +63,7 @@ final class MergeWriter {
             let parent = try folders.parent(of: entry.path)
             let name = destination.name(of: entry.path)
             if entry.kind == .folder {
+                options.unsynced?.add(name, in: parent.file)
                 folders.push(try folder(for: entry, named: name, in: parent))
             } else {
                 current = try begin(entry, named: name, in: parent)
@@ -287,6 +288,7 @@ final class MergeWriter {
         guard let incoming = current.take() else { return }
         try incoming.new.endContent(for: incoming.name)
         try place(incoming)
+        options.unsynced?.add(incoming.name, in: incoming.new.folder.file)
         options.history?.noteMerged(incoming.new.entry.path, incoming.content)
     }
 
@@ -490,6 +492,7 @@ final class MergeWriter {
         in folder: OutputFolder
     ) {
         result.conflictCount += 1
+        options.unsynced?.add(other, in: folder.file)
         beside.note(name, savedAs: other, in: folder)
         options.conflict(
             MergeConflict(

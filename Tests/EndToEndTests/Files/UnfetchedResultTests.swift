@@ -73,6 +73,31 @@ struct UnfetchedResultTests {
         }
     }
 
+    /// A few files are flushed one by one, and many with their file system.
+    @Test(.needs("strace"))
+    func `results stay unfetched until the client has flushed them to disk`()
+        async throws
+    {
+        try await TestCluster.run(of: 1) { cluster in
+            try await shell(cluster).run(
+                Self.helpers + #"""
+                    failing() { strace -f -qq -o "$OWN/calls" -e "inject=$1:error=EIO" -e "trace=$1" "${@:2}"; }
+                    exits 0 failing fsync client run --name few --download x sh -c 'echo 1 >x'
+                    said 'Input/output error, so the results still count as unfetched'
+                    exits 0 failing syncfs client run --name many --download 'y*' sh -c 'touch $(seq -f y%g 40)'
+                    said 'still count as unfetched'
+                    await waiting few many
+                    # The files are here already, and need the flush all the same.
+                    exits 0 failing fsync client cp few: .
+                    said 'still count as unfetched'
+                    waiting few many
+                    exits 0 failing syncfs client cp few: .
+                    client cp many: .
+                    await waiting
+                    """#)
+        }
+    }
+
     @Test func `attached runs pass through a small disk, and only a full one costs a result`()
         async throws
     {

@@ -4,10 +4,9 @@ import NIOHTTP1
 
 /// Tells the cluster which results of a task are whole on this machine, so that it need not keep them.
 ///
-/// A report that fails only keeps them longer, so it is not repeated, and nobody is told.
+/// A failed report only makes nodes keep them longer, so it is neither retried nor shown.
 package struct FetchedResults: Sendable {
-    /// The task's whole ID.
-    package let task: String
+    private let task: String
     private let connection: Connection
     private var trees: [BlobDigest] = []
     private var chunks: [Int] = []
@@ -15,45 +14,41 @@ package struct FetchedResults: Sendable {
     /// The latest report, which ends after the earlier ones; a download does not wait for it.
     private var sending: Task<Void, Never>?
 
-    /// How long the results of an array's chunks gather.
+    /// How long the results of an array's chunks are collected for one report.
     private static let interval: Duration = .seconds(1)
     private static let answerWait: Duration = .seconds(5)
 
-    /// Begins with nothing to report.
+    /// Takes the task's whole ID.
     package init(of task: String, _ connection: Connection) {
         (self.task, self.connection) = (task, connection)
     }
 
-    /// Reports one tree at once.
-    package static func report(_ tree: BlobDigest, of task: String, _ connection: Connection) async
-    {
-        var results = FetchedResults(of: task, connection)
-        results.trees = [tree]
-        await results.report()
+    /// Whether nothing waits to be reported.
+    package var isEmpty: Bool { trees.isEmpty }
+
+    /// Whether it is time to call `send`.
+    package var isDue: Bool {
+        trees.count == FetchedRequest.countMax || .now - lastReport >= Self.interval
     }
 
-    /// Notes the outputs of a chunk or a rank, and reports them along with others.
-    package mutating func add(_ tree: BlobDigest, chunk: Int) {
+    /// Notes a result for the next report, with the number of its chunk or rank.
+    package mutating func add(_ tree: BlobDigest, chunk: Int?) {
         trees.append(tree)
-        chunks.append(chunk)
-        if trees.count == FetchedRequest.countMax || .now - lastReport >= Self.interval { send() }
+        if let chunk { chunks.append(chunk) }
     }
 
-    /// Reports what has gathered.
-    package mutating func report() async {
-        send()
-        await sending?.value
-    }
-
-    private mutating func send() {
-        guard !trees.isEmpty else { return }
+    /// Reports the noted results in the background, if `isSynced` returns true.
+    package mutating func send(after isSynced: @escaping @Sendable () async -> Bool) {
         let request = FetchedRequest(trees: trees.map(\.description), chunks: chunks)
-        (trees, chunks) = ([], [])
+        (trees, chunks, lastReport) = ([], [], .now)
         sending = Task { [sending, connection, task] in
+            await sending?.value
+            guard await isSynced() else { return }
             _ = try? await connection.ask(
                 .POST, "\(APIPaths.task(task))/fetched", request, timeout: Self.answerWait)
-            await sending?.value
         }
-        lastReport = .now
     }
+
+    /// Waits until all reports have ended.
+    package func wait() async { await sending?.value }
 }

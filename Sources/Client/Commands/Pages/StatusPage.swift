@@ -219,7 +219,7 @@ struct StatusPage {
             task.state == .running || task.array != nil && task.started != nil
             || task.allOutputs.contains { $0.files != nil && $0.lost != true }
             || task.results?.completeAttempt != nil
-        var texts = (outputs?.notices ?? []) + RankFiles(of: task).losses
+        var texts = (outputs?.notices ?? []) + task.storedParts.losses
         if let nodes = task.unreportedNodes, task.results?.total.entries != 0 {
             texts.append("more files may be on \(nodes), out of reach when the task ended")
         }
@@ -278,7 +278,7 @@ struct StatusPage {
     }
 
     private var outputsText: String? {
-        let tree = task.ranks == nil ? task.outputs?.files : RankFiles(of: task).total
+        let tree = task.storedParts.total
         let results = task.results
         var size = task.isTerminal ? tree.map(UsageText.size) : nil
         if task.ranks == nil, let error = task.outputs?.error {

@@ -5,7 +5,7 @@ import ControlAPI
 import Synchronization
 import Workspace
 
-/// Stays with an array that was just submitted: its progress, output, files and exit code.
+/// Attaches to a newly submitted array, and returns its progress, output, files and exit code.
 final class AttachedArray {
     private let connection: Connection
     private let array: TaskView
@@ -13,7 +13,7 @@ final class AttachedArray {
     private let interrupts: SignalForwarder
     private let files: FileReturn
     private let grid: Grid?
-    private let download: ArrayDownload?
+    private let download: Download?
     private let bar = ArrayProgressBar()
     private var feed: ChunkFeed
     /// The size of the files that stay on the nodes.
@@ -39,13 +39,7 @@ final class AttachedArray {
         let files = submission.fileReturn
         self.files = files
         resumed = ResumedMembers(of: array, files.api)
-        download =
-            files.isWanted
-            ? ArrayDownload(
-                .all(patterns: files.patterns), of: array.id, into: files.folder, files.api,
-                cache: files.cache) : nil
-        download?.comparison = files.comparison
-        download?.isAttached = true
+        download = files.isWanted ? files.download(of: array) : nil
     }
 
     /// Follows the array to its end.
@@ -87,7 +81,7 @@ final class AttachedArray {
             let time = ended.runTime(at: .now).map { " in \(DurationText.precise($0))" } ?? ""
             Output.notice("\(ArrayText.counts(progress))\(time)")
         }
-        throw ClientExit(code == 0 && download?.failureCount ?? unstoredCount > 0 ? 125 : code)
+        throw ClientExit(code == 0 && download?.isIncomplete ?? (unstoredCount > 0) ? 125 : code)
     }
 
     /// A member's entry as one line of safe text.
@@ -116,10 +110,14 @@ final class AttachedArray {
         Output.notice(RunLine.shellHint(for: array))
     }
 
+    private func parts(of chunks: [ChunkView]) -> [ResultPart] {
+        chunks.map { ResultPart($0, of: array.id) }
+    }
+
     private func takeFiles(of chunks: [ChunkView]) async throws {
         notices.show(chunks)
         await resumed.note(chunks)
-        if let download { return try await download.merge(chunks) }
+        if let download { return try await download.merge(parts(of: chunks)) }
         for chunk in chunks {
             guard let error = chunk.outputs?.error else { continue }
             unstoredCount += 1
@@ -131,8 +129,8 @@ final class AttachedArray {
 
     private func reportFiles(of ended: TaskView) async throws {
         resumed.report()
-        await notices.showRemarks(of: array.id, connection, hasFiles: download?.chunkCount != 0)
-        let command = FileReturn.command(for: array.id, to: files.folder)
+        await notices.showRemarks(of: array.id, connection, hasFiles: download?.copiedCount != 0)
+        let command = files.command(for: array.id)
         guard let download else {
             guard keptSizeBytes > 0 else { return }
             return Output.notice(
@@ -140,11 +138,10 @@ final class AttachedArray {
                     + "run: \(command)")
         }
         await download.finish()
-        if download.failureCount > 0 {
+        if download.isIncomplete {
             Output.notice("some files did not come back; to try again, run: \(command)")
         } else if ended.started != nil {
-            files.report(unmatched: download.unmatched)
-            try files.comparison?.finish()
+            try files.conclude(unmatched: download.unmatched)
         }
     }
 
@@ -155,13 +152,13 @@ final class AttachedArray {
         if let download {
             var isWhole = isHungUp || Output.failure != nil
             if isWhole {
-                isWhole = (try? await feed.follow(handle: { try await download.merge($0) })) != nil
+                isWhole =
+                    (try? await feed.follow(handle: { try await download.merge(parts(of: $0)) }))
+                    != nil
             }
             await download.finish()
             if !isWhole {
-                Output.notice(
-                    "to get the array's files, run: \(FileReturn.command(for: array.id, to: files.folder))"
-                )
+                Output.notice("to get the array's files, run: \(files.command(for: array.id))")
             }
         }
         let cause = (error as? WriteFailure).map { Attachment.failure(of: $0, task: array.id) }

@@ -4,7 +4,7 @@ import ControlAPI
 import Glibc
 import Workspace
 
-/// Stays with a task that was just submitted: its input, its output, its files and its exit code.
+/// Attaches to a newly submitted task: forwards its input, and returns its output, files and exit code.
 struct AttachedRun {
     let connection: Connection
     let task: TaskView
@@ -68,9 +68,7 @@ struct AttachedRun {
     /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
     private func returnFiles(of ended: TaskView, _ liveSync: LiveSync?) async -> Int32? {
         let code = await liveSync?.finish(ended)
-        var files = submission.fileReturn
-        files.liveSync = liveSync?.files
-        return await files.run(for: ended) ?? code
+        return await (liveSync?.ending ?? submission.fileReturn).run(for: ended) ?? code
     }
 
     /// Waits up to two seconds for the copy of the outputs, since a script may switch the node off next.
@@ -85,7 +83,7 @@ struct AttachedRun {
 
     /// Stops the task if its output cannot be written, and still fetches its files.
     private func failure(after error: any Error, _ liveSync: LiveSync?) async -> any Error {
-        // Who reads the output may have been ended by the same signal.
+        // The same signal may have ended the process that reads the output.
         let isHungUp = interrupts.heedTerminal()
         await interrupts.settle()
         if submission.fileReturn.isWanted {
@@ -95,7 +93,7 @@ struct AttachedRun {
                 interrupts.stop()
                 _ = await returnFiles(of: ended, liveSync)
             } else {
-                let command = FileReturn.command(for: task.id, to: submission.fileReturn.folder)
+                let command = submission.fileReturn.command(for: task.id)
                 Output.notice("to get the task's files, run: \(command)")
             }
         }

@@ -65,7 +65,9 @@ package enum TaskEnd {
         FileNotices.show(task, of: name)
         let code = code(of: task, name: name)
         if task.ranks != nil, task.spec?.files != nil {
-            return RankFiles(of: task).reportLosses(name: name) && code == 0 ? 125 : code
+            let losses = task.storedParts.losses
+            for loss in losses { Output.notice("\(name.map { "task \($0): " } ?? "")\(loss)") }
+            return code == 0 && !losses.isEmpty ? 125 : code
         }
         guard let error = task.outputs?.error else { return code }
         let subject = name.map { "task \($0)" } ?? (task.array == nil ? "the task" : "the array")

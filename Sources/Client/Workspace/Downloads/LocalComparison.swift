@@ -12,6 +12,7 @@ package final class LocalComparison: @unchecked Sendable {
     let comparison: FolderComparison
     private let deletes: Bool
     private let knowsUpload: Bool
+    private var latestMarks: TreeView?
 
     /// How many paths a line names.
     private static let shownMax = 10
@@ -25,7 +26,8 @@ package final class LocalComparison: @unchecked Sendable {
         (self.deletes, knowsUpload) = (deletes, origins.knowsUpload)
         comparison = FolderComparison(
             of: folder, origins, downloads: patterns.isEmpty ? nil : try? DownloadGlobs(patterns),
-            isWhole: isWhole, deletes: deletes, since: TreeDownload.nanoseconds(of: task) ?? .min)
+            isWhole: isWhole, deletes: deletes, since: MergeOptions.submissionTime(of: task) ?? .min
+        )
     }
 
     /// For `client cp` of all outputs; `nil` unless the task has ended, and was sent that folder.
@@ -38,18 +40,10 @@ package final class LocalComparison: @unchecked Sendable {
             deletes: spec.delete == true, records: UploadCacheFolder())
     }
 
-    /// Reads what an attempt's marks say, which is nothing if it has none; blocks.
-    static func marks(of outputs: OutputsView?, _ api: BlobAPI, _ prefetch: TreePrefetch? = nil)
-        throws -> OutputMarks
-    {
-        guard let tree = try outputs?.marks?.tree().digest else { return OutputMarks() }
-        return try OutputMarks(tree, from: BlobDownloader(api, tree: tree, prefetch: prefetch))
-    }
-
-    /// Notes what a task has deleted that has left no files to merge.
-    func add(marksOf outputs: OutputsView?, _ api: BlobAPI) async throws {
-        guard outputs?.marks != nil else { return }
-        comparison.add(try await onThread { try Self.marks(of: outputs, api) })
+    /// Notes what a part's writer has deleted; the chunks of an array mostly repeat the same marks.
+    func add(_ marks: OutputMarks, from tree: TreeView?) {
+        if tree != latestMarks { comparison.add(marks) }
+        latestMarks = tree
     }
 
     /// Deletes and reports, once all files have come back.

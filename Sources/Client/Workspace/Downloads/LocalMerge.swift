@@ -1,6 +1,7 @@
 import ControlAPI
 import Console
 import FileTrees
+import Model
 
 /// What the merges of one download share: what is known of the local files, and what to tell the user.
 final class LocalMerge {
@@ -20,6 +21,11 @@ final class LocalMerge {
     }
 
     var conflicts = ConflictLines()
+    /// The files of failed chunks that were taken from a retry instead.
+    var retried = PathTally()
+    /// The ranks or members whose partial files were taken.
+    var partialParts: [String] = []
+    let unsynced = UnsyncedWrites()
     /// How often a local folder has stayed as it was, so that the task's files in it were not copied.
     private(set) var untouchedCount = 0
 
@@ -40,6 +46,7 @@ final class LocalMerge {
     private var isBackdated = false
     private var partial: String?
     private var omitsGit = false
+    private var hasLeftOut = false
     /// How to have a link followed; it is told once, for the first that was not.
     private var linkAdvice: (text: String, isTold: Bool)?
 
@@ -61,7 +68,7 @@ final class LocalMerge {
     {
         var options = selection.mergeOptions
         options.origins = origins
-        options.replaced = replacedFiles
+        (options.replaced, options.unsynced) = (replacedFiles, unsynced)
         options.author = author
         options.isNamedLink = links.contains
         options.note = { [self] in add($0, canRepeat: hasEnded || selection.subpath.isRoot) }
@@ -74,6 +81,9 @@ final class LocalMerge {
 
     /// The task's `.git` is not copied.
     func noteOmittedGit() { omitsGit = true }
+
+    /// A copy of everything has left some files in the cluster.
+    func noteLeftOut() { hasLeftOut = true }
 
     /// Prints what has happened since the last report.
     func report() {
@@ -90,7 +100,10 @@ final class LocalMerge {
             lines.insert(text, at: 0)
             linkAdvice?.isTold = true
         }
-        if omitsGit { lines.append(Self.gitMessage(for: task)) }
+        if omitsGit {
+            lines.append(
+                "client: skipped the task's .git; to copy it, run: client cp \(task):.git FOLDER")
+        }
         if replaced.count > 0 {
             let versions = replaced.count == 1 ? "version is" : "versions are"
             lines.append(
@@ -121,21 +134,25 @@ final class LocalMerge {
                 "client: kept part of a file as \(Self.shown(path)); 'client cp' to the same place resumes it"
             )
         }
+        lines += takeLinesOnParts()
         (replaced, dangling, untouched) = (Examples(), Examples(), [:])
         (withdrawn, companions, isBackdated, omitsGit) = (Examples(), Examples(), false, false)
         return conflicts.take() + lines
     }
 
-    /// Says that the task's `.git` was not copied.
-    static func gitMessage(for task: String) -> String {
-        "client: skipped the task's .git; to copy it, run: client cp \(task):.git FOLDER"
-    }
-
-    /// Says that a copy of everything has left some files in the cluster.
-    static func leftOutMessage(for task: String) -> String {
-        "client: skipped a build folder, an environment or .git, so the results still count as "
+    private func takeLinesOnParts() -> [String] {
+        defer { (hasLeftOut, retried, partialParts) = (false, PathTally(), []) }
+        let leftOut =
+            "skipped a build folder, an environment or .git, so the results still count as "
             + "unfetched; name it in 'client cp' to get it; when you have what you need, run: "
             + "client discard \(task)"
+        return [
+            hasLeftOut ? leftOut : nil,
+            retried.text.map { "took the retry's version, and not its failed chunk's, of \($0)" },
+            partialParts.nonEmpty.map {
+                "took partial files, which may be half-written, of \($0.abridged)"
+            },
+        ].compactMap { $0.map { "client: \($0)" } }
     }
 
     /// A local path without a leading `./`.
@@ -202,6 +219,14 @@ final class LocalMerge {
 }
 
 extension MergeOptions {
+    /// The Unix time in nanoseconds at which a task's ID was drawn; `nil` for an ID that holds none.
+    static func submissionTime(of task: String) -> Int64? {
+        guard let high = TaskID(MemberID(task)?.array ?? task)?.value.high, high >> 12 & 0xF == 7
+        else { return nil }
+        let time = Int64(high >> 16).multipliedReportingOverflow(by: 1_000_000)
+        return time.overflow ? nil : time.partialValue
+    }
+
     /// Has the merge know what the task did to its inputs, and tell the comparison.
     mutating func heed(_ marks: OutputMarks, patterns: [String]?, _ local: LocalComparison?) {
         self.marks = marks

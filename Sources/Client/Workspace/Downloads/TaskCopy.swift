@@ -4,6 +4,7 @@ import Console
 import ControlAPI
 import FileTrees
 import Model
+import Synchronization
 
 /// Copies files of a task, an array or ranks to this machine, as `client cp` does.
 package struct TaskCopy {
@@ -27,7 +28,7 @@ package struct TaskCopy {
         let here = LocalPath(".").resolved ?? "/"
         var top = "."
         if let sent = task.spec?.resultFolder, sent != here {
-            // The path is the submitter's word, and may be one of another machine.
+            // The submitter supplied this path, and it may belong to another machine.
             guard LocalPath(sent).type == S_IFDIR, try await node.access().name == task.submitter,
                 try UploadCacheFolder()?.origins(for: task.id).knowsUpload == true
                     || Project.find()?.top == sent
@@ -86,122 +87,46 @@ package struct TaskCopy {
         }
         // Also where only an earlier attempt has the path.
         defer { for notice in notices { Output.error(notice) } }
-        let isWhole = path.isEmpty && from == nil && attempt == nil && rank == nil
-        let comparison = isWhole ? LocalComparison(copying: task, to: destination) : nil
-        guard let found = try await copyMerged(task, comparison) else {
-            return try comparison?.finish() ?? ()
-        }
+        let choice = TaskResults.Choice(path: path, checkpoint: from, attempt: attempt, rank: rank)
+        let results = try await TaskResults(of: task, choice, api)
         do {
-            try await copy(found, comparison)
+            guard destination == "-" else { return try await copy(results) }
+            try await FilePrinter(path: path, reader: PartReader(api)).print(from: results)
         } catch let error as ServerError where error.code == .notFound {
             guard let cause = task.results?.absence, attempt == nil else { throw error }
             throw ClientFailure("task \(task.id) no longer has those files: \(cause)")
         }
     }
 
-    private func copy(_ found: TaskTree, _ comparison: LocalComparison?) async throws {
-        let task = found.task
-        let download = TreeDownload(
-            api: api, tree: found.digest, task: task, force: force, comparison: comparison)
-        if destination != "-" { download.interruption.begin() }
-        let omission =
-            found.borrowed == nil
-            ? nil
-            : try await download.read { [path] in
-                try KeptFilesView.omission(from: .init(path), in: $0, $1)
+    private func copy(_ results: TaskResults) async throws {
+        let task = results.task
+        let isWhole = path.isEmpty && from == nil && attempt == nil && rank == nil
+        let comparison = isWhole ? LocalComparison(copying: task, to: destination) : nil
+        let download = Download(
+            .init(path), of: task, for: .copy(force: force),
+            into: .init(path: destination, comparison: comparison), api)
+        download.reader.interruption.begin()
+        let bar = LiveLine()
+        if let total = results.retry?.chunks.count ?? task.array?.chunks {
+            bar.start { columns in
+                let done = download.doneCount.load(ordering: .relaxed)
+                return ProgressLine.text(
+                    label: "downloading", fraction: Double(done) / Double(max(total, 1)),
+                    figures: "\(done) of \(total) chunks", figuresColumns: 26, columns: columns)
             }
-        let (isAtHome, isEmpty) = try await download.read { [destination] manifest, source in
-            let selection = try FileSelection(
-                .init(path), in: manifest, from: source, omitting: found.omission)
-            if selection.omitsGit {
-                Output.error(LocalMerge.gitMessage(for: name))
-            }
-            // Outputs that are only bytecode leave nothing to wait for.
-            guard selection.entryCount > 0 else {
-                return (selection.isWhole && !selection.omitsGit, true)
-            }
-            if let notice = found.notice { Output.error(notice) }
-            guard destination != "-" else {
-                try Self.show(selection, of: manifest, from: source)
-                return (false, false)
-            }
-            let isCopied = try download.merge(selection, from: source, into: destination)
-            try comparison?.finish()
-            guard isCopied, !selection.omitsGit else {
-                if selection.isWhole, task.results?.isAwaited == true {
-                    Output.error(LocalMerge.leftOutMessage(for: task.id))
-                }
-                return (false, false)
-            }
-            return (selection.isWhole, false)
         }
-        if let omission { throw ClientFailure(omission) }
-        // With --attempt, a checkpoint folder is left out. A borrowed tree has only what the path may select.
-        if isAtHome, task.isTerminal, attempt == nil || found.omission.folders.isEmpty,
-            found.borrowed == nil || path.isEmpty
-        {
-            let name = found.borrowed?.kept.flatMap { BlobDigest($0.name) }
-            await FetchedResults.report(name ?? found.digest, of: task.id, api.connection)
+        defer { bar.finish() }
+        try await download.finishing { try await results.forEachBatch(download.merge) }
+        if task.array != nil, let text = task.unreportedText { throw ClientFailure(text) }
+        guard !download.isIncomplete, results.retry?.isIncomplete != true else {
+            throw ClientExit(1)
         }
-        if isEmpty { throw found.absence(of: path) }
-    }
-
-    /// Copies the files of several ranks or chunks; where one tree has them, returns that instead.
-    private func copyMerged(_ task: TaskView, _ comparison: LocalComparison?) async throws
-        -> TaskTree?
-    {
-        if let from { return try TaskTree(task.checkpoint(named: from, api.connection), of: task) }
-        let ranks: RankCopy?
-        if let attempt {
-            let outputs = try task.outputs(ofAttempt: attempt, api.connection)
-            guard task.ranks != nil else {
-                return try await TaskTree(
-                    outputs[0], ofAttempt: attempt, of: task, path: path, api.connection)
-            }
-            ranks = try await RankCopy(
-                outputs, ofAttempt: attempt, of: task, only: rank, path: path, api)
-        } else {
-            ranks = try await RankCopy(of: task, only: rank, path: path, api)
+        guard download.copiedCount > 0 || comparison?.comparison.hasDeletions == true else {
+            throw results.absence
         }
-        if let ranks {
-            guard destination != "-" else { return try await ranks.onlyTree() }
-            try await ranks.copy(into: destination, force: force, comparison)
-        } else if let comparison, task.outputs?.marks != nil, task.outputs?.files == nil,
-            task.checkpoint == nil
-        {
-            try await comparison.add(marksOf: task.outputs, api)
-        } else if task.array == nil {
-            return try await TaskTree.find(of: task, path: path, api.connection)
-        } else {
-            let array = ArrayCopy(api: api, array: task, path: path)
-            guard destination != "-" else {
-                return TaskTree(digest: try await array.onlyTree(), task: task)
-            }
-            try await array.copy(into: destination, force: force, comparison)
-        }
-        return nil
-    }
-
-    private static func show(
-        _ selection: FileSelection, of manifest: TreeManifest, from source: BlobDownloader
-    ) throws {
-        guard selection.fileCount == 1, let file = selection.lastFile else {
-            throw ClientFailure(
-                "cp: '-' takes one file, but \(selection.fileCount) are selected; name one, or "
-                    + "copy them to a folder")
-        }
-        guard file.kind == .file else {
-            let target = String(decoding: file.linkTarget, as: UTF8.self)
-            throw ClientFailure("cp: \(file.path) is a link to \(target), not a regular file")
-        }
-        if selection.hasRowsInJournal {
-            Output.notice(
-                "part of \(file.path) is in its journal; to get both, copy it to a folder")
-        }
-        try manifest.readFile(file.path, from: source) { bytes in
-            // A failure to write is reported at the exit.
-            (try? Output.deliver(bytes, to: 1)) != nil
-        }
+        try comparison?.finish()
+        guard task.array != nil, !task.isTerminal else { return }
+        Output.notice("the array has not ended; copied the files of the chunks that have")
     }
 }
 

@@ -5,20 +5,24 @@ import FileTrees
 import Glibc
 import Model
 
-/// Brings the files of a task at which somebody works to this machine while it runs.
+/// Copies the files of an interactive task to this machine while it runs.
 ///
-/// The task's node stores them as its checkpoint, and this downloads each new one.
+/// The task's node stores them as its checkpoint, and each new checkpoint is downloaded.
 package struct LiveSync: Sendable {
-    /// The pause between two looks at the task.
+    /// The pause between two polls of the task.
     private static let pause: Duration = .seconds(2)
     /// The further pause after a download has failed.
     private static let backoff: Duration = .seconds(10)
 
-    let api: BlobAPI
-    /// What has come back so far.
-    package let files: LiveSyncFiles
-    /// The upload cache of the folder, which learns of the files that are written.
-    var cache: UploadCache?
+    private let files: LiveSyncFiles
+    /// The last download, which continues the rounds of live sync.
+    package private(set) var ending: FileReturn
+    private var api: BlobAPI { ending.api }
+
+    init(_ files: LiveSyncFiles, ending: FileReturn) {
+        (self.files, self.ending) = (files, ending)
+        self.ending.destination.liveSync = files
+    }
 
     /// Downloads until it is canceled, and returns only when nothing is being written any more.
     package func follow(_ task: String) async {
@@ -40,7 +44,7 @@ package struct LiveSync: Sendable {
     ///
     /// - Returns: `nil` if all went well; otherwise the exit code for a task that succeeded.
     package func finish(_ ended: TaskView) async -> Int32? {
-        // A short last attempt may have come and gone between two looks.
+        // A short last attempt may have come and gone between two polls.
         if ended.attempts.count > 1, let whole = try? await api.connection.task(ended.id) {
             await StoppedAttempts(api: api, task: whole).unfinished().forEach(files.tell)
         }
@@ -59,18 +63,25 @@ package struct LiveSync: Sendable {
         files.heedAttempts(of: task)
         guard let newest = task.checkpoint, files.lacks(newest), !(onlyWithdraws && files.isEmpty)
         else { return nil }
+        var destination = ending.destination
+        destination.comparison = nil
+        let download = Download(
+            .all(patterns: ending.patterns), of: task, for: .liveSync, into: destination, api)
+        let (part, reader) = (ResultPart(writer: .task, files: newest.files), download.reader)
         do {
             try await reporting(code: 125) {
-                let download = TreeDownload(
-                    api: api, tree: try newest.files.tree().digest, task: task, cache: cache,
-                    liveSync: files)
                 try await withTaskCancellationHandler {
-                    try await download.read { [files] manifest, source in
-                        try files.update(
-                            to: newest, download, manifest, source, onlyWithdraws: onlyWithdraws)
+                    try await download.finishing {
+                        if !onlyWithdraws { try await download.merge([part]) }
+                        try await reader.read(part) { [files] manifest, source in
+                            try files.withdraw(missingFrom: manifest, source, reader)
+                            if !onlyWithdraws {
+                                try files.noteMerged(newest, of: task, manifest, source)
+                            }
+                        }
                     }
                 } onCancel: {
-                    download.interruption.note(SIGINT)
+                    reader.interruption.note(SIGINT)
                 }
             }
             return nil

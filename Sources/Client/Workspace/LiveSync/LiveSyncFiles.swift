@@ -3,10 +3,10 @@ import ControlAPI
 import FileTrees
 import Model
 
-/// What the downloads of one desk share, the last one too, so that they agree with each other.
+/// The state that the rounds of live sync and the task's last download share.
 ///
-/// They take turns; none runs beside another.
-package final class LiveSyncFiles: @unchecked Sendable {
+/// These downloads never overlap.
+final class LiveSyncFiles: @unchecked Sendable {
     private(set) var local: LocalMerge
     private var history = MergeHistory()
 
@@ -22,18 +22,10 @@ package final class LiveSyncFiles: @unchecked Sendable {
     private var attempt: String?
     private var isFailing = false
     private var toldAttempts: Set<Int?> = []
-    /// At most one for each file that lies beside a local one.
+    /// The conflicts that were reported; at most one for each file that was saved beside a local one.
     private var conflicts: Set<MergeConflict> = []
 
-    /// Describes where the files of a task go.
-    ///
-    /// - Parameters:
-    ///   - task: The task's ID.
-    ///   - folder: The folder that was sent.
-    ///   - inputs: What was sent.
-    ///   - patterns: Those of `--download`.
-    ///   - namedFolders: Those of `--checkpoint`.
-    ///   - records: What is known of local files.
+    /// `folder` was sent as `inputs`; `patterns` are from `--download`, `namedFolders` from `--checkpoint`.
     init(
         of task: String, in folder: String = ".", inputs: TreeView? = nil, patterns: [String],
         namedFolders: [String],
@@ -50,14 +42,14 @@ package final class LiveSyncFiles: @unchecked Sendable {
 
     func lacks(_ checkpoint: CheckpointView) -> Bool { checkpoint.files != merged?.files }
 
-    /// Notes that a download has failed; returns whether the one before has not.
+    /// Notes that a download has failed; returns whether the previous one succeeded.
     func noteFailure() -> Bool {
         defer { isFailing = true }
         return !isFailing
     }
 
-    /// An attempt that began behind what has come back lacks that work, so from then on those files
-    /// count as the user's own.
+    /// Treats the synced files as the user's own once an attempt resumes from an older checkpoint,
+    /// since that attempt lacks their changes.
     func heedAttempts(of view: TaskView) {
         guard let latest = view.attempts.last(where: { $0.began != nil }), latest.token != attempt
         else { return }
@@ -69,18 +61,13 @@ package final class LiveSyncFiles: @unchecked Sendable {
         history = MergeHistory()
     }
 
-    /// Merges what is new in a checkpoint, and takes back what the task has removed; blocks.
-    func update(
-        to checkpoint: CheckpointView, _ download: TreeDownload, _ manifest: TreeManifest,
-        _ source: BlobDownloader, onlyWithdraws: Bool
+    /// Records a merged checkpoint, and names the files that its attempt left unfinished; blocks.
+    func noteMerged(
+        _ checkpoint: CheckpointView, of view: TaskView, _ manifest: TreeManifest,
+        _ source: BlobDownloader
     ) throws {
-        let selection = try FileSelection(.all(patterns: patterns), in: manifest, from: source)
-        if !onlyWithdraws { try download.merge(selection, from: source, into: folder) }
-        let gone = try history.changes(in: manifest, from: source) { _ in false }.gone
-        if !gone.isEmpty { try withdraw(gone, selection, download) }
-        guard !onlyWithdraws else { return }
         (merged, isFailing) = (checkpoint, false)
-        guard let attempt = download.task.attempts.last(where: { $0.token == checkpoint.token }),
+        guard let attempt = view.attempts.last(where: { $0.token == checkpoint.token }),
             let names = try CheckpointMarks.unfinished(in: manifest, from: source).text
         else { return }
         let text = LiveSyncText.unfinished(names, attempt: attempt.attempt)
@@ -92,45 +79,46 @@ package final class LiveSyncFiles: @unchecked Sendable {
         if toldAttempts.insert(finding.attempt).inserted { Output.error(finding.line(of: task)) }
     }
 
-    /// Leaves out of a merge what has come back already; returns the size of the rest.
-    func narrow(_ options: inout MergeOptions, to download: TreeDownload, _ source: BlobDownloader)
-        throws -> UInt64
-    {
+    /// Excludes the files that are already synced from a merge; returns the size of the rest.
+    func narrow(
+        _ options: inout MergeOptions, to manifest: TreeManifest, _ source: BlobDownloader,
+        of view: TaskView
+    ) throws -> UInt64 {
         // The node has applied the patterns to the outputs, and added the targets of links.
-        let isOutputs = try download.task.outputs?.files?.tree().digest == download.tree
+        let isOutputs = try view.outputs?.files?.tree().digest == manifest.tree.digest
         let globs = isOutputs || patterns.isEmpty ? nil : try DownloadGlobs(patterns)
         let (isExcluded, isBackdated) = (options.isExcluded, options.editNanoseconds != nil)
-        let changes = try history.changes(
-            in: TreeManifest(root: download.tree, from: source), from: source
-        ) { entry in
+        let changes = try history.changes(in: manifest, from: source) { entry in
             !isExcluded(entry.path)
                 && globs?.matches(entry.path, isFolder: entry.kind == .folder) != false
         } isDue: { path in
-            download.task.isTerminal && (isBackdated || !MergeHistory.exists(path, in: folder))
+            view.isTerminal && (isBackdated || !MergeHistory.exists(path, in: folder))
         }
         options.history = history
         options.note = { [note = options.note] in
-            // Every merge finds such a folder again, and the last one tells.
-            if case .untouched = $0, !download.task.isTerminal { return }
+            // Every merge finds such a folder again, so only the last one reports it.
+            if case .untouched = $0, !view.isTerminal { return }
             note($0)
         }
         options.isExcluded = { !changes.paths.contains($0) }
         return changes.sizeBytes
     }
 
-    /// Whether the user is yet to be told of a conflict; it recurs with every save.
+    /// Whether a conflict is not yet reported; it recurs with every save.
     func isNews(_ conflict: MergeConflict) -> Bool { conflicts.insert(conflict).inserted }
 
-    /// Leaves these paths as a run without a desk would: with the file that was sent, or with none.
-    private func withdraw(_ gone: [TreePath], _ selection: FileSelection, _ download: TreeDownload)
-        throws
-    {
-        defer { local.report() }
+    /// Undoes the sync of files that the task has removed: restores the sent version, or removes them; blocks.
+    func withdraw(
+        missingFrom manifest: TreeManifest, _ source: BlobDownloader, _ reader: PartReader
+    ) throws {
+        let gone = try history.changes(in: manifest, from: source) { _ in false }.gone
+        guard !gone.isEmpty else { return }
+        let selection = try FileSelection(.all(patterns: patterns), in: manifest, from: source)
         let options = local.options(for: selection, into: folder, hasEnded: false)
         // A program replaces its checkpoints often, and their old versions would fill the disk.
         func isNamed(_ path: TreePath) -> Bool { namedFolders.contains { $0.contains(path) } }
         let ours = gone.filter { !isNamed($0) && history.isUnchanged($0, in: folder, options) }
-        let restored = try restoreSent(among: Set(ours), options, download)
+        let restored = try restoreSent(among: Set(ours), options, reader)
         for path in gone {
             if restored.contains(path) {
                 history.forget(path)
@@ -140,16 +128,12 @@ package final class LiveSyncFiles: @unchecked Sendable {
         }
     }
 
-    /// Puts back those of the files that were sent; returns them and their folders.
+    /// Restores the sent version of each path that has one; returns those paths and their folders.
     private func restoreSent(
-        among paths: Set<TreePath>, _ options: MergeOptions, _ download: TreeDownload
+        among paths: Set<TreePath>, _ options: MergeOptions, _ reader: PartReader
     ) throws -> Set<TreePath> {
-        guard !paths.isEmpty, let inputs = try inputs?.tree().digest
-        else { return [] }
-        let source = BlobDownloader(download.api, tree: inputs) {
-            download.interruption.signal != nil
-        }
-        let manifest = try TreeManifest(root: inputs, from: source)
+        guard !paths.isEmpty, let inputs else { return [] }
+        let (manifest, source) = try reader.open(inputs)
         let sent = try MergeHistory().changes(in: manifest, from: source) {
             $0.kind != .folder && paths.contains($0.path)
         }.paths
@@ -157,7 +141,7 @@ package final class LiveSyncFiles: @unchecked Sendable {
         var options = options
         options.isExcluded = { !sent.contains($0) }
         options.keepsAllReplaced = true
-        try TreeUnpacker.merge(inputs, from: source, into: folder, options: options)
+        try TreeUnpacker.merge(manifest.tree.digest, from: source, into: folder, options: options)
         return sent
     }
 }

@@ -1,6 +1,6 @@
 package import ControlAPI
 
-/// The words in which the client tells of a desk, whose user has asked for no checkpoints.
+/// Messages about live sync; they avoid the word "checkpoint", which the user has not asked for.
 enum LiveSyncText {
     /// Where an attempt began.
     static func start(_ began: AttemptStartView) -> String {
@@ -21,7 +21,7 @@ enum LiveSyncText {
 }
 
 extension TaskView {
-    /// Whether it is a desk without `--checkpoint`.
+    /// Whether the task has live sync, but no `--checkpoint`.
     package var hasOnlyLiveSync: Bool { spec?.desk == true && spec?.checkpoint == nil }
 
     /// Why its latest checkpoint was not stored, in the words for this kind of task.
@@ -31,7 +31,7 @@ extension TaskView {
         }
     }
 
-    /// Where an attempt began, in those words.
+    /// Where an attempt began, in the words for this kind of task.
     package func startText(_ began: AttemptStartView) -> String {
         hasOnlyLiveSync ? LiveSyncText.start(began) : CheckpointText.start(began)
     }

@@ -33,7 +33,7 @@ package struct LeftBehind: Sendable {
             hasFiles || plan.omittedEnvironment != nil || task.exitCode == Self.notFoundCode
         else { return }
         let output = "\(await OutputTail.of(task, connection) ?? "")\n\(task.reason)"
-        let start = TreeDownload.nanoseconds(of: task.id) ?? .max
+        let start = MergeOptions.submissionTime(of: task.id) ?? .max
         guard let (text, option) = cure(for: output, since: start) else {
             if let program = SystemProgram(missedIn: output, by: spec, shell: variables) {
                 program.advice(node: task.node, typed: .current).forEach(Output.notice)

@@ -44,7 +44,8 @@ package struct FileSubmission {
     package var fileReturn: FileReturn {
         FileReturn(
             api: api, isWanted: files.returnsFiles, patterns: plain.spec.files?.download ?? [],
-            cache: plan.mirrorsFolder ? cache : nil, folder: files.top, comparison: comparison)
+            destination: .init(
+                path: files.top, cache: plan.mirrorsFolder ? cache : nil, comparison: comparison))
     }
 
     private var comparison: LocalComparison? {
@@ -63,7 +64,7 @@ package struct FileSubmission {
             of: task.id, in: files.top, inputs: request.spec.files?.inputs,
             patterns: plain.spec.files?.download ?? [],
             namedFolders: plain.spec.checkpointFolders, records: UploadCacheFolder())
-        return LiveSync(api: api, files: files, cache: fileReturn.cache)
+        return LiveSync(files, ending: fileReturn)
     }
 
     /// Uploads the files and the entries, if there are any; no task exists before `submit`.

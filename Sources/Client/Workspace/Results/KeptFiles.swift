@@ -14,16 +14,19 @@ extension KeptFilesView {
         default: "were given up"
         }
     }
+}
 
-    /// Says what a tree of them lacks of a request, if anything; blocks.
-    static func omission(
-        from request: FileSelection.Request, in manifest: TreeManifest, _ source: some BlobSource
-    ) throws -> String? {
+extension ResultPart {
+    /// Throws if the snapshot of an unstored folder lacks files that were asked for; blocks.
+    func checkSnapshot(
+        for request: FileSelection.Request, _ manifest: TreeManifest, _ source: some BlobSource
+    ) throws {
+        guard unstored != nil else { return }
         var hasMarks = false
         try manifest.forEachEntry(from: source) {
             hasMarks = hasMarks || CheckpointMarks.begin(at: $0)
         }
-        guard hasMarks else { return nil }
+        guard hasMarks else { return }
         var marks = try CheckpointMarks(in: manifest, from: source)
         // The node has applied only the part of a path before its first wildcard.
         if case .path(let text) = request, let path = try? TreePath(text),
@@ -32,10 +35,10 @@ extension KeptFilesView {
             let globs = try DownloadGlobs(["./\(path)"])
             marks.ignored.removeAll { !globs.matches($0, isFolder: false) }
         }
-        guard let names = marks.ignoredText else { return nil }
-        return
+        guard let names = marks.ignoredText else { return }
+        throw ClientFailure(
             "\(names) cannot be copied: a file is larger than its node's disk, or is an input that "
-            + "the task moved before that node was rebooted"
+                + "the task moved before that node was rebooted")
     }
 }
 
@@ -74,29 +77,15 @@ extension KeptFilesView {
     }
 }
 
-extension TaskTree {
-    /// Borrows the files that a node keeps of a task, a member or a rank.
-    ///
-    /// Without `kept`, they are those of a last attempt that could not store them.
-    static func borrow(
-        _ kept: KeptFilesView?, of task: String, rank: Int? = nil, path: String,
-        _ connection: Connection
-    ) async throws -> TreeView {
-        if let kept, !kept.isThere {
-            throw ClientFailure(
-                "the files of attempt \(kept.attempt) of task \(task) \(kept.whereabouts)")
-        }
-        return try await snapshot(
-            of: task, rank: rank, attempt: kept?.attempt, path: path, connection)
-    }
+extension OutputsView {
+    /// Says that the files were not stored, and why.
+    var unstoredCause: String { "they were not stored" + (error.map { ": \($0)" } ?? "") }
 
-    /// The same as a tree to copy from.
-    init(borrowing outputs: OutputsView, of task: TaskView, path: String, _ connection: Connection)
-        async throws
-    {
-        let view = try await Self.borrow(outputs.kept, of: task.id, path: path, connection)
-        self.init(digest: try view.tree().digest, task: task)
-        borrowed = outputs
+    /// The same with where they are, and the command that gets them.
+    func unstoredText(command: String) -> String {
+        guard let kept else { return unstoredCause }
+        return "\(unstoredCause); they \(kept.whereabouts)"
+            + (kept.isThere ? "; to get them, run: \(command)" : "")
     }
 }
 

@@ -71,9 +71,6 @@ extension TaskView {
         guard array == nil else {
             throw ClientFailure("--attempt needs one member of the array, as in \(id)_INDEX")
         }
-        if spec?.files == nil, let problem = TaskTree.problem(of: self) {
-            throw ClientFailure("task \(id) \(problem)")
-        }
         guard let found = attempts.last(where: { $0.attempt == number && $0.started != nil }) else {
             throw ClientFailure(
                 "--attempt: task \(id) keeps no attempt \(number) that has run; see: client "

@@ -10,8 +10,8 @@ struct RetryChunks: Sendable {
     /// Whether an earlier array is no longer kept.
     private(set) var isIncomplete = false
 
-    /// Reads the chunks with a complete member of the earlier arrays, and reports those that are gone.
-    init(before retry: TaskView, _ connection: Connection) async throws {
+    /// Reads the chunks, of earlier arrays those with a complete member, and reports arrays that are gone.
+    init(_ retry: TaskView, _ connection: Connection) async throws {
         for array in retry.array?.retryOf ?? [] {
             var feed = ChunkFeed(of: array, connection)
             var found: [ChunkView] = []
@@ -23,17 +23,20 @@ struct RetryChunks: Sendable {
                     "the files of the members that were complete in array \(array) are "
                         + "missing: the node no longer has that array")
             }
-            add(found.sorted { $0.number < $1.number })
+            add(found)
         }
+        var own: [ChunkView] = []
+        try await retry.forEachEndedChunk(connection) { own += $0 }
+        add(own)
         guard let count = retry.array?.omittedMembers else { return }
         Output.notice(
             "the array is a retry that left out \(count) of the members, so it lacks their "
                 + "files")
     }
 
-    /// Adds chunks of the retry itself.
-    mutating func add(_ more: [ChunkView]) {
+    private mutating func add(_ more: [ChunkView]) {
         chunks += more.filter { $0.outputs?.files != nil || $0.outputs?.error != nil }
+            .sorted { $0.number < $1.number }
     }
 
     /// For the tree of each chunk whose failed members ran again, the trees of those runs.
@@ -53,5 +56,17 @@ struct RetryChunks: Sendable {
 extension ChunkView {
     fileprivate var hasCompleteMember: Bool {
         state == .complete || state == .failed && failedIndices != indices
+    }
+}
+
+extension TaskView {
+    /// Reads the chunks of an array that have ended, in batches.
+    func forEachEndedChunk(_ connection: Connection, _ handle: ([ChunkView]) async throws -> Void)
+        async throws
+    {
+        var feed = ChunkFeed(of: id, connection)
+        // The node may know that the array has ended before it knows every chunk's result.
+        guard isTerminal, unconfirmed else { return try await feed.readEnded(handle: handle) }
+        _ = try await feed.follow(handle: handle)
     }
 }

@@ -42,12 +42,6 @@ package struct StoppedAttempts: Sendable {
         api: BlobAPI, task: TaskView, path: TreePath = .root, waitMax: Duration = .seconds(20)
     ) { (self.api, self.task, self.path, self.waitMax) = (api, task, path, waitMax) }
 
-    /// What `cp --attempt` leaves out: a stale checkpoint folder, unless the path lies in it.
-    static func omission(for path: String, of task: TaskView) throws -> PathOmission {
-        let path = try TreePath(path)
-        return PathOmission(folders: task.checkpointFolders.filter { !$0.contains(path) })
-    }
-
     /// The arguments with which `client cp` gets an attempt's files, apart from the newer ones.
     package static func copyArguments(ofAttempt attempt: Int, of task: String) -> [String] {
         ["--attempt", "\(attempt)", "\(task):", "attempt-\(attempt)/"]

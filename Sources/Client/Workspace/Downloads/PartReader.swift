@@ -1,0 +1,78 @@
+import APIClient
+import Console
+import ControlAPI
+import FileTrees
+import Model
+
+/// Reads the trees of result parts from a node, on a thread that may block; calls must not overlap.
+final class PartReader: @unchecked Sendable {
+    var api: BlobAPI
+    let interruption = Interruption()
+    /// The manifests of the latest batch of parts.
+    private(set) var prefetch: TreePrefetch?
+    private var batch: Set<TreeView> = []
+    /// The marks that were read last; the chunks of an array mostly have the same ones.
+    private var latest: (tree: TreeView?, marks: OutputMarks) = (nil, OutputMarks())
+
+    init(_ api: BlobAPI) { self.api = api }
+
+    /// Hands a part's manifest to `body`; `nil` for a part without files.
+    func read<Value: Sendable>(
+        _ part: ResultPart,
+        _ body: @escaping @Sendable (TreeManifest, BlobDownloader) throws -> Value
+    ) async throws -> Value? {
+        guard let files = part.files else { return nil }
+        return try await blocking { [self] in
+            if !batch.contains(files) { try fetchManifests(of: [part]) }
+            let (manifest, source) = try open(files)
+            return try body(manifest, source)
+        }
+    }
+
+    /// Runs `body` on a thread that may block.
+    ///
+    /// - Throws: `ClientFailure` with the signal's exit code after an interruption.
+    func blocking<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws
+        -> Value
+    {
+        do {
+            return try await onThread(body)
+        } catch {
+            guard let signal = interruption.signal else { throw error }
+            throw ClientFailure("the download was interrupted", code: 128 + signal)
+        }
+    }
+
+    /// Fetches the manifests of several parts together; blocks.
+    func fetchManifests(of parts: some Collection<ResultPart>) throws {
+        let trees = parts.flatMap { [$0.files, $0.marks] }.compactMap { $0 }
+        (prefetch, batch) = (nil, Set(trees))
+        prefetch = try TreePrefetch(trees.map { try $0.tree().digest }, api) { [interruption] in
+            interruption.signal != nil
+        }
+    }
+
+    /// A tree's manifest, and the source of its blobs; blocks.
+    func open(_ tree: TreeView) throws -> (TreeManifest, BlobDownloader) {
+        let digest = try tree.tree().digest
+        let source = BlobDownloader(api, tree: digest, prefetch: prefetch) { [interruption] in
+            interruption.signal != nil
+        }
+        return (try TreeManifest(root: digest, from: source), source)
+    }
+
+    /// What the part's writer did to its inputs; blocks.
+    func marks(of part: ResultPart) throws -> OutputMarks {
+        guard let tree = try part.marks?.tree().digest else { return OutputMarks() }
+        if latest.tree != part.marks {
+            let source = BlobDownloader(api, tree: tree, prefetch: prefetch)
+            latest = (part.marks, try OutputMarks(tree, from: source))
+        }
+        return latest.marks
+    }
+
+    /// The files of a failed chunk that a retry of its members wrote again; blocks.
+    func replacedFiles(of part: ResultPart, _ manifest: TreeManifest) throws -> Set<TreePath> {
+        try manifest.files(replacedBy: part.replacedBy) { BlobDownloader(api, tree: $0) }
+    }
+}

@@ -1,0 +1,160 @@
+import APIClient
+import Console
+package import ControlAPI
+import FileTrees
+import Model
+
+/// One file tree of a task's results, with who wrote it and what is missing.
+package struct ResultPart: Sendable {
+    /// The task, rank or array chunk that wrote a part.
+    enum Writer: Equatable {
+        case task
+        case rank(Int)
+        case chunk(Int, indices: String)
+    }
+
+    let writer: Writer
+    var files: TreeView?
+    /// The tree that lists deleted and unchanged inputs.
+    var marks: TreeView?
+    /// Why the writer's own files cannot be had.
+    var loss: String?
+    var omission = PathOmission()
+    /// The outputs, if their node has not stored them; `files` is then a snapshot of its folder.
+    var unstored: OutputsView?
+    /// The trees of retries, whose files replace this part's.
+    var replacedBy: [BlobDigest] = []
+    /// Whether only some of the result is read, so that it must not count as fetched.
+    var isExcerpt = false
+    /// Printed if any of its files are selected.
+    var notice: String?
+    /// Why no node has the tree any more, if the cluster knows.
+    var absence: String?
+
+    /// Such as `rank 2`, `member 7` or `members 1-100`.
+    var label: String {
+        switch writer {
+        case .task: "the task"
+        case .rank(let rank): "rank \(rank)"
+        case .chunk(_, let indices): ChunkView.members(indices)
+        }
+    }
+
+    /// The number of the rank or chunk, and the indices that name its files' other versions.
+    var share: (number: Int, indices: String)? {
+        switch writer {
+        case .task: nil
+        case .rank(let rank): (rank, "\(rank)")
+        case .chunk(let number, let indices): (number, indices)
+        }
+    }
+
+    /// The digest by which the cluster knows the result; `nil` for an excerpt.
+    var resultDigest: BlobDigest? {
+        guard !isExcerpt else { return nil }
+        return unstored?.kept.flatMap { BlobDigest($0.name) } ?? (try? files?.tree().digest)
+    }
+
+    /// Takes a checkpoint's tree in place of the outputs.
+    mutating func replaceFiles(by checkpoint: CheckpointView) {
+        (files, omission, unstored) = (checkpoint.files, checkpoint.marks, nil)
+    }
+}
+
+extension ResultPart {
+    init(_ writer: Writer, _ outputs: OutputsView?) {
+        self.init(writer: writer, files: outputs?.files)
+        if outputs?.lost != true { marks = outputs?.marks }
+        if outputs?.kept != nil || outputs?.error != nil { unstored = outputs }
+    }
+
+    /// The outputs of an ended chunk.
+    package init(_ chunk: ChunkView, of array: String) {
+        self.init(.chunk(chunk.number, indices: chunk.indices), chunk.outputs)
+        absence = chunk.results?.absence
+        if files != nil { unstored = nil }
+        loss = unstored?.unstoredText(command: FileReturn.command(for: array))
+        if chunk.outputs?.lost == true { (files, loss) = (nil, "no reachable node has them") }
+    }
+
+    /// The outputs of a rank's latest attempt.
+    init(_ rank: RankView, of task: TaskView) {
+        self.init(.rank(rank.rank), rank.outputs)
+        let command = "client cp --rank \(rank.rank) \(task.id):"
+        let hasResult = rank.ended != nil && ![.lost, .running].contains(rank.state)
+        if let unstored {
+            loss =
+                unstored.unstoredText(command: "\(command) .")
+                + (unstored.kept == nil ? "; to rescue some, run: \(command)PATH ." : "")
+        } else if rank.outputs?.lost == true {
+            loss = task.lossText
+        } else if files == nil, task.isTerminal, task.started != nil, !hasResult {
+            loss = "it was lost, or its node has not reported them"
+        }
+        if loss != nil { files = nil }
+    }
+}
+
+/// The entries of a tree that a download leaves out, because another tree has their right version.
+struct PathOmission: Sendable {
+    /// These folders, with everything in them.
+    var folders: [TreePath] = []
+    var files: Set<TreePath> = []
+
+    func contains(_ path: TreePath) -> Bool {
+        files.contains(path) || folders.contains { $0.contains(path) }
+    }
+}
+
+extension TaskView {
+    /// The stored outputs, as one part for the task or one for each rank.
+    package var storedParts: [ResultPart] {
+        ranks?.map { ResultPart($0, of: self) } ?? [ResultPart(.task, outputs)]
+    }
+}
+
+extension [ResultPart] {
+    /// The size of all trees; `nil` if there is none.
+    package var total: TreeView? {
+        guard let trees = compactMap(\.files).nonEmpty else { return nil }
+        return TreeView(
+            digest: nil, sizeBytes: trees.reduce(0) { $0 &+ $1.sizeBytes },
+            entries: trees.reduce(0) { $0 &+ $1.entries })
+    }
+
+    /// Sentences about the parts that are missing.
+    package var losses: [String] {
+        var missing = MissingParts()
+        let lines = compactMap { part in part.loss.flatMap { missing.add(part, $0) } }
+        return lines + [missing.summary].compactMap { $0 }
+    }
+}
+
+/// Counts the parts that could not be copied, and words a line for each of the first few.
+struct MissingParts {
+    private(set) var count = 0
+    private var noun = "chunks"
+
+    private static let namedMax = 20
+
+    mutating func add(_ part: ResultPart, _ cause: String) -> String? {
+        if case .rank = part.writer { noun = "ranks" }
+        count += 1
+        return count <= Self.namedMax ? "the files of \(part.label) are missing: \(cause)" : nil
+    }
+
+    /// The line for the parts that got none.
+    var summary: String? {
+        guard count > Self.namedMax else { return nil }
+        return "the files of \(count - Self.namedMax) more \(noun) are missing"
+    }
+}
+
+extension ChunkView {
+    /// Its members in words, such as `member 7` or `members 1-100`.
+    package var members: String { Self.members(indices) }
+
+    fileprivate static func members(_ indices: String) -> String {
+        (indices.allSatisfy(\.isNumber) ? "member " : "members ") + indices
+    }
+}

@@ -1,0 +1,226 @@
+import APIClient
+import Console
+import ControlAPI
+import FileTrees
+import Model
+
+/// Turns a task into the parts of its results: outputs, a checkpoint, an earlier attempt's files, or
+/// snapshots of folders that are still on their nodes.
+struct TaskResults {
+    /// Which results are wanted.
+    struct Choice {
+        /// The file, folder or glob; empty for all outputs.
+        var path = ""
+        var checkpoint: String?
+        var attempt, rank: Int?
+        /// The `--download` patterns of an attached run, which takes only what is stored; else `nil`.
+        var runPatterns: [String]?
+    }
+
+    /// The task, read again if it ended during a snapshot.
+    private(set) var task: TaskView
+    /// The parts in the order in which they are merged; empty for an array.
+    private(set) var parts: [ResultPart] = []
+    /// All chunks of a retry and of the arrays before it; `nil` for any other task.
+    private(set) var retry: RetryChunks?
+
+    private let choice: Choice
+    private let api: BlobAPI
+    private let snapshots: FolderSnapshots
+    /// The checkpoint that is the only part.
+    private var checkpoint: CheckpointView?
+
+    /// - Throws: `ClientFailure` that says why the task has no files.
+    init(of task: TaskView, _ choice: Choice, _ api: BlobAPI) async throws {
+        (self.task, self.choice, self.api) = (task, choice, api)
+        snapshots = FolderSnapshots(of: task.id, path: choice.path, api.connection)
+        if let name = choice.checkpoint {
+            take(try task.checkpoint(named: name, api.connection))
+        } else if choice.runPatterns == nil, task.spec?.files == nil, task.outputs?.files == nil {
+            throw ClientFailure(
+                "task \(task.id) has no files: only a task that is run with --here, --upload or "
+                    + "--download has a /work folder")
+        } else if let attempt = choice.attempt {
+            try await takeAttempt(attempt)
+        } else if task.array != nil {
+            if task.array?.retryOf != nil { retry = try await RetryChunks(task, api.connection) }
+        } else if choice.rank ?? 0 == 0, let holder = try task.checkpoint(holding: choice.path) {
+            take(holder)
+        } else {
+            try await takeLatest()
+        }
+    }
+
+    /// Hands over all parts; an array's come in batches, as the node lists its ended chunks.
+    func forEachBatch(_ handle: ([ResultPart]) async throws -> Void) async throws {
+        guard task.array != nil else { return try await handle(parts) }
+        let replacements = try retry?.replacements() ?? [:]
+        var notices = FileNotices()
+        func take(_ chunks: [ChunkView]) async throws {
+            notices.show(chunks)
+            var parts = chunks.map { ResultPart($0, of: task.id) }
+            for (index, part) in parts.enumerated() {
+                parts[index].replacedBy = part.resultDigest.flatMap { replacements[$0] } ?? []
+            }
+            try await handle(parts.filter { $0.unstored == nil })
+            for part in parts where part.unstored != nil {
+                try await handle([try await snapshots.borrowing(part)])
+            }
+        }
+        if let retry { return try await take(retry.chunks) }
+        try await task.forEachEndedChunk(api.connection, take)
+    }
+
+    /// The error for a path that selects nothing.
+    var absence: ClientFailure {
+        let path = choice.path
+        func noun(_ all: String) -> String { path.isEmpty ? all : "file \(path)" }
+        if let attempt = choice.attempt {
+            let all = task.checkpointFolders.isEmpty ? "files" : "files outside the checkpoint"
+            return ClientFailure("attempt \(attempt) of task \(task.id) has left no \(noun(all))")
+        }
+        if let checkpoint {
+            let subject =
+                checkpoint == task.checkpoint
+                ? "the newest checkpoint" : "checkpoint \(checkpoint.name ?? checkpoint.time)"
+            return ClientFailure("\(subject) of task \(task.id) has no \(noun("files"))")
+        }
+        let subject = "task \(task.id) has no \(noun("output files"))"
+        guard task.isTerminal else { return ClientFailure("\(subject) yet") }
+        let kept =
+            task.spec?.files?.download.map {
+                "the files that match --download \($0.map(Shell.quoted).joined(separator: ", "))"
+            } ?? "the files that it created or changed in /work"
+        return ClientFailure("\(subject); it keeps only \(kept)")
+    }
+
+    private mutating func take(_ checkpoint: CheckpointView) {
+        parts = [ResultPart(writer: .task)]
+        replaceFirst(by: checkpoint)
+    }
+
+    private mutating func replaceFirst(by checkpoint: CheckpointView) {
+        parts[0].replaceFiles(by: checkpoint)
+        let time = CheckpointText.time(of: checkpoint, now: .now)
+        guard parts[0].writer == .task else {
+            return parts[0].notice = "copying rank 0's files from the checkpoint of \(time)"
+        }
+        self.checkpoint = checkpoint
+        let newer = task.outputs?.kept?.mention(of: task.id) ?? task.unreportedText
+        parts[0].notice =
+            "copying from the checkpoint of \(time)"
+            + (checkpoint.message.map { ", which is set aside: \($0)" } ?? "")
+            + (newer.map { "; \($0)" } ?? "")
+    }
+
+    private mutating func takeAttempt(_ number: Int) async throws {
+        // An attempt's checkpoint folder is stale, so it comes only if the path lies in it.
+        let path = try TreePath(choice.path)
+        let stale = task.checkpointFolders.filter { !$0.contains(path) }
+        for (rank, outputs) in try task.outputs(ofAttempt: number, api.connection).enumerated()
+        where choice.rank ?? rank == rank {
+            var part = ResultPart(task.ranks == nil ? .task : .rank(rank), outputs)
+            if outputs.kept != nil {
+                // A kept folder is newer than any checkpoint of its attempt, so it comes whole.
+                part.loss = outputs.attemptLoss
+                parts.append(try await snapshots.borrowing(part))
+                continue
+            }
+            (part.omission.folders, part.isExcerpt, part.unstored) = (stale, !stale.isEmpty, nil)
+            if part.files == nil { part.loss = outputs.attemptLoss }
+            if part.writer == .task, let loss = part.loss {
+                throw ClientFailure(
+                    "the files of attempt \(number) of task \(task.id) are missing: \(loss)")
+            }
+            parts.append(part)
+        }
+    }
+
+    private mutating func takeLatest() async throws {
+        let isCopy = choice.runPatterns == nil
+        let hasRun = task.state == .running || task.isTerminal
+        parts = hasRun ? task.storedParts : [ResultPart(writer: .task)]
+        parts.removeAll { part in part.share.map { choice.rank ?? $0.number != $0.number } ?? false
+        }
+        for index in parts.indices where isCopy && task.isRunning(parts[index].writer) {
+            parts[index] = try await snapshots.ofRunning(parts[index], in: &task)
+        }
+        let checkpoint = choice.rank ?? 0 == 0 ? task.checkpoint : nil
+        // A checkpoint is whole, and the partial files of an attempt may not be.
+        if isCopy, checkpoint == nil || parts.contains(where: { $0.unstored?.error != nil }) {
+            for index in parts.indices {
+                parts[index] = try await snapshots.borrowing(parts[index])
+            }
+        }
+        if let checkpoint, !parts.isEmpty, standsIn(checkpoint, for: parts[0]) {
+            replaceFirst(by: checkpoint)
+        } else if isCopy, parts.first?.writer == .task, let problem {
+            throw ClientFailure("task \(task.id) \(problem)")
+        }
+        if parts.first?.writer == .rank(0), choice.rank == nil { try await takeMergedFolders() }
+    }
+
+    /// Whether the newest checkpoint is taken in place of the outputs of the task or of rank 0.
+    private func standsIn(_ checkpoint: CheckpointView, for part: ResultPart) -> Bool {
+        guard part.files == nil || part.writer == .task && task.outputs?.lost == true else {
+            return false
+        }
+        if let patterns = choice.runPatterns { return patterns.isEmpty && task.state != .complete }
+        // With `--checkpoint .`, files that a reachable folder lacks were deleted or not asked for.
+        let isCurrent =
+            checkpoint.coversWork && part.files == nil && part.loss == nil
+            && (task.state == .complete || task.state == .running && part.writer != .task)
+        return !isCurrent
+    }
+
+    /// Why nothing can be copied from a task without ranks, whatever the path.
+    private var problem: String? {
+        if task.state == .running || parts[0].unstored != nil { return nil }
+        if !task.isTerminal {
+            return "has not started, so it has no files yet; see: client why \(task.id)"
+        }
+        if task.outputs?.lost == true {
+            if let cause = task.results?.absence { return "no longer has its files: \(cause)" }
+            return "has lost its files: no reachable node has them; try again when the node "
+                + "that ran it is back, or run the task again"
+        }
+        if let node = task.unreportedNodes {
+            return "ended while its node, \(node), was out of reach; its files can be copied when "
+                + "that node is back"
+        }
+        guard task.state == .lost, parts[0].files == nil else { return nil }
+        return "was lost before its files were stored; run it again"
+    }
+
+    /// Takes the checkpoint folders from one tree, if the task's checkpoint is that of all ranks.
+    ///
+    /// A rank's own folder may have stale and half-written files. The merged folder is among rank 0's
+    /// outputs once the task has ended.
+    private mutating func takeMergedFolders() async throws {
+        guard let newest = task.checkpoint, task.setAside != nil, !task.lacksFinalCheckpoint,
+            task.checkpointRemark?.cause != CheckpointRemark.Cause.rankZeroOnly.rawValue
+        else { return }
+        var omission = PathOmission(folders: task.checkpointFolders)
+        let start = DownloadGlobs.literalStart(of: try TreePath(choice.path))
+        if newest.coversWork {
+            guard task.isTerminal, newest.final, parts[0].files != nil,
+                newest.token == task.attempts.last(where: { $0.started != nil })?.token
+            else { return }
+            omission.files =
+                try await PartReader(api).read(parts[0]) { manifest, source in
+                    var files: Set<TreePath> = []
+                    try manifest.forEachEntry(from: source) {
+                        if $0.kind != .folder { files.insert($0.path) }
+                    }
+                    return files
+                } ?? []
+        } else if !task.isTerminal, parts[0].files != newest.files,
+            omission.folders.contains(where: start.contains)
+        {
+            let time = CheckpointText.time(of: newest, now: .now)
+            let notice = "copying the checkpoint folders from the checkpoint of \(time)"
+            parts.insert(ResultPart(writer: .rank(0), files: newest.files, notice: notice), at: 0)
+        }
+        for index in parts.indices.dropFirst() { parts[index].omission = omission }
+    }
+}

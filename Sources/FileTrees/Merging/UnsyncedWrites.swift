@@ -1,0 +1,61 @@
+import CShims
+import Glibc
+import OperatingSystem
+
+/// Collects the entries that merges have placed, so that they can be flushed to disk together.
+///
+/// A few entries are flushed one by one, since `syncfs` also waits for other programs' writes. For
+/// many, one `syncfs` of each file system is much faster. One thread at a time may use it.
+package final class UnsyncedWrites: @unchecked Sendable {
+    private var entries: [(name: FileName, folder: Descriptor)] = []
+    /// A folder on each file system that was written, by device number.
+    private var fileSystems: [UInt64: Descriptor] = [:]
+
+    /// The most entries that are flushed one by one.
+    static let entryCountMax = 16
+
+    /// Begins with no entries.
+    package init() {}
+
+    /// Moves the entries to a new collection, which another thread may flush.
+    package func take() -> UnsyncedWrites {
+        let taken = UnsyncedWrites()
+        swap(&entries, &taken.entries)
+        swap(&fileSystems, &taken.fileSystems)
+        return taken
+    }
+
+    /// Waits until the entries and their names are on disk.
+    package func sync() throws(FileTreeError) {
+        if entries.count <= Self.entryCountMax, try syncEach() { return }
+        for folder in fileSystems.values { try check(magpie_sync_filesystem(folder.number)) }
+    }
+
+    func add(_ name: [UInt8], in folder: Descriptor) {
+        var status = stat()
+        guard fstat(folder.number, &status) == 0,
+            entries.count <= Self.entryCountMax || fileSystems[UInt64(status.st_dev)] == nil,
+            let own = folder.openFolder(FileName("."))
+        else { return }
+        fileSystems[UInt64(status.st_dev)] = own
+        entries.append((FileName(name), own))
+    }
+
+    /// Returns `false` if a file cannot be opened for reading.
+    private func syncEach() throws(FileTreeError) -> Bool {
+        for (name, folder) in entries {
+            if let file = folder.openFile(name) {
+                try check(fsync(file.number))
+            } else if errno != ELOOP, errno != ENOENT {
+                return false
+            }
+            try check(fsync(folder.number))
+        }
+        return true
+    }
+
+    /// Some file systems cannot flush a folder, and answer `EINVAL`.
+    private func check(_ result: Int32) throws(FileTreeError) {
+        guard result == 0 || errno == EINVAL else { throw .system("flush", "the copied files") }
+    }
+}
