@@ -33,23 +33,40 @@ struct ClientCommand: AsyncParsableCommand {
             Other commands exit with 0 on success, 1 on error and 64 on invalid usage.
             """,
         version: SoftwareVersion.text,
-        subcommands: [
-            RunCommand.self, InitCommand.self, NodesCommand.self, ListCommand.self,
-            StatusCommand.self,
-            LogsCommand.self, CopyCommand.self, DiscardCommand.self, EventsCommand.self,
-            CancelCommand.self,
-            WaitCommand.self, RetryCommand.self,
-            WhyCommand.self, KillCommand.self, StatsCommand.self, UsageCommand.self,
-            DashboardCommand.self, TopCommand.self,
-            ExecCommand.self, ForwardCommand.self, ScheduleCommand.self,
-            HealthCommand.self, SlurmCommand.self, LimitsCommand.self, ClusterCommand.self,
-            ImageCommand.self, LoginCommand.self, LogoutCommand.self, CompletionCommand.self,
+        groupedSubcommands: [
+            CommandGroup(
+                name: "Daily",
+                subcommands: [
+                    InitCommand.self, RunCommand.self, ListCommand.self, StatusCommand.self,
+                    LogsCommand.self, CopyCommand.self, WaitCommand.self, CancelCommand.self,
+                ]),
+            CommandGroup(
+                name: "Task",
+                subcommands: [
+                    WhyCommand.self, RetryCommand.self, ExecCommand.self, ForwardCommand.self,
+                    KillCommand.self, DiscardCommand.self, ScheduleCommand.self, SlurmCommand.self,
+                ]),
+            CommandGroup(
+                name: "Monitoring",
+                subcommands: [
+                    TopCommand.self, DashboardCommand.self, StatsCommand.self, UsageCommand.self,
+                    EventsCommand.self,
+                ]),
+            CommandGroup(
+                name: "Cluster",
+                subcommands: [
+                    NodesCommand.self, HealthCommand.self, ClusterCommand.self, LimitsCommand.self,
+                    ImageCommand.self,
+                ]),
+            CommandGroup(
+                name: "Setup",
+                subcommands: [LoginCommand.self, LogoutCommand.self, CompletionCommand.self]),
         ])
 
     static func main() async {
-        // A reader that went away (`client list | head`) is no reason to die by a signal.
+        // A closed pipe (`client list | head`) must not kill the client.
         signal(SIGPIPE, SIG_IGN)
-        // A parent may have left it ignored, and the kernel would then drop children's exit codes.
+        // A parent may have left SIGCHLD ignored, and the kernel would then drop children's exit codes.
         signal(SIGCHLD, SIG_DFL)
         if let code = Askpass.run(CommandLine.arguments) { Glibc.exit(code) }
         if let code = JobProgram.run(CommandLine.arguments) { Glibc.exit(code) }
@@ -97,8 +114,7 @@ struct ClientCommand: AsyncParsableCommand {
         Glibc.exit(code)
     }
 
-    /// Looks at the command line as it was given: Swift has put other characters in the place of
-    /// what is not UTF-8.
+    /// Checks the raw bytes of the arguments, since Swift has replaced invalid UTF-8 in its copy.
     private static func checkArguments() throws {
         let arguments = UnsafeBufferPointer(
             start: CommandLine.unsafeArgv, count: Int(CommandLine.argc))
@@ -117,7 +133,7 @@ extension ClientCommand {
         let count = first.hasPrefix("--node=") ? 1 : ["-N", "--node"].contains(first) ? 2 : 0
         guard count > 0, words.count > count else { return words }
         let rest = words.dropFirst(count)
-        // Some have commands of their own, which the option must follow too.
+        // The option must also follow the subcommand of a command that has some.
         let isNested =
             rest.first == "nodes"
             && ["list", "drain", "resume", "forget", "evict"].contains(rest.dropFirst().first)

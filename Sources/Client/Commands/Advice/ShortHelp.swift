@@ -5,7 +5,7 @@ enum ShortHelp {
 
         USAGE: client run [<options>] <command> ...
 
-          --here                   Send this folder, and get new and changed files back.
+          --here                   Outside a project: send this folder, get files back.
           -d, --detach             Print the task ID and exit without waiting.
           --name <name>            Name the task.
         \(taskOptions)
@@ -16,7 +16,7 @@ enum ShortHelp {
           --after <tasks>          Start when these tasks are complete.
           --nodes <count>          Run on this many nodes at once.
 
-          client run --here --gpus 1 python train.py
+          client run --gpus 1 python train.py
 
         For all options, see 'client run --help'.
         """
@@ -30,11 +30,11 @@ enum ShortHelp {
           --tz <zone>              Time zone (default: this machine's).
           --overlap <policy>       Whether runs may overlap: forbid (default) or allow.
           --deadline <duration>    Skip a run that cannot start within this time.
-          --here                   Send this folder once, for all runs.
+          --here                   Outside a project: send this folder, for all runs.
         \(taskOptions)
 
           client schedule add backup --cron '30 2 * * mon-fri' ./backup.sh
-          client schedule add report --cron @daily --here make
+          client schedule add report --cron @daily make
 
         For all options, see 'client schedule add --help'.
         """

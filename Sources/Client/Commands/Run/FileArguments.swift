@@ -39,8 +39,8 @@ struct FileArguments: ParsableArguments {
     @Flag(
         help: ArgumentHelp(
             "Send the active virtual or conda environment, or else .venv, with its Python and its "
-                + "editable installs. With --here, the one that the command resolves into goes "
-                + "without this option."))
+                + "editable installs. In a project or with --here, the one that the command "
+                + "resolves into goes without this option."))
     var withEnv = false
     @Flag(help: "Do not send an environment automatically.")
     var withoutEnv = false

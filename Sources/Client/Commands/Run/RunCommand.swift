@@ -15,18 +15,20 @@ struct RunCommand: SubmittingCommand {
             The command runs without a shell.
 
             In a project (see 'client init') the command runs as in your shell: the project, its \
-            data and your exported variables go along, and new and changed files come back.
+            data and your exported variables go along, and new and changed files come back. \
+            Outside a project, --here sends the current folder.
 
-            With --here, --upload or --download the task starts in /work, which holds the files \
-            that were sent. A local program that is named by a relative path, such as ./job.sh, \
-            is sent along without any option. Files come back when the task ends, also if it \
-            failed; a local file that you changed meanwhile is kept. After --detach, get them \
-            with 'client cp'. With --here and --publish or --tty, files that are saved also come \
-            back while the task runs, and its next attempt starts with them.
+            In a project, or with --here, --upload or --download, the task starts in /work, which \
+            holds the files that were sent. A local program that is named by a relative path, such \
+            as ./job.sh, is sent along without any option. Files come back when the task ends, also \
+            if it failed; a local file that you changed meanwhile is kept. After --detach, get them \
+            with 'client cp'.
 
-            With --here, the Python or R environment that the command resolves into goes along, \
-            and so do your locale and time zone. --with and --with-env send other installed \
-            folders. They are sent once, and nothing is installed on the nodes.
+            In a project or with --here, the Python or R environment that the command resolves into \
+            goes along, and so do your locale and time zone. With --publish or --tty, saved files \
+            also come back while the task runs, and its next attempt starts with them. --with and \
+            --with-env send other installed folders. They are sent once, and nothing is installed \
+            on the nodes.
 
             With --array, --grid or --each-line the command runs many times, as members of an array. \
             Each member's output is printed whole when its chunk has ended. The exit code is 1 if \
@@ -41,22 +43,22 @@ struct RunCommand: SubmittingCommand {
             task that has not started yet or that --restart would run again. Losing the \
             connection to the node never stops a task.
 
-            Examples:
+            Examples, in a project:
               client run echo hello
               client run ./job.sh --fast
-              client run --here make test
-              client run --here --dry-run python train.py
-              client run -d --here --checkpoint ckpt python train.py
+              client run make test
+              client run --dry-run python train.py
+              client run -d --checkpoint ckpt python train.py
               client run --upload data/ --download 'out/*.csv' ./train.py
-              client run -d --name build --here --cpus 2 --memory 1G make -j2
+              client run -d --name build --cpus 2 --memory 1G make -j2
               client run -d --at 22:00 ./backup.sh
               client run -it --image alpine sh
-              client run --here -p 8888 jupyter lab
-              client run --nodes 4 --gpus 2 --here torchrun train.py
-              client run --nodes 3 --cpus 8 --launcher --here mpirun ./solver
+              client run -p 8888 jupyter lab
+              client run --nodes 4 --gpus 2 torchrun train.py
+              client run --nodes 3 --cpus 8 --launcher mpirun ./solver
               client run --array 1-1000 ./sim.sh
               client run --grid lr=0.1,0.01 --grid seed=1-5 ./fit --lr={lr}
-              find . -name '*.wav' | client run --here --each-line - ./encode {}
+              find . -name '*.wav' | client run --each-line - ./encode {}
               client run --upload-from "$id" --download report.pdf ./report.py
             """)
 
