@@ -47,6 +47,7 @@ nav:
       - Docs/Tutorial.md
       - Docs/OneMachine.md
       - Docs/Guides/RemoteAccess.md
+      - Docs/Guides/Laptop.md
       - Docs/Guides/Slurm.md
       - Examples/README.md
   - Run:
