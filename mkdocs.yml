@@ -47,17 +47,16 @@ nav:
       - Docs/Tutorial.md
       - Docs/OneMachine.md
       - Docs/Guides/RemoteAccess.md
+      - Docs/Guides/Laptop.md
       - Docs/Guides/Slurm.md
       - Examples/README.md
   - Run:
       - Docs/Guides/Projects.md
-      - Docs/Guides/Differences.md
       - Docs/Guides/Tasks.md
       - Docs/Guides/Files.md
       - Docs/Guides/Environments.md
       - Docs/Guides/Python.md
       - Docs/Guides/Arrays.md
-      - Docs/Guides/Logs.md
       - Docs/Guides/Interactive.md
       - Docs/Guides/Network.md
       - Docs/Guides/Images.md
@@ -69,7 +68,6 @@ nav:
       - Docs/Guides/Retries.md
       - Docs/Guides/LongJobs.md
       - Docs/Guides/MultiNode.md
-      - Docs/Guides/MPI.md
       - Docs/Guides/Schedules.md
       - Docs/Guides/HeadJobs.md
   - Operate:
