@@ -172,6 +172,21 @@ def test_modules_on_pythonpath_and_ignored_ones_are_found(project, monkeypatch):
         assert sum(cluster.map(lambda name: __import__(name).n, ["made", "made_too", "far"])) == 3
 
 
+def test_an_edit_of_an_ignored_file_that_imports_need_reaches_the_next_call(project, monkeypatch):
+    subprocess.run(["git", "init", "-q"], check=True)
+    Path(".gitignore").write_text("*.so.6\n*.egg-info\n*.mo\n")
+    names = ["pkg/libm.so.6", "pkg.egg-info/PKG-INFO", "pkg/locale/de/LC_MESSAGES/pkg.mo"]
+    for path in map(Path, [*names, "pkg/__init__.py", "pkg/locale/de/LC_MESSAGES/pkg.po"]):
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.touch()
+    monkeypatch.syspath_prepend(project)
+    with magpie.Executor(1) as cluster:
+        task_of(cluster)
+        for path in map(Path, names):
+            path.write_text("new")
+            assert cluster.submit(path.read_text).result() == "new", path
+
+
 def test_asking_for_the_id_gives_a_call_its_own_task(cluster, client, until):
     alone, other = cluster.submit(time.sleep, 600), cluster.submit(abs, -1)
     client.cancel(until(lambda: alone.task_id))

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import glob
 import json
 import os
+import re
 import secrets
 import site
 import sys
@@ -106,8 +106,16 @@ class Environment:
         )
 
     def pattern(self, download: str) -> str:
-        """A pattern of `download`, from the top of /work."""
-        return os.path.join(glob.escape(os.path.relpath(self.start, self.folder)), download)
+        """Makes a pattern of `download` relative to /work, as the client does in a project."""
+        if not os.path.isabs(download):
+            start = os.path.relpath(self.start, self.folder)
+            return os.path.join(re.sub(r"[*?[\\]", r"\\\g<0>", start), download)
+        path = Path(download)
+        # The path may reach the project through a link.
+        for top in reversed((path, *path.parents)) if self.project else ():
+            if os.path.realpath(top) == str(self.folder):
+                return str(path.relative_to(top)) + ("/" if download.endswith("/") else "")
+        return download
 
     def command(self) -> list[str]:
         """The beginning of a task's command."""

@@ -27,6 +27,9 @@ _WRITTEN_MAX = 50_000
 _GIT_SECONDS = 1.0
 # The ending of a task's file that was saved beside a local one.
 _BESIDE = re.compile(r"\.task(\.\d+)?$")
+# What the client may send although Git ignores it: modules, their libraries, translations and
+# package metadata. See `PythonModules` in Sources/FileTrees.
+_IMPORT_FILE = re.compile(r"\.(py|so|mo|egg-info)$|(\.so\.|\.egg-info/)[^/]*$")
 
 
 class Moment(NamedTuple):
@@ -170,7 +173,7 @@ def _ignored(folder: Path, sources: Sequence[Path]) -> set[str]:
     return {
         str(path)
         for path in paths
-        if path.suffix not in (".py", ".so")
+        if not _IMPORT_FILE.search(str(path))
         and not os.path.exists(path / "__init__.py")
         and not any(entry.is_relative_to(path) for entry in on_path)
         and not any(map(path.is_relative_to, uploads))

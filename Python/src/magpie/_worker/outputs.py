@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import fnmatch
 import hashlib
 import os
 import re
@@ -13,6 +12,7 @@ import sys
 from collections.abc import Callable
 from typing import NamedTuple
 
+from .patterns import DownloadPattern
 from .protocol import CALLS, WORK, Content
 from .watching import Watch
 
@@ -20,15 +20,17 @@ from .watching import Watch
 _LINES_MAX = 20
 # In place of a call's number, for what processes write as they exit.
 _EXIT = 0
+# Linux follows no more symbolic links than this in one path.
+_LINKS_MAX = 40
+# The suffix of a database's journal, which is downloaded with the database.
+_JOURNAL = re.compile(r"-(wal|shm|journal)\Z")
 
 
 class WrittenFiles:
     """Names what has been written or removed in /work and matches a pattern of `--download`."""
 
     def __init__(self, patterns: list[str]) -> None:
-        plain = (re.sub(r"\\(.)", r"[\1]", pattern).replace("[^", "[!") for pattern in patterns)
-        relative = (os.path.relpath(os.path.join(WORK, pattern), WORK) for pattern in plain)
-        self._patterns = [[] if pattern == "." else pattern.split("/") for pattern in relative]
+        self._patterns = list(map(DownloadPattern, patterns))
         with open("/proc/self/mounts", "rb") as mounts:
             points = (line.split()[1].replace(rb"\040", b" ") for line in mounts)
             skipped = {f"{WORK}/{CALLS}", f"{WORK}/.git", *map(os.fsdecode, points)}
@@ -42,21 +44,50 @@ class WrittenFiles:
         if not (changes := self._watch.changes()):
             return []
         paths = changes - {WORK}
-        wanted = {path for path in paths if self._is_wanted(path)}
-        targets = tuple(f"{os.path.realpath(path)}/" for path in wanted if os.path.islink(path))
-        wanted.update(path for path in paths if f"{path}/".startswith(targets))
+        wanted = set(filter(self._matches, paths))
+        literal_paths = [pattern.literal_path for pattern in self._patterns]
+        links, targets = _follow_links([*literal_paths, *filter(os.path.islink, wanted)])
+        for path in paths - wanted:
+            database = _JOURNAL.sub("", path)
+            is_journal = database != path and os.path.isfile(database) and self._matches(database)
+            if is_journal or path in links or f"{path}/".startswith(targets):
+                wanted.add(path)
         return sorted(os.path.relpath(path, WORK) for path in wanted)
 
-    def _is_wanted(self, path: str) -> bool:
-        return any(_matches(path.split("/")[2:], pattern) for pattern in self._patterns)
+    def _matches(self, path: str) -> bool:
+        # A removed path may have been a folder.
+        is_folder = not os.path.islink(path) and not os.path.isfile(path)
+        relative = path.removeprefix(f"{WORK}/")
+        return any(pattern.matches(relative, is_folder) for pattern in self._patterns)
 
 
-def _matches(names: list[str], pattern: list[str]) -> bool:
-    if not pattern or not names:
-        return not pattern
-    if pattern[0] == "**":
-        return _matches(names, pattern[1:]) or _matches(names[1:], pattern)
-    return fnmatch.fnmatchcase(names[0], pattern[0]) and _matches(names[1:], pattern[1:])
+def _follow_links(paths: list[str]) -> tuple[set[str], tuple[str, ...]]:
+    """The links that these paths lead through, and their targets in /work with a final slash."""
+    passed: set[str] = set()
+    targets = []
+    for path in paths:
+        links, target = _links_in(path), f"{os.path.realpath(path)}/"
+        # A link to a folder above it would bring everything.
+        if links and target.startswith(f"{WORK}/") and not links[0].startswith(target):
+            passed.update(links)
+            targets.append(target)
+    return passed, tuple(targets)
+
+
+def _links_in(path: str) -> list[str]:
+    """The symbolic links that the kernel follows to resolve an absolute path, in order."""
+    links: list[str] = []
+    current, names = "/", path.split("/")
+    while names and len(links) < _LINKS_MAX:
+        place = os.path.normpath(os.path.join(current, names.pop(0)))
+        try:
+            target = os.readlink(place)
+        except OSError:
+            current = place
+        else:
+            links.append(place)
+            current, names = "/", os.path.join(current, target).split("/") + names
+    return links
 
 
 class _Copy(NamedTuple):
