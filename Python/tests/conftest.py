@@ -178,6 +178,7 @@ def single(project, label, lasting_workers):
 @pytest.fixture
 def lasting_workers(monkeypatch):
     """For tests that count on one worker: on a slow machine, it would end between two steps."""
+    monkeypatch.setattr("magpie._dispatcher.IDLE_SECONDS", PHASE_SECONDS_MAX)
     monkeypatch.setattr("magpie._standing.IDLE_SECONDS", PHASE_SECONDS_MAX)
     monkeypatch.setattr("magpie._standing.TURN_SECONDS", PHASE_SECONDS_MAX)
 

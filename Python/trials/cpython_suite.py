@@ -21,7 +21,7 @@ class Executor(magpie.Executor):
 
     @property
     def _broken(self) -> object:
-        return self._pool.breakage
+        return self._pool._dispatcher.breakage
 
 
 class Mixin(suite.ExecutorMixin):

@@ -7,8 +7,9 @@ import functools
 import pickle
 from collections import deque
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from ._dispatcher import Dispatcher
 from ._holding import Holding
 from ._outcomes import error_of, fail, settle
 from ._processes import show
@@ -17,9 +18,6 @@ from ._worker.channel import Channel, Message
 from ._worker.protocol import BATCHES, RESULTS, UNSENT, Content, Ending, Order, Report
 from ._workspace import Workspace
 
-if TYPE_CHECKING:
-    from ._pool import Pool
-
 # Results up to this size are confirmed with the next call or heartbeat.
 _SMALL_BYTES = 1024
 
@@ -27,7 +25,7 @@ _SMALL_BYTES = 1024
 class Session:
     """Takes each report once, fetches files, and settles futures."""
 
-    def __init__(self, pool: Pool, task: WorkerTask, workspace: Workspace) -> None:
+    def __init__(self, dispatcher: Dispatcher, task: WorkerTask, workspace: Workspace) -> None:
         self.holding = Holding()
         #: The version of the caller's files that the worker has.
         self.version = 0
@@ -37,7 +35,7 @@ class Session:
         self.is_stuck = False
         #: The name of its node, and the fencing token of its attempt.
         self.node = self.token = ""
-        self._pool = pool
+        self._dispatcher = dispatcher
         self._task = task
         self._workspace = workspace
         self._nonce = b""
@@ -108,7 +106,7 @@ class Session:
                 self.holding.backoff.note(outcome[0] != Ending.RETURNED, seconds)
             # Quick failures would make the calls seem short, and so bring this worker many at once.
             if not self.holding.backoff.is_suspect():
-                self._pool.note_duration(call, seconds)
+                self._dispatcher.note_duration(call, seconds)
             self._is_confirmation_due |= len(outcome[1]) > _SMALL_BYTES or isinstance(
                 outcome[1], str
             )
@@ -121,12 +119,12 @@ class Session:
         elif report == Report.RETURNED:
             returned = self.holding.remove(fields[0])
             self.holding.note_slow()
-            self._pool.give_back(returned)
+            self._dispatcher.give_back(returned)
         elif report == Report.STUCK:
             self.is_stuck = True
         elif report == Report.READY and fields[0] == self._nonce:
             self.is_ready, self.node, self.token = True, fields[2], fields[3]
-            self._pool.give_back(self.holding.note_new_connection(fields[1], fields[4]))
+            self._dispatcher.give_back(self.holding.note_new_connection(fields[1], fields[4]))
             self._orders.append(self._fetched)
             self._orders.append((Order.WRITTEN, self._workspace.home.written()))
             for call in self.holding.sent.values():
@@ -137,7 +135,7 @@ class Session:
         for call, outcome in self.holding.ended.pop(batch, ()):
             if outcome[0] == Ending.INITIALIZER_RAISED:
                 error = error_of(outcome, self._task.folder, self._task.id)
-                self._pool.note_broken(error)
+                self._dispatcher.note_broken(error)
                 fail(call.future, error)
             else:
                 settle(call.future, outcome, self._task.folder, self._task.id)

@@ -7,10 +7,11 @@ import os
 import select
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ._alarm import Alarm
 from ._cluster import Abandoned, Cluster
+from ._dispatcher import IDLE_SECONDS, Dispatcher
 from ._outcomes import fail, task_error
 from ._processes import show
 from ._session import Session
@@ -22,10 +23,6 @@ from .client import Task
 from .errors import ClientError
 from .future import Future
 
-if TYPE_CHECKING:
-    from ._pool import Pool
-
-IDLE_SECONDS = 5.0
 # From this age on, a worker gives way to others. With the time to notice them, it is a minute.
 TURN_SECONDS = 50.0
 # The time between two questions to the cluster.
@@ -50,14 +47,16 @@ class _Ended(Exception):
 class StandingWorker:
     """Submits a task, connects to it as often as it takes, feeds it calls, and ends it."""
 
-    def __init__(self, pool: Pool, cluster: Cluster, workspace: Workspace, name: str) -> None:
+    def __init__(
+        self, dispatcher: Dispatcher, cluster: Cluster, workspace: Workspace, name: str
+    ) -> None:
         self.task_id: str | None = None
-        self._pool = pool
+        self._dispatcher = dispatcher
         self._cluster = cluster
         self._workspace = workspace
         self._name = name
         self._task = WorkerTask(cluster, workspace)
-        self._session = Session(pool, self._task, workspace)
+        self._session = Session(dispatcher, self._task, workspace)
         self._holding = self._session.holding
         self._alarm = Alarm()
         self._is_retired = False
@@ -107,7 +106,7 @@ class StandingWorker:
 
     def fail(self, error: Exception) -> None:
         if not self._instance:
-            self._pool.note_false_start(error, is_final=True)
+            self._dispatcher.note_false_start(error, is_final=True)
         elif not self._is_wanted():
             self._cluster.say_once(f"magpie: worker {self.task_id} failed: {error!r}")
         for future in self.futures():
@@ -116,22 +115,22 @@ class StandingWorker:
     def _is_wanted(self) -> bool:
         if self._instance:
             return not all(future.done() for future in self.futures())
-        return not self._is_retired and self._pool.wants_workers()
+        return not self._is_retired and self._dispatcher.wants_workers()
 
     def _submit(self) -> None:
         with self._workspace.uploading:
-            if not self._is_wanted() or not self._pool.has_calls():
+            if not self._is_wanted() or not self._dispatcher.has_calls():
                 raise Abandoned
             self._session.version = self._workspace.home.now().version
-            objects = self._pool.shared_objects()
+            objects = self._dispatcher.shared_objects()
             self._holding.inputs = {stored.name for stored in objects | self._workspace.objects}
-            others = self._pool.tasks()
+            others = self._dispatcher.tasks()
             try:
                 self._task.submit(self._name, objects, self._is_wanted)
             except ClientError as error:
                 if not others:
                     raise
-                self._pool.note_refused(error, others)
+                self._dispatcher.note_refused(error, others)
                 raise Abandoned from error
             self.task_id = self._task.id
         self._look_at = time.monotonic() + _LOOK_SECONDS
@@ -151,7 +150,7 @@ class StandingWorker:
                     self._session.begin(nonce)
                     self._serve(Channel(connection, str(self._task.folder)))
                     return self._await_end()
-            self._pool.note_absent(self)
+            self._dispatcher.note_absent(self)
             self._watch()
             time.sleep(pause)
             pause = min(1.5 * pause, _LOOK_SECONDS)
@@ -162,10 +161,10 @@ class StandingWorker:
         heard_at = busy_at = time.monotonic()
         while True:
             if self._is_retired or self._session.is_stuck:
-                self._pool.note_absent(self)
+                self._dispatcher.note_absent(self)
             elif self._session.is_ready:
                 self._session.send_orders(channel)
-                self._pool.take(self, self._session.version, self._holding, channel)
+                self._dispatcher.take(self, self._session.version, self._holding, channel)
             self._session.flush(channel)
             if self._holding.ended:
                 self._deliver(self._is_wanted)
@@ -195,12 +194,12 @@ class StandingWorker:
     def _review(self, is_idle: bool) -> None:
         self._look_at = time.monotonic() + _LOOK_SECONDS
         # A worker that backs off keeps its GPU, which the next one would otherwise get.
-        if is_idle and not (self._holding.backoff.is_due() and self._pool.has_calls()):
+        if is_idle and not (self._holding.backoff.is_due() and self._dispatcher.has_calls()):
             self.retire()
         elif not self._is_retired and time.monotonic() - self._begun_at > TURN_SECONDS:
             if self._cluster.needs_room(self._session.node):
                 self.retire()
-            self._pool.measure()
+            self._dispatcher.measure()
 
     def _watch(self) -> None:
         """While the worker does not answer: raises if it never will, or need not."""
@@ -217,7 +216,9 @@ class StandingWorker:
         wait = task.json.get("waiting")
         if not self._instance and wait and wait["kind"] not in _SHORT_WAITS:
             cause = self._cluster.explain(wait)
-            self._pool.note_queued(self, f"magpie: no worker can start yet: {cause}", wait["kind"])
+            self._dispatcher.note_queued(
+                self, f"magpie: no worker can start yet: {cause}", wait["kind"]
+            )
 
     def _is_lost(self, task: Task) -> bool:
         if not self._session.token or task.state == "canceled":
@@ -242,7 +243,7 @@ class StandingWorker:
         if not self._instance:
             is_chance = task.state != "canceled" and task.exit_code in (0, PORT_TAKEN)
             error = task_error(task, self._task.errors(was_unreached=task.exit_code == 0))
-            return self._pool.note_false_start(error, is_final=not is_chance)
+            return self._dispatcher.note_false_start(error, is_final=not is_chance)
         self._fate = f"has ended ({task.reason or task.state})"
         self._collect(task, self._is_wanted)
         calls = self._holding.calls()
@@ -292,7 +293,7 @@ class StandingWorker:
 
     def _release(self) -> None:
         """The calls that have no result run again."""
-        self._pool.note_absent(self)
+        self._dispatcher.note_absent(self)
         # A worker begins nothing after a canceled call.
         may_have_begun = self._holding.ended or not self._session.is_stuck
         calls = [call for call in self._holding.clear() if not call.future.done()]
@@ -302,4 +303,4 @@ class StandingWorker:
                 f"magpie: worker {self.task_id} {self._fate}; what it may have begun runs again: "
                 f"{calls[0].packed.name}{more}\n"
             )
-        self._pool.give_back(calls)
+        self._dispatcher.give_back(calls)
