@@ -25,7 +25,7 @@ def element(array: Any, index: int) -> float:
 
 
 def warm_up(_: int) -> object:
-    """Returns what tells its worker from the others."""
+    """Returns a value that identifies the worker."""
     importlib.import_module("numpy")
     time.sleep(0.1)
     return os.getenv("MAGPIE_TASK_ID") or os.getpid()
@@ -106,7 +106,7 @@ def shared_array(pool: Pool | Ray, row: str, has_handle: bool) -> None:
 
 
 def shared_handle(pool: Pool | Ray, row: str) -> None:
-    """After one trivial call, and then with another array when each core has a warm worker."""
+    """Times a handle after one trivial call, and another once each core has a warm worker."""
     shared_array(pool, row, has_handle=True)
     cores = len(os.sched_getaffinity(0))
     assert any(len(set(pool.submit(warm_up, range(4 * cores)))) >= cores for _ in range(100))
@@ -132,7 +132,7 @@ def main(tool: str, work: str, begin: str) -> None:
     options = {"initializer": int} if work.startswith("reused") else {}
     with contextlib.closing(start(tool, **options)) as pool:
         if work in ("nothing", "running"):
-            # The script knows when it began, before Python started.
+            # The calling script passes a start time from before Python started.
             print(work, time.monotonic() - float(begin))
         elif work == "submit":
             calls(pool)

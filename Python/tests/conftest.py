@@ -177,10 +177,10 @@ def single(project, label, lasting_workers):
 
 @pytest.fixture
 def lasting_workers(monkeypatch):
-    """For tests that count on one worker: on a slow machine, it would end between two steps."""
+    """Keeps workers from retiring, as they would between two steps on a slow machine."""
     monkeypatch.setattr("magpie._dispatcher.IDLE_SECONDS", PHASE_SECONDS_MAX)
     monkeypatch.setattr("magpie._standing.IDLE_SECONDS", PHASE_SECONDS_MAX)
-    monkeypatch.setattr("magpie._standing.TURN_SECONDS", PHASE_SECONDS_MAX)
+    monkeypatch.setattr("magpie._standing.TIME_SLICE_SECONDS", PHASE_SECONDS_MAX)
 
 
 @pytest.fixture

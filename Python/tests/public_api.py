@@ -32,7 +32,7 @@ def _members(name, kind):
         yield f"{name} is a {base.__name__}"
     if dataclasses.is_dataclass(kind):
         yield from (f"{name}.{field.name}" for field in dataclasses.fields(kind))
-    # What the standard library's classes pass on differs between versions of Python.
+    # Skip members inherited from the standard library: they differ between versions of Python.
     for base in kind.__mro__:
         for key, member in vars(base).items() if base.__module__.startswith("magpie") else ():
             if (key.startswith("_") and key != "__init__") or f"{name}.{key}" in _INTERNAL:

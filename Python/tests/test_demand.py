@@ -10,7 +10,7 @@ from magpie import _demand
 from magpie._options import flags
 
 
-def member(gpus=0, **keys):
+def node_view(gpus=0, **keys):
     resources = {"gpu": {"total": gpus}} if gpus else {}
     return {"state": "alive", "eligible": True, "cpus": 4, "resources": resources, **keys}
 
@@ -34,7 +34,7 @@ def test_workers_are_counted_by_their_gpus_or_else_by_cores(options, cpus, slots
     complete = _demand.with_defaults(options)
     assert set(flags(options)) <= set(flags(complete))
     assert complete.get("cpus") == cpus
-    assert _demand.slots(member(gpus=6), complete) == slots
+    assert _demand.slots(node_view(gpus=6), complete) == slots
 
 
 def test_a_worker_with_a_gpu_has_no_cpu_limit(client):
@@ -49,18 +49,18 @@ def test_a_worker_with_a_gpu_has_no_cpu_limit(client):
 @pytest.mark.parametrize(
     ("other", "options", "is_refused"),
     [
-        (member(limits=False), {}, True),
-        (member(limits=True), {}, False),
-        (member(limits=True, state="dead", eligible=False), {}, False),
-        (member(limits=True, state="left", eligible=False), {}, True),
-        (member(limits=True), {"gpus": 1}, True),
-        (member(limits=False), {"cpus": 64}, False),
-        (member(eligible=False), {}, True),
-        (member(), {}, False),
+        (node_view(limits=False), {}, True),
+        (node_view(limits=True), {}, False),
+        (node_view(limits=True, state="dead", eligible=False), {}, False),
+        (node_view(limits=True, state="left", eligible=False), {}, True),
+        (node_view(limits=True), {"gpus": 1}, True),
+        (node_view(limits=False), {"cpus": 64}, False),
+        (node_view(eligible=False), {}, True),
+        (node_view(), {}, False),
     ],
 )
 def test_limits_are_refused_only_if_waiting_cannot_help(other, options, is_refused):
-    nodes = [member(gpus=1, limits=False), other]
+    nodes = [node_view(gpus=1, limits=False), other]
     assert _demand.needs_best_effort(nodes, {"cpus": 2, **options}) == is_refused
 
 

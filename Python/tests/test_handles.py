@@ -72,7 +72,7 @@ def test_any_value_can_be_put_and_outlives_an_executor(single):
         assert joblib.Parallel(2)(map(joblib.delayed(repr), handles)) == texts
 
 
-def test_it_is_pickled_and_sent_once_and_calls_cannot_change_it(single, streamed, monkeypatch):
+def test_a_value_is_pickled_and_sent_once_and_calls_cannot_change_it(single, streamed, monkeypatch):
     class Counted:
         def __reduce__(self):
             pickles.append(1)
@@ -86,7 +86,7 @@ def test_it_is_pickled_and_sent_once_and_calls_cannot_change_it(single, streamed
     pickles, data = [], numpy.ones(1 << 20)
     # Any hash would raise, and any other large argument would be evicted.
     monkeypatch.setattr("magpie._storing.hashlib", None)
-    monkeypatch.setattr("magpie._holding._KEPT_BYTES_MAX", 0)
+    monkeypatch.setattr("magpie._allocation._KEPT_BYTES_MAX", 0)
     single.submit(int).result()
     handle = magpie.put(Counted())
     assert list(single.map(spoil, [handle] * 10)) == [len(data)] * 10
@@ -96,7 +96,7 @@ def test_it_is_pickled_and_sent_once_and_calls_cannot_change_it(single, streamed
     assert data.nbytes < sum(streamed) < data.nbytes + 1000
 
 
-def test_calls_with_their_own_tasks_upload_it_once(project, node):
+def test_calls_with_their_own_tasks_upload_a_value_once(project, node):
     size = 4 << 20
     handle = magpie.put(os.urandom(size))
     with magpie.Executor(max_tasks_per_child=1) as cluster:
@@ -106,7 +106,9 @@ def test_calls_with_their_own_tasks_upload_it_once(project, node):
     assert size <= received(node) - before < 1.5 * size
 
 
-def test_a_new_worker_gets_it_again_but_a_new_connection_does_not(single, daemon, streamed, until):
+def test_a_new_worker_gets_a_value_again_but_a_new_connection_does_not(
+    single, daemon, streamed, until
+):
     handle = magpie.put("abc")
     futures = []
     for event in (int, Path("change").touch, lambda: (daemon.stop(), daemon.start())):
@@ -118,7 +120,7 @@ def test_a_new_worker_gets_it_again_but_a_new_connection_does_not(single, daemon
     until(lambda: count_on_worker(single) == 0)
 
 
-def test_it_is_freed_at_both_ends_after_its_last_call(single, until, no_collector):
+def test_a_value_is_freed_at_both_ends_after_its_last_call(single, until, no_collector):
     single.submit(int).result()
     kept, handle = magpie.put(1), magpie.put(numpy.ones(100_000))
     path = handle._stored.path

@@ -133,7 +133,7 @@ def test_a_task_waits_for_a_thread_whose_child_writes(executor):
     assert Path("rows").read_text() == "x" * 12
 
 
-def test_a_thread_that_never_rests_is_stopped_though_a_handler_waits_for_it():
+def test_a_thread_that_is_never_idle_is_stopped_though_a_handler_waits_for_it():
     program = """
 import atexit, threading, time
 from magpie._worker import exiting

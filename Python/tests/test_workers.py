@@ -1,4 +1,4 @@
-"""What standing workers must do as a local pool does."""
+"""Standing workers must behave like a local pool."""
 
 import concurrent.futures
 import functools
@@ -83,7 +83,7 @@ def test_an_initializer_sets_globals_once_in_each_process(project, lasting_worke
 
 
 @pytest.mark.parametrize("options", [{}, {"max_tasks_per_child": 1}, {"download": "out/*.bin"}])
-def test_a_file_is_at_home_before_its_name(project, options):
+def test_a_file_arrives_before_the_result_that_names_it(project, options):
     def write(n):
         os.makedirs("out", exist_ok=True)
         Path(f"out/{n}.bin").write_bytes(os.urandom(4 << 20))
@@ -119,7 +119,7 @@ def test_a_later_worker_keeps_the_version_of_an_earlier_one(single, project, unt
     assert sorted(path.read_text() for path in project.glob("same*")) == ["a", "b"]
 
 
-def test_only_a_change_at_home_takes_a_new_worker(single):
+def test_only_a_local_change_takes_a_new_worker(single):
     with open("run.log", "w") as log:
         first = task_of(single)
         single.submit(Path("data").write_text, "old").result()
@@ -129,7 +129,7 @@ def test_only_a_change_at_home_takes_a_new_worker(single):
     assert single.submit(Path("data").read_text).result() == "new"
 
 
-def test_an_error_and_a_line_come_at_once_and_results_are_freed(single, capsys, until):
+def test_an_error_and_printed_output_come_at_once_and_results_are_freed(single, capsys, until):
     for result in single.map(numpy.zeros, [100_000] * 3):
         kept = weakref.ref(result)
         del result
@@ -209,7 +209,7 @@ def test_a_call_that_kills_its_whole_task_fails_alone(single):
     assert [n for n, future in enumerate(futures) if future.exception()] == [10]
 
 
-def test_a_line_says_why_no_worker_starts(project, capsys, until):
+def test_a_notice_says_why_no_worker_starts(project, capsys, until):
     parts = []
 
     def errors():
@@ -226,8 +226,8 @@ def test_a_line_says_why_no_worker_starts(project, capsys, until):
     assert errors().count(reason) == 1 and "client:\n" not in errors()
 
 
-def test_a_busy_worker_gives_way(client, monkeypatch):
-    monkeypatch.setattr("magpie._standing.TURN_SECONDS", 0)
+def test_a_busy_worker_yields_to_a_waiting_task(client, monkeypatch):
+    monkeypatch.setattr("magpie._standing.TIME_SLICE_SECONDS", 0)
     monkeypatch.setattr("magpie._cluster._FRESH_SECONDS", 0)
     with magpie.Executor(cpus=2) as cluster:
         results = cluster.map(time.sleep, [0.1] * 6000)
@@ -260,7 +260,7 @@ def test_a_restart_of_the_daemon_repeats_and_loses_nothing(single, daemon, capsy
     assert capsys.readouterr().out.split() == [str(n) for n in range(50)]
 
 
-def test_a_line_says_that_a_preempted_call_runs_again(client, capsys, until, lasting_workers):
+def test_a_notice_says_that_a_preempted_call_runs_again(client, capsys, until, lasting_workers):
     with magpie.Executor(1, cpus=2, preemptible=True, grace=0) as cluster:
         first = task_of(cluster)
         future = cluster.submit(
@@ -363,7 +363,7 @@ def test_arguments_that_need_one_disk_are_named(single, capsys):
         single.submit(len, [store])
 
 
-def test_open_and_mapped_files_come_home_whole_and_removed_ones_are_named(single, capsys):
+def test_open_and_mapped_files_come_back_whole_and_removed_ones_are_named(single, capsys):
     def leave_open():
         sys.rows = open("rows", "w")  # noqa: SIM115
         sys.rows.write("row")

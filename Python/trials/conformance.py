@@ -3,7 +3,7 @@
 import pytest
 from joblib.test import test_parallel
 
-# By the reason why they cannot apply.
+# The tests that are left out, by the reason why they cannot apply.
 SKIPPED: dict[str, list[str]] = {
     "it shares a semaphore or a manager with a process of the same machine": [
         "test_processes_terminate",
@@ -34,7 +34,7 @@ SKIPPED: dict[str, list[str]] = {
     "as released, cancel_futures also stops the calls that run": ["test_cancel_futures"],
 }
 
-# pytest reads these lists when it collects the tests. The others have every registered backend.
+# pytest reads these lists when it collects the tests. Other lists have every backend.
 test_parallel.PROCESS_BACKENDS.append("magpie")
 test_parallel.PARALLEL_BACKENDS.append("magpie")
 

@@ -11,7 +11,7 @@ import magpie
 
 
 class Executor(magpie.Executor):
-    """Shows its own parts under the private names by which the tests look into a local pool."""
+    """Exposes the executor's parts under the private names that the tests use for a local pool."""
 
     def __init__(self, *arguments: Any, mp_context: object = None, **options: Any) -> None:
         super().__init__(*arguments, **options)

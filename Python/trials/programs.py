@@ -12,7 +12,7 @@ import magpie
 
 
 def slowly(value: Any, seconds: float = 1) -> Any:
-    """On the cluster: tells the script where it runs, and leaves time for a fault."""
+    """On the cluster, prints its node for the trial script, and leaves time for a fault."""
     if node := os.environ.get("MAGPIE_NODE_NAME"):
         print("on", node)
         time.sleep(seconds)
@@ -90,7 +90,7 @@ def large_results() -> None:
 
 def busy() -> None:
     with magpie.Executor() as cluster:
-        # All nodes have a worker before the script hears of one.
+        # Start a worker on every node before the first call prints its node.
         list(cluster.map(time.sleep, [1] * 15))
         assert list(cluster.map(slowly, range(200))) == list(range(200))
 

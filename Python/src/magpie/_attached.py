@@ -1,4 +1,4 @@
-"""A `client run` that stays with its task."""
+"""A `client run` that stays attached to its task."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ _ERRORS_CHARACTERS_MAX = 4096
 class AttachedRun:
     """Passes the task's output on to `sys.stdout` and `sys.stderr`, where a notebook shows it.
 
-    The thread that makes it must call `poll` until that returns False.
+    The thread that creates the run must call `poll` until that returns False.
     """
 
     def __init__(self, client: Client, arguments: Sequence[str], **options: Any) -> None:
         #: Set when the cluster has accepted the task.
         self.task_id: str | None = None
-        #: The end of the standard error.
+        #: The last part of the client's standard error.
         self.errors = ""
         self.exit_code: int | None = None
         id_reader, id_writer = os.pipe()
@@ -66,7 +66,7 @@ class AttachedRun:
         return False
 
     def terminate(self) -> None:
-        """Ends an upload, or has the client pass SIGTERM on."""
+        """Sends SIGTERM to the client, which stops its upload or forwards the signal."""
         self._process.terminate()
 
     def _take(self, name: str, text: str) -> None:

@@ -5,12 +5,12 @@ import time
 # A worker backs off if so many of its first calls have failed, each in less than `_QUICK_SECONDS`.
 _FAILURES_MIN = 3
 _QUICK_SECONDS = 60.0
-# The first backoff, which doubles.
+# The length of the first backoff. Each later one is twice as long.
 _BACKOFF_SECONDS = 60.0
 
 
 class Backoff:
-    """One call that went well clears a worker, since exceptions are ordinary results."""
+    """One worker's backoff. One successful call ends it for good, since exceptions are normal."""
 
     def __init__(self) -> None:
         self._failures = 0

@@ -8,18 +8,18 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from ._home import Moment
+from ._local_files import FileState
 from ._packing import Packed
 from ._storing import StoredObject
 from ._worker.protocol import ADVANCE_SECONDS
 from .future import Future
 
-# A worker holds calls whose costs add up to this, so never more than this many.
+# The most that the costs of one worker's calls may add up to. Each call costs at least 1.
 LOAD_MAX = 1000
 
 
-class Holder(Protocol):
-    """A worker, as its calls and the pool see it. Any thread may use these."""
+class Worker(Protocol):
+    """A worker, as its calls and the dispatcher see it. Any thread may call these methods."""
 
     task_id: str | None
 
@@ -36,27 +36,27 @@ class Pending:
     number: int
     future: Future[Any]
     packed: Packed
-    moment: Moment
+    file_state: FileState
     is_fresh: bool
-    #: For `MAGPIE_ARRAY_INDEX`.
+    #: The call's value of `MAGPIE_ARRAY_INDEX`.
     index: int | None
     isolate: Callable[[Pending], None]
     withdraw: Callable[[Pending], None]
-    holder: Holder | None = None
+    worker: Worker | None = None
     cost: int = LOAD_MAX
-    #: Its task died while it held several calls, so it runs alone to show which was the cause.
+    #: Whether its task died with several calls. Each then runs alone, to find the cause.
     is_suspect: bool = False
-    #: The user has seen its task's ID.
-    is_named: bool = False
+    #: Whether the user has asked for the ID of the call's task.
+    is_id_known: bool = False
 
     def task_id(self, isolates: bool) -> str | None:
         if isolates:
-            self.is_named = True
+            self.is_id_known = True
             self.isolate(self)
-        return holder.task_id if (holder := self.holder) else None
+        return worker.task_id if (worker := self.worker) else None
 
     def is_running(self) -> bool:
-        return (holder := self.holder) is not None and holder.is_running(self.number)
+        return (worker := self.worker) is not None and worker.is_running(self.number)
 
     def cancel(self) -> None:
         self.withdraw(self)
@@ -74,7 +74,7 @@ class CallQueue:
         return len(self._calls)
 
     def add(self, call: Pending) -> None:
-        call.holder = None
+        call.worker = None
         if not call.future.done():
             self._calls[call.number] = call
             heapq.heappush(self._order, call.number)
@@ -97,19 +97,21 @@ class CallQueue:
             return set()
         return set(first.packed.objects) & set(next(reversed(self._calls.values())).packed.objects)
 
-    def take(self, holder: Holder, version: int, load: int, count_max: int) -> list[Pending]:
+    def take(self, worker: Worker, version: int, load: int, count_max: int) -> list[Pending]:
         taken: list[Pending] = []
-        while len(taken) < count_max and (call := self.first()) and call.moment.needed <= version:
+        while (
+            len(taken) < count_max and (call := self.first()) and call.file_state.needed <= version
+        ):
             share = self._seconds.get(call.packed.name, math.inf) / ADVANCE_SECONDS
             call.cost = LOAD_MAX if call.is_suspect or share >= 1 else int(share * LOAD_MAX) + 1
             if (load := load + call.cost) > LOAD_MAX:
                 break
             self.remove(call)
-            call.holder = holder
+            call.worker = worker
             taken.append(call)
         return taken
 
     def note_duration(self, call: Pending, seconds: float) -> None:
-        """A moving average for each function's name. Needs no lock."""
+        """Updates the moving average of durations for the function's name. Needs no lock."""
         name, seconds = call.packed.name, min(seconds, 4 * ADVANCE_SECONDS)
         self._seconds[name] = (3 * self._seconds.get(name, seconds) + seconds) / 4

@@ -1,4 +1,4 @@
-"""What an executor asks of the cluster, through any outage of its node."""
+"""An executor's requests to the cluster, which are retried while its node is unreachable."""
 
 from __future__ import annotations
 
@@ -22,26 +22,26 @@ Wanted = Callable[[], bool]
 
 _POLL_SECONDS = 0.05
 _RETRY_SECONDS = 0.5
-# How long the lists of nodes and of waiting tasks are good for.
+# How long the lists of nodes and of waiting tasks are cached.
 _FRESH_SECONDS = 4.0
-# With more waiting tasks than this, one is taken to wait for room without asking.
+# With more waiting tasks than this, assume that one waits for capacity instead of querying each.
 _ASKED_TASKS_MAX = 8
-_WAITS_FOR_ROOM = ("no_room", "kept_room", "ranks", "user_limit")
-# What the client says when ssh is refused. Hosts ban whoever fails often; fail2ban, at five times
-# in ten minutes.
+_CAPACITY_WAITS = ("no_room", "kept_room", "ranks", "user_limit")
+# Part of the client's error for a refused ssh login. Retries must pause, since hosts ban repeated
+# failures: fail2ban after five in ten minutes.
 _REFUSED_LOGIN = "ssh can ask for a password"
 _REFUSED_PAUSE_SECONDS = 180
 
-# The members that each address has last reported, and when. Any other address may be mistyped.
+# The nodes that each address last reported, and when. An address that never answered may be a typo.
 _reached: dict[str | None, tuple[float, list[dict[str, Any]]]] = {}
 
 
 class Abandoned(Exception):
-    """Nobody needs the answer any more."""
+    """A request was given up, because its answer is no longer needed."""
 
 
 class Cluster:
-    """Blocks while a node that has answered before is away, for as long as `wanted` holds."""
+    """Runs `client`. If a node has answered before, waits out its outages while `wanted` holds."""
 
     def __init__(self, node: str | None, options: Mapping[str, Option]) -> None:
         self._address = node or os.environ.get("MAGPIE_NODE") or None
@@ -50,8 +50,8 @@ class Cluster:
         self.label = f"executor-{os.urandom(6).hex()}"
         self._options = options
         self._said: set[str] = set()
-        self._is_away = False
-        self._looking = threading.Lock()
+        self._is_unreachable = False
+        self._query_lock = threading.Lock()
         self._others_wait = (-_FRESH_SECONDS, False)
         self._refusal = (0.0, "")
 
@@ -76,7 +76,7 @@ class Cluster:
                     raise Abandoned
         notices = (errors or b"").decode(errors="replace").strip()
         if process.returncode:
-            # Only a node that has answered before is asked again and again.
+            # Only a node that has answered before is retried, so only it needs the pause.
             if _REFUSED_LOGIN in notices and self._address in _reached:
                 notices += f"; the next try is in {_REFUSED_PAUSE_SECONDS} s"
                 self._refusal = (time.monotonic() + _REFUSED_PAUSE_SECONDS, notices)
@@ -85,10 +85,10 @@ class Cluster:
         return output.decode(errors="replace"), unsaid
 
     def ask(self, *words: str, wanted: Wanted, **options: Any) -> str:
-        return self.patiently(lambda: self.run(*words, wanted=wanted, **options), wanted)
+        return self.with_retries(lambda: self.run(*words, wanted=wanted, **options), wanted)
 
-    def patiently(self, action: Callable[[], T], wanted: Wanted) -> T:
-        """A failure counts only if the node answers both before and after it."""
+    def with_retries(self, action: Callable[[], T], wanted: Wanted) -> T:
+        """Retries `action`, and raises only if the node answered before and after a failure."""
         has_answered = False
         while True:
             try:
@@ -114,7 +114,7 @@ class Cluster:
             if not _demand.needs_best_effort(self._nodes(), self._options):
                 return
         except (ClientError, ValueError):
-            # The calls report an unreachable node or a bad value.
+            # An unreachable node or a bad value is reported later, through the futures.
             return
         named = ", ".join(f"{name}={value!r}" for name, value in limits.items())
         raise ClientError(
@@ -134,9 +134,9 @@ class Cluster:
             parts.append("with best_effort=True, workers also run where limits are not enforced")
         return "; ".join(filter(None, parts))
 
-    def needs_room(self, node_name: str) -> bool:
+    def should_free_capacity(self, node_name: str) -> bool:
         """Whether a worker on this node is in the way of a drain or of other tasks."""
-        with self._looking:
+        with self._query_lock:
             if time.monotonic() - self._others_wait[0] > _FRESH_SECONDS:
                 with contextlib.suppress(ClientError):
                     self._others_wait = (time.monotonic(), self._do_others_wait())
@@ -144,7 +144,7 @@ class Cluster:
             return self._others_wait[1] or node_name in draining
 
     def say_once(self, line: str, topic: str | None = None) -> None:
-        """Every worker would say the same."""
+        """Shows a line once for each topic, since every worker would repeat it."""
         if (topic or line) not in self._said:
             self._said.add(topic or line)
             show(f"{line}\n")
@@ -162,7 +162,7 @@ class Cluster:
             return True
         for view in waiting:
             wait = json.loads(self.run("status", "-o", "json", view["id"])).get("waiting")
-            if not wait or wait["kind"] in _WAITS_FOR_ROOM:
+            if not wait or wait["kind"] in _CAPACITY_WAITS:
                 return True
         return False
 
@@ -183,15 +183,15 @@ class Cluster:
         return None
 
     def _await_node(self, wanted: Wanted) -> bool:
-        """Returns whether it was away."""
-        was_away = False
+        """Waits until the node answers. Returns whether it was unreachable at first."""
+        was_unreachable = False
         while error := self._read_nodes():
             if not wanted():
                 raise Abandoned
-            if not self._is_away:
-                self._is_away = True
+            if not self._is_unreachable:
+                self._is_unreachable = True
                 show(f"magpie: calls wait until the node answers again ({error})\n")
-            was_away = True
+            was_unreachable = True
             time.sleep(_RETRY_SECONDS)
-        self._is_away = False
-        return was_away
+        self._is_unreachable = False
+        return was_unreachable

@@ -15,9 +15,9 @@ _LIMITS = ("cpus", "memory", "pids", "disk")
 
 
 def with_defaults(options: Mapping[str, Option]) -> dict[str, Option]:
-    """A worker takes one core, so that workers spread over the nodes, unless its GPUs do that."""
+    """Reserves one core for a worker without GPUs, so that workers spread over the nodes."""
     core = {} if _gpu_count(options) else {"cpus": 1}
-    # The default core only reserves room, so a rootless node need not enforce it.
+    # The default core only reserves capacity, so a rootless node need not enforce it.
     is_strict = any(options.get(name) is not None for name in (*_LIMITS, "image"))
     return {**core, "best_effort": not is_strict, **options}
 
@@ -45,7 +45,7 @@ def strict_limits(options: Mapping[str, Option]) -> dict[str, Option]:
 def needs_best_effort(nodes: Iterable[Node], options: Mapping[str, Option]) -> bool:
     """Whether some nodes are large enough, and none of those enforces limits.
 
-    A node that is away or drained counts, since it may return.
+    An unreachable or drained node counts, since it may return.
     """
     abilities = {
         node.get("limits")
@@ -58,7 +58,7 @@ def needs_best_effort(nodes: Iterable[Node], options: Mapping[str, Option]) -> b
 
 
 def _gpu_count(options: Mapping[str, Option]) -> int:
-    """Reads N, MODEL:N and count=N. Any other value counts as 1, and the client judges it."""
+    """Parses N, MODEL:N and count=N. Any other value counts as 1; the client validates it."""
     for word in flags({name: options.get(name) for name in ("gpus", "resource")}):
         if word.startswith(("--gpus=", "--resource=gpu=")):
             count = re.search(r"[:=](\d+)$", word)

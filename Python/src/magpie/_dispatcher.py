@@ -9,10 +9,10 @@ import time
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, Protocol
 
-from ._calls import CallQueue, Holder, Pending
+from ._allocation import Allocation
+from ._calls import CallQueue, Pending, Worker
 from ._cluster import Cluster
-from ._holding import Holding
-from ._home import Home
+from ._local_files import LocalFiles
 from ._outcomes import fail
 from ._storing import StoredObject
 from ._worker.channel import Channel
@@ -23,7 +23,7 @@ TASKS_MAX = 256
 # How long a worker is kept without calls.
 IDLE_SECONDS = 5.0
 # After this many workers in a row have ended before they took a call, the waiting calls fail.
-_FALSE_STARTS_MAX = 3
+_FAILED_STARTS_MAX = 3
 # When changed files have replaced each worker more often than this, the user is warned.
 _OUTDATED_QUIET_MAX = 4
 
@@ -46,7 +46,7 @@ class Dispatcher:
     def __init__(
         self,
         cluster: Cluster,
-        home: Home,
+        local_files: LocalFiles,
         max_workers: int | None,
         waiting_jobs: Collection[Runner],
         runners: Collection[Runner],
@@ -58,7 +58,7 @@ class Dispatcher:
         #: The error of an initializer, which fails all later calls.
         self.breakage: BaseException | None = None
         self._cluster = cluster
-        self._home = home
+        self._local_files = local_files
         self._max_workers = max_workers
         self._waiting_jobs = waiting_jobs
         self._runners = runners
@@ -68,14 +68,14 @@ class Dispatcher:
         self.note_duration = self._queue.note_duration
         self._last_call_at = 0.0
         # The workers that take no calls yet, and the one among them that waits for a node.
-        self._starting: set[Holder] = set()
-        self._queued: Holder | None = None
+        self._starting: set[Worker] = set()
+        self._queued: Worker | None = None
         # The workers that take calls, and those among them that have none.
-        self._serving: dict[Holder, Holding] = {}
-        self._idle: dict[Holder, None] = {}
-        self._starts = self._false_starts = self._outdated = 0
+        self._serving: dict[Worker, Allocation] = {}
+        self._idle: dict[Worker, None] = {}
+        self._starts = self._failed_starts = self._outdated = 0
         # The tasks that existed when the cluster refused another worker.
-        self._refused_beside: set[str] = set()
+        self._tasks_at_refusal: set[str] = set()
         self._is_canceled = False
 
     # For the pool, which holds the lock
@@ -94,7 +94,7 @@ class Dispatcher:
             return False
         for worker in () if self._queue else self._starting:
             worker.retire()
-        if self._serving and not self._has_room(self._slots):
+        if self._serving and not self._has_capacity(self._slots):
             next(iter(self._idle or self._serving)).retire()
         return True
 
@@ -110,26 +110,26 @@ class Dispatcher:
         self._scale_up()
 
     def can_start_job(self) -> bool:
-        return self._has_room(2 * self._slots)
+        return self._has_capacity(2 * self._slots)
 
     def call_for_new_worker(self) -> Pending | None:
         """The oldest waiting call, if another worker should start now."""
         # Workers double for as long as each finds a node at once.
         needs_worker = (
-            self._has_room(self._slots)
+            self._has_capacity(self._slots)
             and len(self._queue) > len(self._idle) + len(self._starting)
             and len(self._starting) < max(2, len(self._serving))
             and not (self._starting and len(self._runners) >= self._slots)
             and not self._queued
-            and not self._refused_beside
-            and not (self._serving and self._false_starts >= _FALSE_STARTS_MAX)
+            and not self._tasks_at_refusal
+            and not (self._serving and self._failed_starts >= _FAILED_STARTS_MAX)
         )
         return self._queue.first() if needs_worker else None
 
-    def add_worker(self, worker: Holder) -> None:
+    def add_worker(self, worker: Worker) -> None:
         self._starting.add(worker)
 
-    def remove_worker(self, worker: Holder) -> None:
+    def remove_worker(self, worker: Worker) -> None:
         self._starting.discard(worker)
         self._serving.pop(worker, None)
         self._idle.pop(worker, None)
@@ -137,8 +137,8 @@ class Dispatcher:
             self._queued = None
 
     def note_task_ended(self, task_id: str | None) -> None:
-        if task_id in self._refused_beside:
-            self._refused_beside = set()
+        if task_id in self._tasks_at_refusal:
+            self._tasks_at_refusal = set()
 
     # For any thread
 
@@ -166,8 +166,8 @@ class Dispatcher:
 
     def cancel(self, call: Pending) -> None:
         with self.lock:
-            if not self._queue.remove(call) and call.holder:
-                call.holder.cancel(call.number)
+            if not self._queue.remove(call) and call.worker:
+                call.worker.cancel(call.number)
 
     def cancel_all(self) -> None:
         with self.lock:
@@ -180,7 +180,7 @@ class Dispatcher:
 
     # For a worker's thread
 
-    def note_queued(self, worker: Holder, line: str, kind: str) -> None:
+    def note_queued(self, worker: Worker, line: str, kind: str) -> None:
         """Notes that a worker waits for a node. Only one may wait, so any other is retired."""
         with self.lock:
             self._queued = self._queued or worker
@@ -189,22 +189,22 @@ class Dispatcher:
         if self._queue and not self._serving:
             self._cluster.say_once(line, topic=f"{kind} {self._starts}")
 
-    def take(self, worker: Holder, version: int, holding: Holding, channel: Channel) -> None:
+    def take(self, worker: Worker, version: int, allocation: Allocation, channel: Channel) -> None:
         """Gives a worker its next calls, or retires it if they need newer files than it has."""
         with self.lock:
             if worker not in self._serving:
                 self.remove_worker(worker)
-                self._serving[worker] = holding
-                self._starts, self._false_starts = self._starts + 1, 0
+                self._serving[worker] = allocation
+                self._starts, self._failed_starts = self._starts + 1, 0
             self._idle.pop(worker, None)
-            if self._queue and holding.backoff.is_due() and self._has_sound_worker():
+            if self._queue and allocation.backoff.is_due() and self._has_healthy_worker():
                 return self.dispatch()
-            load = holding.load
+            load = allocation.load
             count = len(self._queue) - (len(self._idle) if load else 0)
             calls = self._queue.take(worker, version, load, math.ceil(count / len(self._serving)))
             for call in calls:
-                holding.send(call, channel)
-            if (first := self._queue.first()) and first.moment.needed > version:
+                allocation.send(call, channel)
+            if (first := self._queue.first()) and first.file_state.needed > version:
                 self._replace(worker)
             elif not calls and not load:
                 self._idle[worker] = None
@@ -212,7 +212,7 @@ class Dispatcher:
                     worker.retire()
             self.dispatch()
 
-    def give_back(self, calls: Iterable[Pending]) -> None:
+    def requeue(self, calls: Iterable[Pending]) -> None:
         with self.lock:
             for call in calls:
                 self._queue.add(call)
@@ -222,29 +222,29 @@ class Dispatcher:
         elif self.breakage:
             self._fail_waiting(self.breakage)
 
-    def note_absent(self, worker: Holder) -> None:
+    def note_unavailable(self, worker: Worker) -> None:
         """Notes that a worker takes no calls until its next `take`."""
         with self.lock:
             self._idle.pop(worker, None)
             self._serving.pop(worker, None)
             self.dispatch()
 
-    def note_false_start(self, error: BaseException, is_final: bool) -> None:
+    def note_failed_start(self, error: BaseException, is_final: bool) -> None:
         """Counts a failed start. Too many fail the waiting calls, unless another worker serves."""
         with self.lock:
-            self._false_starts += _FALSE_STARTS_MAX if is_final else 1
-            if self._false_starts < _FALSE_STARTS_MAX:
+            self._failed_starts += _FAILED_STARTS_MAX if is_final else 1
+            if self._failed_starts < _FAILED_STARTS_MAX:
                 return
         if not self._serving:
             self._fail_waiting(error)
         elif self._queue:
-            self._cluster.say_once(f"magpie: no more workers are started: {error}", "false start")
+            self._cluster.say_once(f"magpie: no more workers are started: {error}", "failed start")
 
     def note_refused(self, error: BaseException, others: set[str]) -> None:
         """Starts no worker until one of `others` has ended: they may fill the user's limit."""
         with self.lock:
             if others <= self.tasks():
-                self._refused_beside = others
+                self._tasks_at_refusal = others
         self._cluster.say_once(f"magpie: no more workers are started for now: {error}", "refused")
 
     def note_broken(self, error: BaseException) -> None:
@@ -257,22 +257,22 @@ class Dispatcher:
 
     # Private
 
-    def _has_sound_worker(self) -> bool:
+    def _has_healthy_worker(self) -> bool:
         """Whether some worker serves without failing, or is about to start."""
         return bool(self._starting - {self._queued}) or not all(
-            holding.backoff.is_suspect() for holding in self._serving.values()
+            allocation.backoff.is_suspect() for allocation in self._serving.values()
         )
 
-    def _has_room(self, default: int) -> bool:
+    def _has_capacity(self, default: int) -> bool:
         return len(self._runners) < min(self._max_workers or default, TASKS_MAX)
 
-    def _replace(self, worker: Holder) -> None:
+    def _replace(self, worker: Worker) -> None:
         worker.retire()
         self._outdated += 1
         if self._outdated > _OUTDATED_QUIET_MAX * min(self._max_workers or TASKS_MAX, self._slots):
             self._cluster.say_once(
                 f"magpie: workers keep being replaced, since files change between calls, such as "
-                f"{self._home.last_changed}; for speed, have Git ignore those that calls "
+                f"{self._local_files.last_changed}; for speed, have Git ignore those that calls "
                 "do not read, or keep them in another folder",
                 topic="outdated",
             )

@@ -1,4 +1,4 @@
-"""Chooses what must go along, so that a task can import what its caller can."""
+"""Chooses what to send with a task, so that it can import what its caller can."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from ._worker.protocol import CALLS, WORK
 
 _WORK = Path(WORK)
 _SYSTEM = Path("/usr")
-# The forks of a local pool agree on `hash`, by which programs divide keys among calls.
+# All workers share a hash seed, as the forks of a local pool do: programs partition keys by `hash`.
 _HASH_SEED = str(secrets.randbits(32))
 
 
@@ -28,9 +28,9 @@ class Environment:
 
     def __init__(self, options: Mapping[str, Option], project: Project | None) -> None:
         self.project = project
-        #: Where the paths in options start.
+        #: The folder that relative paths in options start from.
         self.start = Path.cwd()
-        #: What becomes /work.
+        #: The local folder that becomes /work.
         self.folder = project.folder if project else self.start
         self._has_image = bool(options.get("image") or options.get("rootfs"))
         self.sends_folder = bool(project or options.get("here", True))
@@ -47,26 +47,30 @@ class Environment:
         self._uploads += project.sources if project else []
         self._sites = [str(folder) for folder in _site_folders()]
         self._exported: dict[str, str] = {}
-        self._signs: object = None
+        self._fingerprint: object = None
         self._state: object = None
         self._modules: list[Path] = []
 
     def refresh(self) -> bool:
         """Whether the path, the imported modules or the installed packages have changed."""
         installed = [_modified(folder) for folder in self._sites]
-        if (signs := (len(sys.modules), sys.path.copy(), installed)) == self._signs:
+        if (fingerprint := (len(sys.modules), sys.path.copy(), installed)) == self._fingerprint:
             return False
         path, self._modules = self._imports()
-        before, self._state, self._signs = self._state, (path, set(self._modules), installed), signs
+        before, self._state, self._fingerprint = (
+            self._state,
+            (path, set(self._modules), installed),
+            fingerprint,
+        )
         return before != self._state
 
     def sources(self) -> list[Path]:
-        """The local files that a task gets, but for Python's own; the folder first."""
+        """The local paths that a task gets, except the Python environment. The folder is first."""
         modules = [module.resolve() for module in self._modules]
         return [self.folder] * self.sends_folder + self._uploads + modules
 
     def variables(self) -> dict[str, str]:
-        """For the client, which sends ignored modules only from folders that are on the path."""
+        """The client's environment. It sends ignored modules only from folders on PYTHONPATH."""
         entries = (Path(name or self.start).resolve() for name in sys.path)
         inner = [
             str(entry)
@@ -124,7 +128,7 @@ class Environment:
         return [python, "-Bu", str(_WORK / CALLS / "start.py")]
 
     def _imports(self) -> tuple[list[str], list[Path]]:
-        """The task's `sys.path`, and the modules that go along by themselves."""
+        """The task's `sys.path`, and the imported modules that must be sent separately."""
         path, modules, roots = [], [], _python_roots()
         for entry in (Path(name or self.start).resolve() for name in sys.path):
             if self.sends_folder and entry.is_relative_to(self.folder) and CALLS not in entry.parts:
@@ -133,11 +137,11 @@ class Environment:
                 modules += _imported_from(entry)
             elif not self._has_image:
                 path.append(str(entry))
-        # Last, so that the environment's own copies come first.
+        # The sent modules come last, so that the environment's own copies take precedence.
         return [*path, str(_WORK / CALLS / "modules"), str(_WORK / CALLS / "worker")], modules
 
     def _source(self, upload: str) -> Path:
-        """As in the client, SRC of `SRC:DEST` is the longest that exists."""
+        """The SRC of `SRC:DEST`. As in the client, it is the longest prefix that exists."""
         while ":" in upload and not os.path.exists(self.start / upload):
             upload = upload.rpartition(":")[0]
         return (self.start / upload).resolve()
@@ -160,7 +164,7 @@ def _python_roots() -> list[Path]:
 
 
 def _installed_folders() -> list[Path]:
-    """The environment, and what pip has installed outside it. The system's Python is the node's."""
+    """The environment and pip's folders outside it, but not the system's Python: nodes have it."""
     prefix = Path(sys.prefix)
     folders = [] if prefix.resolve() == _SYSTEM else [prefix]
     for folder in _site_folders():

@@ -25,14 +25,14 @@ from .errors import ClientError, TaskError
 from .future import Future
 
 _POLL_SECONDS = 0.05
-_LOOK_SECONDS = 1.0
-# The exit code of a client that has failed itself, as after a minute without its node.
+_CHECK_SECONDS = 1.0
+# The exit code of a client that has failed itself, for example after a minute without its node.
 _CLIENT_FAILED = 125
 
 
 @dataclass(frozen=True)
 class _Member:
-    """Where a future's call runs."""
+    """The task or array member in which a future's call runs."""
 
     client: Client
     job: Job
@@ -50,7 +50,10 @@ class _Member:
 
 
 class Job:
-    """The calls are inputs, so the task's own options restart them. One cancel stops them all."""
+    """A task or an array with the calls among its inputs, so its own options can restart them.
+
+    Canceling one call cancels them all.
+    """
 
     def __init__(
         self,
@@ -89,7 +92,9 @@ class Job:
                     stack.callback(shutil.rmtree, folder, ignore_errors=True)
                 arguments = self._workspace.job_arguments(inputs, self._members)
                 with self._workspace.uploading:
-                    run = self._cluster.patiently(lambda: self._submit(arguments), self._is_wanted)
+                    run = self._cluster.with_retries(
+                        lambda: self._submit(arguments), self._is_wanted
+                    )
                 self._follow(run, results)
         except Exception as error:
             self.fail(error)
@@ -132,7 +137,7 @@ class Job:
         while not (task := self._cluster.status(task_id, self._is_wanted)).ended:
             if self.is_canceled:
                 return
-            time.sleep(_LOOK_SECONDS)
+            time.sleep(_CHECK_SECONDS)
         if self._is_array or task.json.get("outputs", {}).get("files"):
             folder = self._workspace.folder
             self._cluster.ask("cp", f"{task_id}:", ".", wanted=self._is_wanted, cwd=folder)
@@ -150,7 +155,7 @@ class Job:
             run.terminate()
 
     def _arrived(self, results: Path) -> list[str]:
-        """The members whose files are at home. Any others are done when the client has exited."""
+        """The members whose files have arrived. The rest are collected when the client exits."""
         if not self._is_array or not results.exists():
             return []
         return [
@@ -189,7 +194,7 @@ class Job:
 
 
 def _records(path: Path) -> Iterator[tuple[Outcome, dict[str, object]]]:
-    """The whole records of a member. One that was killed has left fewer, or no file."""
+    """Yields a member's complete records. A killed member leaves fewer, or no file."""
     ends = (FileNotFoundError, EOFError, pickle.UnpicklingError)
     with contextlib.suppress(*ends), path.open("rb") as file:
         while True:

@@ -19,7 +19,7 @@ from ._packing import Call, name_of
 from .executor import Executor
 from .future import Future
 
-# The executor of the last `Parallel`, by what it was made for. The next may find its workers warm.
+# The executor of the last `Parallel`, by its settings, so that the next can reuse its workers.
 _spare: dict[object, Executor] = {}
 
 
@@ -35,13 +35,13 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         self._lock = threading.RLock()
         # joblib's own backends have their pool under this name.
         self._workers: Executor | None = None
-        self._purpose: object = None
+        self._cache_key: object = None
         self._loop: Loop | None = None
 
     def effective_n_jobs(self, n_jobs: int | None) -> int:
         if n_jobs == 0:
             raise ValueError("n_jobs == 0 in Parallel has no meaning")
-        # The outer loop may hold all the room for which an inner one would wait.
+        # Run a nested loop in its worker: the outer loop may hold all the capacity.
         if "_magpie_worker" in sys.modules:
             return 1
         if n_jobs is not None and n_jobs > 0:
@@ -81,7 +81,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         try:
             (future,) = self._current_loop().add([call])
         except Exception as error:
-            # Later batches are submitted by callbacks, where nobody would see it.
+            # Later batches are submitted by callbacks, where an exception would go unseen.
             if threading.current_thread().name != "magpie":
                 raise
             future = Future()
@@ -89,7 +89,7 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         future.add_done_callback(callback)
         return future
 
-    # Its name before joblib 1.5.
+    # The name of `submit` before joblib 1.5.
     apply_async = submit
 
     def retrieve_result_callback(self, out: Future[Any]) -> Any:
@@ -108,10 +108,11 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
 
     def terminate(self) -> None:
         self.reset_batch_stats()
-        # An initializer's arguments cannot be compared. An executor that is dropped shuts down.
+        # An executor with an initializer is not reused, since its arguments cannot be compared.
+        # Dropping an executor shuts it down.
         if (executor := self._release()) and not self._keywords.get("initializer"):
             _spare.clear()
-            _spare[self._purpose] = executor
+            _spare[self._cache_key] = executor
 
     def _release(self) -> Executor | None:
         with self._lock:
@@ -122,15 +123,15 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
         with self._lock:
             if not self._workers:
                 words = flags({**self._keywords, "initargs": None})
-                self._purpose = (os.getpid(), os.getcwd(), *words, *os.environ.items())
-                self._workers = _spare.pop(self._purpose, None) or Executor(**self._keywords)
+                self._cache_key = (os.getpid(), os.getcwd(), *words, *os.environ.items())
+                self._workers = _spare.pop(self._cache_key, None) or Executor(**self._keywords)
                 _spare.clear()
             self._loop = self._loop or self._workers._loop(chunksize=1)
             return self._loop
 
 
 def _run_batch(batch: Callable[[], object]) -> object:
-    """To find this function, a worker imports this module, and so knows the backend's name."""
+    """Runs a batch. Unpickling this function imports the module, which registers the backend."""
     return batch()
 
 

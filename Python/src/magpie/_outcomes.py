@@ -1,4 +1,4 @@
-"""Gives a future what has become of its call."""
+"""Turns the outcome of a call into its future's result or exception."""
 
 import contextlib
 import os
@@ -22,7 +22,7 @@ class ProcessError(TaskError, BrokenProcessPool):
 
 
 def settle(future: Future[Any], outcome: Outcome, folder: Path, task_id: str) -> None:
-    """A large result is a file in `folder`, which is deleted."""
+    """Completes a future. A large result is read from a file in `folder`, which is then deleted."""
     if outcome[0] != Ending.RETURNED:
         return fail(future, error_of(outcome, folder, task_id))
     try:
@@ -52,7 +52,7 @@ def error_of(outcome: Outcome, folder: Path, task_id: str) -> BaseException:
 
 
 def task_error(task: Task, errors: str) -> TaskError:
-    """For a task that has ended without a result, and has printed these errors."""
+    """The exception for a task that ended without a result and printed `errors`."""
     cause = task.reason or ("" if task.exit_code is None else f"exit code {task.exit_code}")
     message = f"task {task.id} gave no result ({task.state}{cause and ': '}{cause})"
     if not task.reason and errors.strip():
@@ -61,7 +61,7 @@ def task_error(task: Task, errors: str) -> TaskError:
 
 
 def _brief(line: str) -> str:
-    """The last state of a progress bar, and only the ends of a long line."""
+    """Keeps only the last state of a progress bar, and the two ends of a long line."""
     state = line.rstrip("\r").rpartition("\r")[2]
     if len(state) <= 2 * _LINE_EDGE_LENGTH:
         return state

@@ -31,11 +31,11 @@ class Packed(NamedTuple):
 
 
 class Packer:
-    """Packs calls, whose objects must not change meanwhile."""
+    """Packs calls. Their objects must not change while the packer is in use."""
 
     def __init__(self, store: ObjectStore) -> None:
         self._store = store
-        # By `id`. Each entry keeps its object, so that the ID is not reused.
+        # Caches, keyed by `id`. Each entry keeps its object, so that the ID is not reused.
         self._parts: dict[int, tuple[object, Reference, set[StoredObject]]] = {}
         self._leaves: dict[int, tuple[object, int, StoredObject | None]] = {}
 
@@ -62,7 +62,7 @@ class Packer:
             reference: Reference = file.getvalue()
             if file.tell() >= LARGE_BYTES:
                 own.add(stored := self._store.put([memoryview(file.getvalue())]))
-                # A string of its own: the worker takes the same reference for the same object.
+                # Make a new string: the worker treats identical references as one object.
                 reference = f"./{stored.name}"
             self._parts[id(value)] = (value, reference, own)
         _, reference, own = self._parts[id(value)]
@@ -70,7 +70,7 @@ class Packer:
         return reference
 
     def _leaf(self, value: Any, objects: set[StoredObject]) -> tuple[int, str] | None:
-        """Stores a large object inside an argument apart, if it cannot refer to other objects."""
+        """Stores a large nested object in its own file, if it cannot refer to other objects."""
         if type(value) is Handle:
             return refer(value, objects)
         if not _is_large(value):

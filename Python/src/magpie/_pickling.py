@@ -1,4 +1,4 @@
-"""Where cloudpickle alone would give another result than a local pool."""
+"""Corrects cloudpickle where its result would differ from that of a local pool."""
 
 import functools
 import io
@@ -18,7 +18,7 @@ from ._worker.protocol import WORK
 _CACHED = type(functools.cache(abs))
 # cloudpickle's function that fills a class.
 _FILL_CLASS = "_class_setstate"
-# The folders of which each worker has its own.
+# The folders that are private to each worker.
 _PRIVATE = ("/tmp/", "/var/tmp/", "/dev/shm/", f"{WORK}/")
 
 _sent_classes = weakref.WeakValueDictionary[int, type]()
@@ -32,7 +32,7 @@ class CallPickler(cloudpickle.CloudPickler):  # type: ignore[misc]
         # Newer cloudpickles drop the name of a function's file, which a traceback should show.
         if kind is CodeType:
             return marshal.loads, (marshal.dumps(value),)
-        # It would go by a name that the worker does not have.
+        # A cached function would be pickled by name, which the worker cannot resolve.
         if kind is _CACHED and (value.__module__ == "__main__" or "<" in value.__qualname__):
             return functools.lru_cache(**value.cache_parameters()), (value.__wrapped__,)
         if issubclass(kind, type):

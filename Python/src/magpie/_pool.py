@@ -14,8 +14,8 @@ from typing import Any
 from ._calls import Pending
 from ._cluster import Cluster
 from ._dispatcher import Dispatcher
-from ._home import Moment
 from ._job import Job
+from ._local_files import FileState
 from ._packing import Packed
 from ._processes import LastWill
 from ._standing import StandingWorker
@@ -36,7 +36,7 @@ class Pool:
         self._jobs: deque[Job] = deque()
         self._threads: dict[StandingWorker | Job, threading.Thread] = {}
         self._dispatcher = Dispatcher(
-            cluster, workspace.home, max_workers, self._jobs, self._threads, self._scale_up
+            cluster, workspace.local_files, max_workers, self._jobs, self._threads, self._scale_up
         )
         self._will: LastWill | None = None
         _open.add(self)
@@ -54,12 +54,12 @@ class Pool:
         self,
         packed: Packed,
         future: Future[Any],
-        moment: Moment,
+        file_state: FileState,
         is_fresh: bool,
         index: int | None = None,
     ) -> None:
         number, cancel = next(self._numbers), self._dispatcher.cancel
-        call = Pending(number, future, packed, moment, is_fresh, index, self._isolate, cancel)
+        call = Pending(number, future, packed, file_state, is_fresh, index, self._isolate, cancel)
         future.attach(call)
         with self._dispatcher.lock:
             self.refuse_if_closed()
@@ -145,7 +145,7 @@ class Pool:
 def _close_all() -> None:
     """When Python exits, it waits for the calls. After Ctrl-C it cancels them."""
     was_interrupted = isinstance(getattr(sys, "last_value", None), KeyboardInterrupt)
-    # Idle workers must not hold the room that another executor waits for.
+    # Idle workers must not hold the capacity that another executor waits for.
     for wait in (False, True):
         for pool in list(_open):
             pool.close(wait, cancel=was_interrupted)

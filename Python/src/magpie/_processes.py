@@ -10,7 +10,7 @@ from typing import Any
 
 
 def spawn(words: Sequence[str], **options: Any) -> subprocess.Popen[bytes]:
-    """The process gets SIGHUP when this thread ends. Ctrl-C reaches Python alone."""
+    """Starts a process that gets SIGHUP when this thread ends, and that Ctrl-C does not reach."""
     setpriv = shutil.which("setpriv")
     prefix = [setpriv, "--pdeathsig", "HUP"] if setpriv else []
     options = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, **options}

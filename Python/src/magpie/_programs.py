@@ -10,9 +10,9 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-# Beside the package, so that they do not go along wherever the package is sent.
+# The programs lie beside the package, so that they are not sent with it.
 _FOLDER = Path(__file__).parent.with_name("magpie_cluster.programs")
-# Files that are flushed together share a commit of the journal.
+# How many files are synced at once. Concurrent syncs share one commit of the disk's journal.
 _SYNCS_MAX = 16
 
 
@@ -21,13 +21,13 @@ def own_client() -> str | None:
 
 
 def run_daemon() -> None:
-    """The wheel's `daemon`. A node runs from a copy, since its environment may be deleted."""
+    """Runs the wheel's `daemon`. A node runs from a copy, since its environment may be deleted."""
     if not (_FOLDER / "BUILD").exists():
         sys.exit("daemon: Magpie's programs are missing from this environment; install the wheel")
     words = sys.argv[1:]
     starts_node = words[:1] in (["start"], ["join"]) and not {"-h", "--help"} & set(words)
-    program = (_lasting_copy() if starts_node else _FOLDER) / "daemon"
-    # Python ignores these, and a program would inherit that.
+    program = (_persistent_copy() if starts_node else _FOLDER) / "daemon"
+    # Python ignores these signals, and the daemon would inherit that.
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_DFL)
     try:
@@ -36,19 +36,19 @@ def run_daemon() -> None:
         sys.exit(f"daemon: could not run {program}: {error.strerror}")
 
 
-def _lasting_copy() -> Path:
+def _persistent_copy() -> Path:
     version, _, digest = (_FOLDER / "BUILD").read_text().split()
     usual = "/opt/magpie" if os.geteuid() == 0 else os.path.expanduser("~/.local/lib/magpie")
     copies = Path(os.environ.get("MAGPIE_PROGRAMS_DIR") or usual).absolute()
     copy = copies / f"wheel-{version}-{digest}"
     if not copy.exists():
-        # Another host with this home folder may run it, so only the user can tell.
+        # Only the user can delete an old copy: another host with this home folder may run it.
         for other in sorted(copies.glob("wheel-*")):
             print(f"daemon: delete {other} once no node or task uses it", file=sys.stderr)
         try:
             _copy_to(copy)
         except OSError as error:
-            # Another daemon may have been faster.
+            # Another daemon may have made the copy meanwhile.
             if not copy.exists():
                 sys.exit(
                     f"daemon: could not copy the programs to {copy}: {error.strerror}; "
@@ -58,7 +58,7 @@ def _lasting_copy() -> Path:
 
 
 def _copy_to(copy: Path) -> None:
-    """Makes the whole copy or none, and open to all: any user in a task may run the client."""
+    """Copies the programs atomically and world-readable: any user in a task may run the client."""
     mask = os.umask(0o022)
     try:
         copy.parent.mkdir(parents=True, exist_ok=True)

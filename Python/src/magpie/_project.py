@@ -10,14 +10,14 @@ from ._options import Option
 
 
 class Project:
-    """The client alone reads `magpie.toml` and the ignore rules."""
+    """A project as the client reports it. Only the client reads `magpie.toml` and ignore rules."""
 
     def __init__(self, program: str, summary: Mapping[str, Any]) -> None:
         self._program = program
         self.folder = Path(summary["folder"])
-        #: What the file sends besides the folder.
+        #: The paths that `magpie.toml` sends besides the folder.
         self.sources = [Path(path).resolve() for path in summary["sources"]]
-        #: The file's options that take one value.
+        #: The options in `magpie.toml` that take one value.
         self.defaults: dict[str, Option] = {
             name.replace("-", "_"): values[0] if values else True
             for name, values in summary["options"].items()
@@ -37,7 +37,7 @@ class Project:
 
 
 def with_project_switch(options: Mapping[str, Option]) -> dict[str, Option]:
-    """`here=False` also leaves a project behind."""
+    """Adds `no_project` for `here=False`, so that a project is not sent either."""
     is_off = options.get("here") is False and _has_file()
     return {**options, "no_project": True} if is_off else dict(options)
 
@@ -47,7 +47,7 @@ def _has_file() -> bool:
 
 
 def _ask(program: str, folder: Path) -> Any:
-    """A mistake in the file gives no answer; `client run` then reports it."""
+    """The client's summary of a project. Empty for a bad file, which `client run` then reports."""
     words = [program, "init", "--dry-run", "--output=json"]
     result = subprocess.run(
         words, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, check=False

@@ -1,4 +1,4 @@
-"""What a caller and one worker say to each other, over any number of connections."""
+"""The caller's side of the protocol with one worker, across any number of connections."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Any
 
+from ._allocation import Allocation
 from ._dispatcher import Dispatcher
-from ._holding import Holding
 from ._outcomes import error_of, fail, settle
 from ._processes import show
 from ._task import WorkerTask
@@ -23,17 +23,17 @@ _SMALL_BYTES = 1024
 
 
 class Session:
-    """Takes each report once, fetches files, and settles futures."""
+    """Handles each report once, fetches files, and settles futures."""
 
     def __init__(self, dispatcher: Dispatcher, task: WorkerTask, workspace: Workspace) -> None:
-        self.holding = Holding()
+        self.allocation = Allocation()
         #: The version of the caller's files that the worker has.
         self.version = 0
         #: Whether the worker has repeated all that the last connection lost.
         self.is_ready = False
-        #: Whether it runs a canceled call, which only the task's end stops.
+        #: Whether the worker runs a canceled call, which only the task's end stops.
         self.is_stuck = False
-        #: The name of its node, and the fencing token of its attempt.
+        #: The name of the worker's node, and the fencing token of its attempt.
         self.node = self.token = ""
         self._dispatcher = dispatcher
         self._task = task
@@ -51,7 +51,7 @@ class Session:
         self._nonce, self.is_ready = nonce, False
 
     def order(self, *fields: int) -> None:
-        """Any thread may queue an order."""
+        """Queues an order for the worker. Any thread may call this."""
         self._orders.append(fields)
 
     def send_orders(self, channel: Channel) -> None:
@@ -74,7 +74,7 @@ class Session:
                 self._take(*fields)
 
     def read_unsent(self, wanted: Callable[[], bool]) -> None:
-        """Takes the reports that the task has left among its outputs."""
+        """Handles the reports that the task has left among its outputs."""
         folder = self._task.folder / RESULTS
         folder.mkdir()
         self._task.copy(RESULTS, folder, wanted)
@@ -92,7 +92,7 @@ class Session:
             copy = functools.partial(
                 self._task.copy, f"{BATCHES}/{batch}", self._workspace.folder, wanted
             )
-            version, self.version = self._workspace.home.receive(paths, copy, self.version)
+            version, self.version = self._workspace.local_files.receive(paths, copy, self.version)
             self._offers.popleft()
             self._fetched = (Order.FETCHED, batch, version)
             self._orders.append(self._fetched)
@@ -101,11 +101,11 @@ class Session:
     def _take(self, report: int, *fields: Any) -> None:
         if report == Report.RESULT:
             number, seconds, batch, outcome = fields
-            call = self.holding.end(number, batch, outcome)
+            call = self.allocation.end(number, batch, outcome)
             if not call.future.cancelled():
-                self.holding.backoff.note(outcome[0] != Ending.RETURNED, seconds)
+                self.allocation.backoff.note(outcome[0] != Ending.RETURNED, seconds)
             # Quick failures would make the calls seem short, and so bring this worker many at once.
-            if not self.holding.backoff.is_suspect():
+            if not self.allocation.backoff.is_suspect():
                 self._dispatcher.note_duration(call, seconds)
             self._is_confirmation_due |= len(outcome[1]) > _SMALL_BYTES or isinstance(
                 outcome[1], str
@@ -117,22 +117,22 @@ class Session:
         elif report == Report.FILES:
             self._offers.append((fields[0], fields[1]))
         elif report == Report.RETURNED:
-            returned = self.holding.remove(fields[0])
-            self.holding.note_slow()
-            self._dispatcher.give_back(returned)
+            returned = self.allocation.remove(fields[0])
+            self.allocation.note_slow()
+            self._dispatcher.requeue(returned)
         elif report == Report.STUCK:
             self.is_stuck = True
         elif report == Report.READY and fields[0] == self._nonce:
             self.is_ready, self.node, self.token = True, fields[2], fields[3]
-            self._dispatcher.give_back(self.holding.note_new_connection(fields[1], fields[4]))
+            self._dispatcher.requeue(self.allocation.note_new_connection(fields[1], fields[4]))
             self._orders.append(self._fetched)
-            self._orders.append((Order.WRITTEN, self._workspace.home.written()))
-            for call in self.holding.sent.values():
+            self._orders.append((Order.WRITTEN, self._workspace.local_files.written()))
+            for call in self.allocation.sent.values():
                 if call.future.cancelled():
                     self.order(Order.CANCEL, call.number)
 
     def _settle(self, batch: int) -> None:
-        for call, outcome in self.holding.ended.pop(batch, ()):
+        for call, outcome in self.allocation.ended.pop(batch, ()):
             if outcome[0] == Ending.INITIALIZER_RAISED:
                 error = error_of(outcome, self._task.folder, self._task.id)
                 self._dispatcher.note_broken(error)

@@ -1,4 +1,4 @@
-"""The life of one standing worker, as its caller leads it."""
+"""The caller's side of one standing worker, from its submission to its end."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from ._alarm import Alarm
 from ._cluster import Abandoned, Cluster
 from ._dispatcher import IDLE_SECONDS, Dispatcher
 from ._outcomes import fail, task_error
 from ._processes import show
 from ._session import Session
 from ._task import WorkerTask
+from ._wakeup import Wakeup
 from ._worker.channel import Channel
 from ._worker.protocol import EXIT_SECONDS_MAX, HEARTBEAT_SECONDS, PORT_TAKEN, TOKEN_BYTES, Order
 from ._workspace import Workspace
@@ -23,21 +23,21 @@ from .client import Task
 from .errors import ClientError
 from .future import Future
 
-# From this age on, a worker gives way to others. With the time to notice them, it is a minute.
-TURN_SECONDS = 50.0
-# The time between two questions to the cluster.
-_LOOK_SECONDS = 1.0
+# From this age on, a worker yields to waiting tasks. Noticing them brings the total to a minute.
+TIME_SLICE_SECONDS = 50.0
+# The time between two status requests to the cluster.
+_CHECK_SECONDS = 1.0
 _SILENCE_SECONDS_MAX = 3 * HEARTBEAT_SECONDS
-# The first pause before another try; each is longer, up to `_LOOK_SECONDS`.
+# The first backoff before a retry. Later ones grow up to `_CHECK_SECONDS`.
 _PAUSE_SECONDS = 0.02
 # How long the end of a task is awaited when no call depends on it.
 _END_SECONDS_MAX = 30.0
-# These waits end by themselves in a moment.
+# The kinds of wait that end quickly by themselves, and are not reported.
 _SHORT_WAITS = ("turn", "fetch")
 
 
 class _Lost(Exception):
-    """The attempt that had the calls is gone, through no fault of theirs."""
+    """The attempt that had the calls is gone, and the calls did not cause that."""
 
 
 class _Ended(Exception):
@@ -45,7 +45,7 @@ class _Ended(Exception):
 
 
 class StandingWorker:
-    """Submits a task, connects to it as often as it takes, feeds it calls, and ends it."""
+    """Submits a task, connects and reconnects to it, feeds it calls, and ends it."""
 
     def __init__(
         self, dispatcher: Dispatcher, cluster: Cluster, workspace: Workspace, name: str
@@ -57,22 +57,22 @@ class StandingWorker:
         self._name = name
         self._task = WorkerTask(cluster, workspace)
         self._session = Session(dispatcher, self._task, workspace)
-        self._holding = self._session.holding
-        self._alarm = Alarm()
+        self._allocation = self._session.allocation
+        self._wakeup = Wakeup()
         self._is_retired = False
-        # Why it has left calls without a result.
-        self._fate = "was preempted, or its node was drained or lost"
-        # Known once it has answered.
+        # Why the worker left calls without a result, for the notice that they run again.
+        self._loss_cause = "was preempted, or its node was drained or lost"
+        # Identifies the worker's process, once that has answered.
         self._instance: bytes | None = None
-        self._begun_at = self._look_at = 0.0
+        self._begun_at = self._check_at = 0.0
 
     # For any thread
 
     def wake(self) -> None:
-        self._alarm.ring()
+        self._wakeup.set()
 
     def retire(self) -> None:
-        """It takes no new call."""
+        """Lets the worker finish its calls, and gives it no new ones."""
         self._is_retired = True
         self.wake()
 
@@ -81,18 +81,18 @@ class StandingWorker:
         self.wake()
 
     def is_running(self, number: int) -> bool:
-        return number not in list(self._holding.sent)[1:]
+        return number not in list(self._allocation.sent)[1:]
 
     def futures(self) -> list[Future[Any]]:
-        return [call.future for call in self._holding.calls()]
+        return [call.future for call in self._allocation.calls()]
 
-    # For its own thread
+    # For the worker's own thread
 
     def run(self) -> None:
         try:
             self._submit()
             try:
-                self._lead()
+                self._supervise()
             except _Ended:
                 self._conclude(self._task.status(self._is_wanted))
         except (Abandoned, _Lost):
@@ -106,7 +106,7 @@ class StandingWorker:
 
     def fail(self, error: Exception) -> None:
         if not self._instance:
-            self._dispatcher.note_false_start(error, is_final=True)
+            self._dispatcher.note_failed_start(error, is_final=True)
         elif not self._is_wanted():
             self._cluster.say_once(f"magpie: worker {self.task_id} failed: {error!r}")
         for future in self.futures():
@@ -121,9 +121,9 @@ class StandingWorker:
         with self._workspace.uploading:
             if not self._is_wanted() or not self._dispatcher.has_calls():
                 raise Abandoned
-            self._session.version = self._workspace.home.now().version
+            self._session.version = self._workspace.local_files.now().version
             objects = self._dispatcher.shared_objects()
-            self._holding.inputs = {stored.name for stored in objects | self._workspace.objects}
+            self._allocation.inputs = {stored.name for stored in objects | self._workspace.objects}
             others = self._dispatcher.tasks()
             try:
                 self._task.submit(self._name, objects, self._is_wanted)
@@ -133,9 +133,9 @@ class StandingWorker:
                 self._dispatcher.note_refused(error, others)
                 raise Abandoned from error
             self.task_id = self._task.id
-        self._look_at = time.monotonic() + _LOOK_SECONDS
+        self._check_at = time.monotonic() + _CHECK_SECONDS
 
-    def _lead(self) -> None:
+    def _supervise(self) -> None:
         pause = _PAUSE_SECONDS
         while True:
             with contextlib.suppress(ConnectionError):
@@ -150,65 +150,65 @@ class StandingWorker:
                     self._session.begin(nonce)
                     self._serve(Channel(connection, str(self._task.folder)))
                     return self._await_end()
-            self._dispatcher.note_absent(self)
+            self._dispatcher.note_unavailable(self)
             self._watch()
             time.sleep(pause)
-            pause = min(1.5 * pause, _LOOK_SECONDS)
+            pause = min(1.5 * pause, _CHECK_SECONDS)
 
     def _serve(self, channel: Channel) -> None:
         poll = select.poll()
-        poll.register(self._alarm.descriptor, select.POLLIN)
+        poll.register(self._wakeup.descriptor, select.POLLIN)
         heard_at = busy_at = time.monotonic()
         while True:
             if self._is_retired or self._session.is_stuck:
-                self._dispatcher.note_absent(self)
+                self._dispatcher.note_unavailable(self)
             elif self._session.is_ready:
                 self._session.send_orders(channel)
-                self._dispatcher.take(self, self._session.version, self._holding, channel)
+                self._dispatcher.take(self, self._session.version, self._allocation, channel)
             self._session.flush(channel)
-            if self._holding.ended:
+            if self._allocation.ended:
                 self._deliver(self._is_wanted)
                 self._session.flush(channel)
                 busy_at = time.monotonic()
-            # Calls whose files are still there would have to run again.
-            if self._session.is_stuck and not self._holding.ended:
+            # Download the files of ended calls first, or those calls would have to run again.
+            if self._session.is_stuck and not self._allocation.ended:
                 break
-            if self._is_retired and self._session.is_ready and not self._holding:
+            if self._is_retired and self._session.is_ready and not self._allocation:
                 self._session.order(Order.END)
                 return self._session.flush(channel)
             poll.register(channel.socket, channel.events)
-            for descriptor, events in poll.poll(_LOOK_SECONDS * 1000):
-                if descriptor == self._alarm.descriptor:
-                    self._alarm.clear()
+            for descriptor, events in poll.poll(_CHECK_SECONDS * 1000):
+                if descriptor == self._wakeup.descriptor:
+                    self._wakeup.clear()
                 elif events != select.POLLOUT:
                     self._session.read(channel.receive())
                     heard_at = time.monotonic()
             if (now := time.monotonic()) - heard_at > _SILENCE_SECONDS_MAX:
                 self._watch()
-            elif now >= self._look_at:
+            elif now >= self._check_at:
                 if self._session.is_ready:
-                    self._holding.forget_snapshots(channel)
-                self._review(is_idle=not self._holding and now - busy_at > IDLE_SECONDS)
+                    self._allocation.forget_snapshots(channel)
+                self._review(is_idle=not self._allocation and now - busy_at > IDLE_SECONDS)
         self._task.cancel()
 
     def _review(self, is_idle: bool) -> None:
-        self._look_at = time.monotonic() + _LOOK_SECONDS
+        self._check_at = time.monotonic() + _CHECK_SECONDS
         # A worker that backs off keeps its GPU, which the next one would otherwise get.
-        if is_idle and not (self._holding.backoff.is_due() and self._dispatcher.has_calls()):
+        if is_idle and not (self._allocation.backoff.is_due() and self._dispatcher.has_calls()):
             self.retire()
-        elif not self._is_retired and time.monotonic() - self._begun_at > TURN_SECONDS:
-            if self._cluster.needs_room(self._session.node):
+        elif not self._is_retired and time.monotonic() - self._begun_at > TIME_SLICE_SECONDS:
+            if self._cluster.should_free_capacity(self._session.node):
                 self.retire()
             self._dispatcher.measure()
 
     def _watch(self) -> None:
-        """While the worker does not answer: raises if it never will, or need not."""
+        """Checks on a silent worker. Raises if it will never answer, or is no longer needed."""
         if not self._is_wanted():
             raise Abandoned
-        if time.monotonic() < self._look_at:
+        if time.monotonic() < self._check_at:
             return
         task = self._task.status(self._is_wanted)
-        self._look_at = time.monotonic() + _LOOK_SECONDS
+        self._check_at = time.monotonic() + _CHECK_SECONDS
         if self._is_lost(task):
             raise _Lost
         if task.ended:
@@ -235,22 +235,22 @@ class StandingWorker:
                     raise _Lost from error
                 if task.ended or not task.json.get("waiting"):
                     raise ClientError(f"a call's files did not come back: {error}") from None
-            # Its node is unreachable, and will return or lose the task.
-            time.sleep(_LOOK_SECONDS)
+            # The worker's node is unreachable, and will return or lose the task.
+            time.sleep(_CHECK_SECONDS)
 
     def _conclude(self, task: Task) -> None:
-        """The task has ended by itself, or by someone else's hand."""
+        """Handles a task that ended without being asked to by this executor."""
         if not self._instance:
-            is_chance = task.state != "canceled" and task.exit_code in (0, PORT_TAKEN)
+            is_transient = task.state != "canceled" and task.exit_code in (0, PORT_TAKEN)
             error = task_error(task, self._task.errors(was_unreached=task.exit_code == 0))
-            return self._dispatcher.note_false_start(error, is_final=not is_chance)
-        self._fate = f"has ended ({task.reason or task.state})"
+            return self._dispatcher.note_failed_start(error, is_final=not is_transient)
+        self._loss_cause = f"has ended ({task.reason or task.state})"
         self._collect(task, self._is_wanted)
-        calls = self._holding.calls()
+        calls = self._allocation.calls()
         if task.state == "complete" or not calls:
             return
         if task.state == "canceled":
-            calls = [call for call in calls if call.is_named] or calls[:1]
+            calls = [call for call in calls if call.is_id_known] or calls[:1]
         for call in calls:
             call.is_suspect = True
             if task.state == "canceled" or len(calls) == 1:
@@ -259,7 +259,7 @@ class StandingWorker:
     def _collect(self, task: Task, wanted: Callable[[], bool]) -> None:
         outputs = task.json.get("outputs", {})
         if outputs.get("files"):
-            # It may have left none. Calls whose results are missing run again.
+            # The worker may have left no reports. Calls whose results are missing run again.
             with contextlib.suppress(ClientError):
                 self._session.read_unsent(wanted)
         self._deliver(wanted)
@@ -268,7 +268,7 @@ class StandingWorker:
                 self._cluster.say_once(f"magpie: {remark['message']}", remark["cause"])
 
     def _await_end(self) -> None:
-        """A process may write files as it exits."""
+        """Waits for the task to end, and collects the files that its processes write at exit."""
         deadline, pause = time.monotonic() + _END_SECONDS_MAX, _PAUSE_SECONDS
         if self._instance:
             deadline += EXIT_SECONDS_MAX
@@ -278,10 +278,10 @@ class StandingWorker:
                     return self._collect(task, lambda: True) if self._instance else None
                 if task.json.get("waiting") and task.state == "running":
                     return
-                # One that is just starting can miss its stop signal, and has nothing to save.
+                # A task that is just starting can miss its stop signal, and has nothing to save.
                 if task.state == "running" and not self._begun_at:
                     self._task.kill()
-                time.sleep(pause := min(1.5 * pause, _LOOK_SECONDS))
+                time.sleep(pause := min(1.5 * pause, _CHECK_SECONDS))
             if self._instance:
                 show(f"magpie: worker {self.task_id} is slow to end; its last files stay there\n")
 
@@ -292,15 +292,15 @@ class StandingWorker:
             self._await_end()
 
     def _release(self) -> None:
-        """The calls that have no result run again."""
-        self._dispatcher.note_absent(self)
+        """Requeues the calls that have no result."""
+        self._dispatcher.note_unavailable(self)
         # A worker begins nothing after a canceled call.
-        may_have_begun = self._holding.ended or not self._session.is_stuck
-        calls = [call for call in self._holding.clear() if not call.future.done()]
+        may_have_begun = self._allocation.ended or not self._session.is_stuck
+        calls = [call for call in self._allocation.clear() if not call.future.done()]
         if calls and may_have_begun:
             more = f" and {len(calls) - 1} more" if calls[1:] else ""
             show(
-                f"magpie: worker {self.task_id} {self._fate}; what it may have begun runs again: "
-                f"{calls[0].packed.name}{more}\n"
+                f"magpie: worker {self.task_id} {self._loss_cause}; "
+                f"what it may have begun runs again: {calls[0].packed.name}{more}\n"
             )
-        self._dispatcher.give_back(calls)
+        self._dispatcher.requeue(calls)

@@ -23,11 +23,11 @@ _ALIGNMENT = 64
 
 
 class StoredObject:
-    """A file with a pickle and its buffers. It is deleted when nothing refers to this."""
+    """A file with a pickle and its buffers. The file is deleted with this object."""
 
     def __init__(self, name: str, parts: Sequence[memoryview], parent: Path | None) -> None:
         self.name = name
-        # A folder of its own, since another thread may just be deleting an earlier copy.
+        # Use a new folder, since another thread may just be deleting an earlier copy.
         self.path = Path(tempfile.mkdtemp(prefix="magpie-object-", dir=parent), name)
         self.owner = os.getpid()
         weakref.finalize(self, _remove, self.path, self.owner).atexit = False  # type: ignore[misc]
@@ -64,14 +64,14 @@ snapshots = weakref.WeakValueDictionary[str, StoredObject]()
 
 
 def store_snapshot(parts: Sequence[memoryview]) -> StoredObject:
-    """Its handle identifies it, so it needs no hash."""
+    """Stores a snapshot under a random name. Its handle identifies it, so no hash is needed."""
     name = SNAPSHOT + os.urandom(16).hex()
     stored = snapshots[name] = StoredObject(name, parts, parent=None)
     return stored
 
 
 def parts_of(value: object, refer: Callable[[object], object] | None = None) -> list[memoryview]:
-    """A pickle and its buffers, which are not copied. `refer` gives persistent IDs."""
+    """Returns a value's pickle and its uncopied buffers. `refer` gives persistent IDs."""
     buffers: list[pickle.PickleBuffer] = []
     file = io.BytesIO()
     pickler = CallPickler(file, protocol=5, buffer_callback=buffers.append)
@@ -89,7 +89,7 @@ def _write(parts: Sequence[memoryview], path: Path) -> None:
             index.append((file.tell(), file.tell() + part.nbytes))
             file.write(part)
         file.write(TRAILER.pack(file.write(pickle.dumps(index))))
-    # With the same time, a node sees the same file in every task, and unpacks it once.
+    # With a fixed modification time, a node sees the same file in every task, and unpacks it once.
     os.utime(path, (0, 0))
 
 
@@ -100,6 +100,6 @@ def _remove(path: Path, owner: int) -> None:
 
 @atexit.register
 def _remove_snapshots() -> None:
-    """Runs after the pools have waited for their calls, since those register later."""
+    """Deletes all snapshots. Pools register later, so they have waited for their calls by now."""
     for stored in list(snapshots.values()):
         _remove(stored.path, stored.owner)

@@ -1,4 +1,4 @@
-"""The task of a standing worker, and the way to it."""
+"""The task of a standing worker, and the connection to it."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from ._workspace import Workspace
 from .client import Task
 from .errors import ClientError
 
-# Below the ports that the kernel hands out, for a task on the host network.
+# The worker's port is below the ephemeral range, since the task may be on the host network.
 _PORTS = range(20000, 32768)
 _POLL_SECONDS = 0.05
 
@@ -31,7 +31,7 @@ class WorkerTask:
 
     def __init__(self, cluster: Cluster, workspace: Workspace) -> None:
         self.id = ""
-        #: Its large results arrive here.
+        #: The worker's large results arrive here.
         self.folder = workspace.new_folder()
         self._cluster = cluster
         self._workspace = workspace
@@ -47,17 +47,17 @@ class WorkerTask:
             try:
                 return self._cluster.capture(*words, wanted=wanted, **options)
             except (ClientError, Abandoned):
-                # The node may have taken it all the same.
+                # The node may have accepted the task despite the error.
                 self.cancel()
                 raise
 
         inputs = self.folder / "inputs"
         arguments = self._workspace.worker_arguments(inputs, name, objects, self._secret)
         words = ["run", "--detach", self._label, *arguments, str(self._port)]
-        output, notices = self._cluster.patiently(attempt, wanted)
+        output, notices = self._cluster.with_retries(attempt, wanted)
         self.id = output.strip()
         self._show(notices)
-        # What a worker leaves at its end is of use to nobody. An older node refuses this.
+        # A worker's outputs need not be kept after its end. An older node refuses `discard`.
         with contextlib.suppress(ClientError):
             self._cluster.run("discard", self.id, stderr=subprocess.DEVNULL)
         shutil.rmtree(inputs)
@@ -65,7 +65,7 @@ class WorkerTask:
     def connect(self, nonce: bytes, waiting: Callable[[], None]) -> tuple[socket.socket, bytes]:
         """Returns a connection whose ends have proved the secret, and the worker's instance.
 
-        Raises `ConnectionError`, or what `waiting` raises. That is called while there is no answer.
+        Calls `waiting` while there is no answer. Raises `ConnectionError`, or what that raises.
         """
         with contextlib.ExitStack() as stack:
             connection = stack.enter_context(socket.create_connection(self._address()))
@@ -91,7 +91,7 @@ class WorkerTask:
         return self._cluster.status(self.id, wanted)
 
     def peek(self) -> Task:
-        """The status, without waiting for a node that is away."""
+        """The status, without waiting for an unreachable node."""
         return Task.from_json(json.loads(self._cluster.run("status", "-o", "json", self.id)))
 
     def copy(self, path: str, into: Path, wanted: Wanted) -> None:
@@ -99,7 +99,7 @@ class WorkerTask:
         self._cluster.ask("cp", f"{self.id}:{CALLS}/{path}/.", ".", wanted=wanted, cwd=into)
 
     def errors(self, was_unreached: bool = False) -> str:
-        """The end of its log, or of what `client forward` has said."""
+        """The end of the task's log or, if it was never reached, of `client forward`'s errors."""
         with contextlib.suppress(ClientError, OSError):
             if was_unreached:
                 return "".join((self.folder / "forward").read_text().splitlines(True)[-2:])
@@ -124,7 +124,7 @@ class WorkerTask:
         shutil.rmtree(self.folder, ignore_errors=True)
 
     def _show(self, notices: list[str]) -> None:
-        """Leaves out why the task waits: the pool says that, if no other worker serves."""
+        """Shows the client's notices without the reason for a wait: the dispatcher reports that."""
         with contextlib.suppress(ClientError):
             if notices and (wait := self.peek().json.get("waiting")):
                 notices = [line.partition(wait["reason"])[0].rstrip("; ") for line in notices]
@@ -135,7 +135,7 @@ class WorkerTask:
     def _address(self) -> tuple[str, int]:
         if not self._forward or self._forward.poll() is not None:
             if self._forward:
-                # Unlike a new `forward`, this does not repeat a login that ssh was refused.
+                # Check the status first: unlike `forward`, that pauses after a refused ssh login.
                 try:
                     self.peek()
                 except ClientError as error:

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from ._environment import Environment
-from ._home import Home
+from ._local_files import LocalFiles
 from ._options import Option, flags, texts
 from ._packing import Call, Packed, Packer
 from ._storing import ObjectStore, StoredObject
@@ -22,7 +22,7 @@ from ._worker.protocol import BATCHES, CALLS, RESULTS, WORK, Settings
 
 
 class Workspace:
-    """All is in a temporary folder, but a job's results: outputs come back into the caller's."""
+    """Keeps files in a temporary folder, but a job's results in the caller's, where outputs go."""
 
     def __init__(
         self,
@@ -33,12 +33,12 @@ class Workspace:
         parallel_max: int | None,
     ) -> None:
         self.folder = environment.folder
-        self.home = Home(environment)
+        self.local_files = LocalFiles(environment)
         self._environment = environment
         self._options = {name: value for name, value in options.items() if name != "here"}
         self._parallel_max = parallel_max
         self._numbers = itertools.count()
-        #: One upload at a time, so that the next finds the environment and the data on the node.
+        #: Serialises uploads, so that later ones find the environment and the data on the node.
         self.uploading = threading.Lock()
         self._has_started = False
         self._temporary = Path(tempfile.mkdtemp(prefix="magpie-calls-"))
@@ -71,11 +71,11 @@ class Workspace:
         return self._results / folder.name
 
     def note_start(self) -> None:
-        """Later workers do not wait for `at` again."""
+        """Notes that a worker has started, so that later ones do not wait for `at` again."""
         self._has_started = True
 
     def process_options(self) -> dict[str, Any]:
-        """How `client run` is started."""
+        """The folder and the environment in which `client run` is started."""
         return {"cwd": self._environment.start, "env": self._environment.variables()}
 
     def worker_arguments(
@@ -104,7 +104,7 @@ class Workspace:
         return [*arguments, "call", f"{WORK}/{results}"]
 
     def remove(self) -> None:
-        self.home.close()
+        self.local_files.close()
         self.objects = set()
         shutil.rmtree(self._temporary, ignore_errors=True)
         shutil.rmtree(self._results, ignore_errors=True)

@@ -102,7 +102,7 @@ class Client:
         self._output("cancel", "--", task)
 
     def nodes(self) -> list[dict[str, Any]]:
-        """The members of the cluster, as `client nodes -o json` gives them."""
+        """The nodes of the cluster, as `client nodes -o json` gives them."""
         nodes: list[dict[str, Any]] = json.loads(self._output("nodes", "--output=json"))
         return nodes
 

@@ -38,7 +38,7 @@ _RESERVED = (
     *("array", "chunk", "each_line", "grid", "max_parallel"),
     *("detach", "id_file", "stdin", "tty"),
 )
-# Options that mean one call, or that need an attached task or an array.
+# Options that apply to a single call, or that need an attached task or an array.
 _PER_CALL = (
     *("checkpoint", "timeout", "restart", "max_attempts", "on_partition", "patience"),
     "stop_signal",
@@ -109,7 +109,9 @@ class Executor(concurrent.futures.Executor):
         if self._has_own_tasks:
             self._pool.add_job([packed], [future], 1)
         else:
-            self._pool.add(packed, future, self._workspace.home.now(), not self._reuses_process)
+            self._pool.add(
+                packed, future, self._workspace.local_files.now(), not self._reuses_process
+            )
         return future
 
     def map(
@@ -173,7 +175,7 @@ def _check(options: Mapping[str, Option], cluster: Cluster) -> None:
     program = cluster.client.command_line("run")[0]
     for name, value in options.items():
         if name not in ("cpus", "best_effort") and flag(name) not in _listed_flags(program):
-            # The client knows its unlisted options, and what may have been meant.
+            # Let the client check it: it knows its hidden options, and suggests corrections.
             cluster.run("run", "--dry-run", *flags({name: value}), "--", "true")
 
 
@@ -190,7 +192,7 @@ def _in_order(
         while futures:
             futures[0].exception(None if deadline is None else deadline - time.monotonic())
             futures.extend(more())
-            # No variable keeps the result.
+            # Use no variable, so that the consumer can free the result.
             yield futures.popleft().result()
     finally:
         for future in reversed(futures):

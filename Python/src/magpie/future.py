@@ -55,7 +55,7 @@ class Future(concurrent.futures.Future[T]):
             raise
 
     def attach(self, place: _Place) -> None:
-        """For executors: says where the call is."""
+        """Records where the call waits or runs. Only executors call this."""
         self._place = place
 
 

@@ -13,7 +13,7 @@ class Handle:
     """Stands for a value. Wherever it is in a function or an argument, the call finds the value."""
 
     def __init__(self, value: object) -> None:
-        # With those of the handles inside the value.
+        # The value's file, and the files of the handles inside the value.
         self._objects: set[StoredObject] = set()
         stored = store_snapshot(parts_of(value, lambda inner: refer(inner, self._objects)))
         self._objects.add(stored)
@@ -46,7 +46,7 @@ def put(value: object) -> Any:
 
 
 def refer(value: object, objects: set[StoredObject]) -> tuple[int, str] | None:
-    """For picklers: the persistent ID of a handle, whose files are added to `objects`."""
+    """Returns a handle's persistent ID for a pickler, and adds its files to `objects`."""
     if type(value) is not Handle:
         return None
     # A fork's parent may delete the file at any time.

@@ -1,1 +1,1 @@
-"""What runs in a task. It is sent with cloudpickle beside it, and imports nothing above it."""
+"""The code that runs in a task. It is sent with cloudpickle, and imports nothing else of magpie."""

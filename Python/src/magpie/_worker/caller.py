@@ -16,9 +16,9 @@ from typing import Any
 from .channel import Channel, Message
 from .protocol import RESULTS, SNAPSHOT, TOKEN_BYTES, UNSENT, Order, Report, proof
 
-# Connections that have not proved the secret. One more closes the oldest.
-_GREETINGS_MAX = 16
-# With this much unconfirmed, a worker that has a caller waits for it.
+# The limit on unauthenticated connections. One more closes the oldest.
+_HANDSHAKES_MAX = 16
+# With this many bytes unconfirmed, a connected worker waits for its caller.
 _BACKLOG_BYTES_MAX = 16 << 20
 
 
@@ -28,7 +28,7 @@ class Caller:
     def __init__(
         self, listener: socket.socket, secret: bytes, folder: str, held: Callable[[], list[int]]
     ) -> None:
-        #: The worker adds its own descriptors.
+        #: The worker registers its own descriptors here too.
         self.poll = select.poll()
         self.poll.register(listener, select.POLLIN)
         self.channel: Channel | None = None
@@ -37,7 +37,7 @@ class Caller:
         self._secret = secret
         self._folder = folder
         self._held = held
-        self._greetings: dict[int, _Greeting] = {}
+        self._handshakes: dict[int, _Handshake] = {}
         self._serial = 0
         self._backlog: deque[tuple[Message, str | None, int]] = deque()
         self._backlog_bytes = 0
@@ -47,7 +47,10 @@ class Caller:
         return self._backlog_bytes > _BACKLOG_BYTES_MAX
 
     def report(self, *fields: Any, content: bytes | str = b"") -> None:
-        """`content` is the bulk of the fields, or the name of a result's file that goes first."""
+        """Queues a report.
+
+        `content` is its payload, to count its size, or the name of a result file to send first.
+        """
         self._serial += 1
         message = (self._serial, *fields)
         path = f"{self._folder}/{RESULTS}/{content}" if isinstance(content, str) else None
@@ -65,28 +68,28 @@ class Caller:
                 self._disconnect()
 
     def handle(self, descriptor: int, events: int) -> list[Message]:
-        """Takes an event of `poll`, and returns the caller's orders."""
+        """Handles an event of `poll`, and returns the caller's orders."""
         if self.channel and descriptor == self.channel.socket.fileno():
             self.heard_at = time.monotonic()
             if events != select.POLLOUT:
                 return self._receive(self.channel)
             self.flush()
-        elif descriptor in self._greetings:
-            self._greet(self._greetings[descriptor])
+        elif descriptor in self._handshakes:
+            self._advance_handshake(self._handshakes[descriptor])
         elif descriptor == self._listener.fileno():
             self._accept()
         return []
 
     def close_in_fork(self) -> None:
-        # The objects stay as they are, which saves copying their pages; a fork never frees them.
+        # Close only the descriptors, to avoid copying the objects' pages. A fork never frees them.
         os.close(self._listener.fileno())
-        for descriptor in self._greetings:
+        for descriptor in self._handshakes:
             os.close(descriptor)
         if self.channel:
             os.close(self.channel.socket.fileno())
 
     def save(self) -> None:
-        """Leaves what is unconfirmed among the task's outputs."""
+        """Saves the unconfirmed reports among the task's outputs."""
         if messages := [message for message, _, _ in self._backlog if message[1] != Report.ALIVE]:
             path = f"{self._folder}/{RESULTS}/{UNSENT}"
             with open(f"{path}.draft", "wb") as file:
@@ -118,20 +121,20 @@ class Caller:
     def _accept(self) -> None:
         with contextlib.suppress(ConnectionError):
             connection, _ = self._listener.accept()
-            self._greetings[connection.fileno()] = _Greeting(connection, self._secret)
+            self._handshakes[connection.fileno()] = _Handshake(connection, self._secret)
             self.poll.register(connection, select.POLLIN)
-        if len(self._greetings) > _GREETINGS_MAX:
-            self._close(next(iter(self._greetings.values())).socket)
+        if len(self._handshakes) > _HANDSHAKES_MAX:
+            self._close(next(iter(self._handshakes.values())).socket)
 
-    def _greet(self, greeting: _Greeting) -> None:
+    def _advance_handshake(self, handshake: _Handshake) -> None:
         try:
-            if not (nonce := greeting.advance()):
+            if not (nonce := handshake.advance()):
                 return
         except OSError:
-            return self._close(greeting.socket)
-        del self._greetings[greeting.socket.fileno()]
+            return self._close(handshake.socket)
+        del self._handshakes[handshake.socket.fileno()]
         self._disconnect()
-        self.channel = Channel(greeting.socket, self._folder)
+        self.channel = Channel(handshake.socket, self._folder)
         self.heard_at = time.monotonic()
         for message, path, _ in self._backlog:
             self._send(message, path)
@@ -145,15 +148,15 @@ class Caller:
         self.channel = None
 
     def _close(self, connection: socket.socket) -> None:
-        self._greetings.pop(connection.fileno(), None)
+        self._handshakes.pop(connection.fileno(), None)
         self.poll.unregister(connection)
         connection.close()
 
 
-class _Greeting:
+class _Handshake:
     """The caller sends a nonce, gets the worker's nonce and proof, and sends its own proof."""
 
-    # Begins each nonce, so that the caller notices a new attempt of the task.
+    # The prefix of each nonce, so that the caller notices a new attempt of the task.
     _INSTANCE = os.urandom(TOKEN_BYTES // 2)
 
     def __init__(self, connection: socket.socket, secret: bytes) -> None:

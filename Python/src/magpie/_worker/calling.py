@@ -17,7 +17,7 @@ _SMALL = frozenset({int, float, bool, type(None)})
 
 
 class CallMaker:
-    """Runs the initializer before its first call."""
+    """Makes calls, and runs the initializer before the first."""
 
     def __init__(self, folder: str, initializer: PackedCall | None) -> None:
         self._folder = folder
@@ -25,7 +25,7 @@ class CallMaker:
         self._shared = SharedGlobals() if initializer else None
 
     def make(self, call: PackedCall, path: str) -> Outcome:
-        """A large result is written to `path`."""
+        """Makes one call. A large result is written to `path`."""
         try:
             if self._initializer and self._shared:
                 Loader(self._folder, self._shared).call(self._initializer)()
@@ -55,7 +55,7 @@ def _pickled(value: object, path: str) -> Reference:
 
 
 class _Sink:
-    """Turns to a file once the pickle is large, so that a result is in memory only once."""
+    """Collects a pickle, and spills a large one to a file, so that it is not in memory twice."""
 
     def __init__(self, path: str) -> None:
         self._path = path

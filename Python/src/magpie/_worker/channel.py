@@ -19,7 +19,7 @@ _PIECE_BYTES = 256 << 10
 
 
 class Channel:
-    """Files arrive in `folder`, before any later message. A break raises `ConnectionError`."""
+    """Files arrive in `folder` before any later message. A disconnect raises `ConnectionError`."""
 
     def __init__(self, connection: socket.socket, folder: str) -> None:
         connection.setblocking(False)

@@ -1,4 +1,4 @@
-"""What Python does at its exit, but without waiting for ever for a thread that a call has left."""
+"""Python's exit sequence, with a limit on the wait for threads that a call has left running."""
 
 import atexit
 import contextlib
@@ -13,7 +13,7 @@ from collections.abc import Callable
 from .protocol import THREADS_SECONDS_MAX
 from .threads import Activity
 
-# Enough for the idle threads of a pool to end.
+# Long enough for the idle threads of a pool to end.
 _PROMPT_SECONDS = 0.2
 # Threads that neither compute nor write for this long count as asleep.
 _QUIET_SECONDS = 2.0
@@ -22,7 +22,7 @@ _BUFFERED = (io.TextIOWrapper, io.BufferedWriter, io.BufferedRandom)
 
 
 def join_threads(exit_code: int, when_slow: Callable[[], None] = lambda: None) -> None:
-    """Returns once only daemon threads are left. If others sleep or take too long, it exits.
+    """Waits for all non-daemon threads. Exits the process if they are idle or take too long.
 
     `when_slow` is called, on another thread, unless they end promptly.
     """
@@ -37,7 +37,7 @@ def join_threads(exit_code: int, when_slow: Callable[[], None] = lambda: None) -
             _flush_files()
             when_slow()
             _stop("the task could start no more threads", exit_code)
-    # It also tells pools to end their threads, and works only on the main thread.
+    # `_shutdown` also tells pools to end their threads, and works only on the main thread.
     threading._shutdown()  # type: ignore[attr-defined]
     joined.set()
     if watchdog.is_alive():
@@ -45,7 +45,7 @@ def join_threads(exit_code: int, when_slow: Callable[[], None] = lambda: None) -
 
 
 def finalize() -> None:
-    """The rest of Python's exit, as far as it can write files."""
+    """Runs the remaining steps of Python's exit that can write files."""
     atexit._run_exitfuncs()
     _flush_files()
 
@@ -77,7 +77,7 @@ def _stop(reason: str, exit_code: int) -> None:
     try:
         with contextlib.suppress(OSError):
             os.write(2, line.encode(errors="replace"))
-        # A handler may wait for one of those threads.
+        # An exit handler may wait for one of those threads, so the handlers get a time limit.
         handlers = threading.Thread(target=atexit._run_exitfuncs, daemon=True)
         handlers.start()
         handlers.join(_HANDLERS_SECONDS_MAX)
@@ -93,6 +93,6 @@ def _flush_files() -> None:
                 stream.flush()
     for file in [found for found in gc.get_objects() if type(found) in _BUFFERED]:
         with contextlib.suppress(OSError, ValueError):
-            # A pipe could block.
+            # Flushing a pipe could block.
             if file.seekable():
                 file.flush()

@@ -10,29 +10,30 @@ from .preloading import Imports, Preloader
 from .process import Process
 from .protocol import Settings
 
-# After a fork, the worker pays for each page that it writes. Forks in a row share that cost.
+# After a fork, each page that the worker writes is copied. Forking several at once shares the cost.
 _SPARES_MAX = 12
-# For a longer call that does not matter, and the next may need its memory or its GPU.
+# Spares are made only after calls this short. After a longer one the cost of a fork is negligible,
+# and its process must exit first, since the next call may need its memory or its GPU.
 _QUICK_SECONDS = 0.01
 # Each process that waits for its threads holds memory.
 _LINGERING_MAX = 8
 
 
 class Forks:
-    """One that is reused, and some that make one call each. All begin with `prepare`."""
+    """One reused process, and some that make one call each. Each first calls `prepare`."""
 
     def __init__(self, folder: str, settings: Settings, prepare: Callable[[], None]) -> None:
         self._folder = folder
         self._settings = settings
         self._prepare = prepare
         self._preloader = Preloader()
-        # By whether they are for a fresh call.
+        # The waiting processes, by whether they are for calls that need a fresh process.
         self._ready: dict[bool, deque[Process]] = {True: deque(), False: deque()}
         self._exiting: list[Process] = []
         self._lingering: list[Process] = []
         self._quick_count = 0
 
-    def has_room(self) -> bool:
+    def has_capacity(self) -> bool:
         """Whether a call can begin beside the processes that wait for their threads."""
         if not self._lingering:
             return True
@@ -49,7 +50,7 @@ class Forks:
         return ready[0]
 
     def replace(self, is_fresh: bool, imports: Imports | None, seconds: float) -> None:
-        """The process has made its last call, in this time and with these imports."""
+        """Replaces a process after its last call, which took `seconds` and made `imports`."""
         ready = self._ready[is_fresh]
         used = self._dismiss(ready)
         self._quick_count = self._quick_count + 1 if is_fresh and seconds < _QUICK_SECONDS else 0
@@ -66,7 +67,7 @@ class Forks:
                 self._fork(is_fresh)
 
     def end(self) -> bool:
-        """Has all exit, and returns whether they have."""
+        """Tells all processes to exit, and returns whether they have."""
         for ready in self._ready.values():
             while ready:
                 self._dismiss(ready)
@@ -84,10 +85,10 @@ class Forks:
     def _fork(self, is_fresh: bool) -> None:
         calls_max = 1 if is_fresh else self._settings["calls_per_process"] or sys.maxsize
         initializer = self._settings["initializer"]
-        process = Process(self._folder, initializer, calls_max, self._preloader, self._leave)
+        process = Process(self._folder, initializer, calls_max, self._preloader, self._prepare_fork)
         self._ready[is_fresh].append(process)
 
-    def _leave(self) -> None:
+    def _prepare_fork(self) -> None:
         for ready in self._ready.values():
             for process in ready:
                 process.close()

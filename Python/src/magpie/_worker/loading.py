@@ -14,7 +14,7 @@ from typing import Any
 
 from .protocol import PackedCall, Reference
 
-# Ends a stored object, and gives the size of its index.
+# The last bytes of a stored object, which give the size of its index.
 TRAILER = struct.Struct("<Q")
 
 
@@ -22,7 +22,7 @@ class SharedGlobals:
     """Lets calls see what an initializer has set.
 
     cloudpickle gives each function of a script its own globals, filled with the caller's values.
-    Here the functions of a module share theirs, and what the initializer has had is not reset.
+    Here the functions of a module share theirs, and later calls do not reset the initializer's.
     """
 
     def __init__(self) -> None:
@@ -37,7 +37,7 @@ class SharedGlobals:
         }
 
     def keep(self) -> None:
-        """The initializer has returned."""
+        """Protects the current globals from later calls, once the initializer has returned."""
         self._kept = {module: set(names) for module, names in self._modules.items()}
 
     def _make_function(self, make: Any, code: CodeType, names: dict[str, Any], *rest: Any) -> Any:

@@ -26,7 +26,7 @@ def serve(port: str) -> int:
     inputs = set(os.listdir(_FOLDER))
     os.mkdir(f"{_FOLDER}/{RESULTS}")
     code = Server(_FOLDER, _load("settings"), listener, _load("secret")).run()
-    # Large arguments would be stored as outputs.
+    # Delete the large arguments that arrived later, or they would be stored as outputs.
     for entry in os.scandir(_FOLDER):
         if entry.name not in inputs:
             with contextlib.suppress(OSError):
@@ -55,7 +55,7 @@ def call(results: str) -> int:
             if isinstance(outcome[1], str):
                 files[os.path.relpath(f"{results}/{outcome[1]}", WORK)] = None
             pickle.dump((outcome, files), records)
-            # A later call may be killed.
+            # Flush each record, since the task may be killed during a later call.
             records.flush()
     join_threads(int(failed))
     return int(failed)

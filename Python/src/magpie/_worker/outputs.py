@@ -1,4 +1,4 @@
-"""The files that calls write, on their way home."""
+"""Finds the files that calls write, and stages them for download by the caller."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from .patterns import DownloadPattern
 from .protocol import CALLS, WORK, Content
 from .watching import Watch
 
-# How many files get a line of each kind.
+# How many files get a notice of each kind.
 _LINES_MAX = 20
-# In place of a call's number, for what processes write as they exit.
+# The call number for files that processes write as they exit.
 _EXIT = 0
 # Linux follows no more symbolic links than this in one path.
 _LINKS_MAX = 40
@@ -27,7 +27,7 @@ _JOURNAL = re.compile(r"-(wal|shm|journal)\Z")
 
 
 class WrittenFiles:
-    """Names what has been written or removed in /work and matches a pattern of `--download`."""
+    """Finds the paths in /work that were written or removed, and that `--download` selects."""
 
     def __init__(self, patterns: list[str]) -> None:
         self._patterns = list(map(DownloadPattern, patterns))
@@ -40,7 +40,7 @@ class WrittenFiles:
         )
 
     def take(self) -> list[str]:
-        """The paths since the last time, relative to /work, each folder before its content."""
+        """The paths changed since the last `take`, relative to /work, parents first."""
         if not (changes := self._watch.changes()):
             return []
         paths = changes - {WORK}
@@ -116,15 +116,18 @@ class Batches:
         self._fetched = {0: 0}
 
     def add(self, paths: list[str], call: int, version: int) -> int:
-        """Returns the batch. The call was submitted at this version of the caller's folder."""
+        """Copies a call's files, and returns their batch, or 0 if that is empty.
+
+        `version` is that of the caller's folder when the call was submitted.
+        """
         for path in paths:
-            # A process in the background may remove it.
+            # A background process may remove the file.
             with contextlib.suppress(FileNotFoundError):
                 self._add(path, call, version)
         return self._filling if self._paths else 0
 
     def add_last(self, paths: list[str]) -> None:
-        """The processes have exited, and their files replace what was copied of them."""
+        """Copies the final files after all processes have exited, replacing earlier copies."""
         for path in self._mapped:
             with contextlib.suppress(OSError):
                 if _digest(f"{WORK}/{path}", sys.maxsize) != self._copies[path].digest:
@@ -132,14 +135,14 @@ class Batches:
         self.add(sorted(set(paths)), _EXIT, version=0)
 
     def note_mapped(self, files: set[str]) -> None:
-        """Neither inotify nor a file's time shows each write through memory."""
+        """Remembers memory-mapped files, whose writes neither inotify nor their times show."""
         for path in {file.removeprefix(f"{WORK}/") for file in files} & self._copies.keys():
             self._mapped.add(path)
             line = f"{path} is mapped into memory, so later writes arrive when its worker ends"
             self._say_once("mapped", path, line)
 
     def offer(self, is_last: bool = False) -> tuple[int, dict[str, Content | None]] | None:
-        """Closes the batch, if it is its turn."""
+        """Closes and returns the current batch, once the previous one has been fetched."""
         if not self._paths or not (is_last or self._filling - 1 in self._fetched):
             return None
         paths, self._paths = self._paths, {}
@@ -151,9 +154,12 @@ class Batches:
         shutil.rmtree(f"{self._folder}/{batch}", ignore_errors=True)
 
     def note_written(self, files: dict[str, tuple[int, Content]]) -> None:
-        """Other workers' files may be among the inputs, which the client would simply replace."""
+        """Records the files that other workers wrote, so that a conflict with one is noticed.
+
+        They may be among this task's inputs, whose local copies the client would simply replace.
+        """
         for path, (version, content) in files.items():
-            # Their batches get numbers that no own one has.
+            # Negative batch numbers cannot collide with this worker's own.
             self._fetched[-version] = version
             self._copies.setdefault(path, _Copy(path, -version, *content))
 
@@ -163,7 +169,7 @@ class Batches:
         content = None
         if not is_link and not is_folder:
             if not os.path.isfile(source):
-                # The node names the inputs that were removed.
+                # The node itself reports removed inputs.
                 if path in self._added:
                     self._say_once("removed", path, f"a call removed {path}; it stays at home")
                 return
@@ -190,7 +196,11 @@ class Batches:
             self._say(line)
 
     def _name(self, path: str, call: int, version: int) -> tuple[str, Content]:
-        """A file replaces a version that it extends, or that was at home at the submission."""
+        """Chooses the name under which a file is downloaded, and returns it with the content.
+
+        A file replaces a version that it extends, or that the caller had when it submitted the
+        call. Otherwise it gets a new name.
+        """
         source, name = f"{WORK}/{path}", path
         earlier = self._copies.get(path)
         if earlier and earlier.batch > 0 and call == _EXIT:
@@ -215,7 +225,7 @@ def _digest(path: str, size: int) -> bytes:
 
 
 def stamp(path: str) -> tuple[int, ...] | None:
-    """What is the same for a file in the task and its copy at home; `None` if it is missing."""
+    """The size and time that a task's file shares with its local copy; `None` if it is missing."""
     try:
         status = os.lstat(path)
     except OSError:

@@ -11,12 +11,11 @@ import itertools
 import os
 import re
 from collections.abc import Callable, Sequence
-from typing import Optional
 
 from .protocol import WORK
 
-# Tests one character of a name, or one name of a path. `None` matches any number of them.
-_Step = Optional[Callable[[str], bool]]
+# Tests one character of a name, or one name of a path. `None` in its place matches any number.
+_Step = Callable[[str], bool]
 
 # The POSIX classes, as pairs of first and last character.
 _NAMED_CLASSES = {
@@ -47,7 +46,7 @@ class DownloadPattern:
         #: The absolute path that the pattern spells out before its first wildcard.
         self.literal_path = os.path.join(WORK, *plain)
         self._is_for_folders = text.endswith("/")
-        self._steps: list[_Step] = [
+        self._steps: list[_Step | None] = [
             None if len(steps) > 1 and not any(steps) else functools.partial(_matches, steps)
             for steps in _parse("/".join(names))
         ]
@@ -65,9 +64,9 @@ class DownloadPattern:
         )
 
 
-def _parse(text: str) -> list[list[_Step]]:
+def _parse(text: str) -> list[list[_Step | None]]:
     """The steps of each name in a pattern."""
-    names: list[list[_Step]] = [[]] if text else []
+    names: list[list[_Step | None]] = [[]] if text else []
     while text:
         character, text = text[0], text[1:]
         if character in "*?":
@@ -106,7 +105,7 @@ def _anything(_: str) -> bool:
     return True
 
 
-def _matches(steps: Sequence[_Step], items: Sequence[str]) -> bool:
+def _matches(steps: Sequence[_Step | None], items: Sequence[str]) -> bool:
     """Whether the steps match all items. Backtracks only to the latest `None`, to bound time."""
     index = position = 0
     retry: tuple[int, int] | None = None

@@ -1,4 +1,4 @@
-"""Spares each fresh fork the imports that an earlier one has made."""
+"""Imports into the worker what a fork has imported, so that later forks start with it."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ from .threads import has_had_threads, threads_of
 
 _LIBRARY = os.path.dirname(os.__file__)
 _GPUS = ("/dev/nvidia", "/dev/kfd", "/dev/dri/", "/dev/dxg")
-# jemalloc, which PyArrow and so pandas load, does without this thread in a fork.
+# jemalloc, which PyArrow and so pandas load, works in a fork without this thread.
 _DISPENSABLE_THREAD = "jemalloc_bg_thd"
-# A library's handler can block a fork.
+# The time limit for a trial fork, which a library's fork handler can block.
 _FORK_SECONDS_MAX = 10
 
 # The installed modules that a fork has imported, and whether it has had threads.
@@ -62,7 +62,7 @@ class Preloader:
         return True
 
     def reseed(self) -> None:
-        """In a fork: keeps it from drawing the same numbers as all others."""
+        """In a fork: reseeds the random generators, so that forks draw different numbers."""
         for generator in self._generators:
             generator.seed()
         if numpy := sys.modules.get("numpy.random"):
@@ -103,7 +103,7 @@ def has_gpu(pid: int) -> bool:
 
 def _import(names: list[str]) -> None:
     for name in names:
-        # The next fork that needs the module meets the error itself.
+        # The next fork that needs the module raises the error itself.
         with contextlib.suppress(Exception, SystemExit):
             importlib.import_module(name)
 
@@ -111,8 +111,8 @@ def _import(names: list[str]) -> None:
 def _can_fork_after(names: list[str]) -> bool:
     """Whether these imports leave no thread that a fork would wait for in vain.
 
-    An import cannot be undone, so a process of its own tries them. That counts its threads after a
-    fork, since a library such as OpenBLAS ends them then, and starts new ones when it needs them.
+    An import cannot be undone, so a separate process tries them. It forks before it counts its
+    threads, since a library such as OpenBLAS ends them at a fork, and restarts them on demand.
     """
 
     def trial() -> bool:
@@ -121,14 +121,14 @@ def _can_fork_after(names: list[str]) -> bool:
         _import(names)
         signal.signal(signal.SIGALRM, signal.SIG_DFL)
         signal.alarm(_FORK_SECONDS_MAX)
-        if not _holds_in_fork(lambda: True):
+        if not _is_true_in_fork(lambda: True):
             return False
         return sum(thread.name != _DISPENSABLE_THREAD for thread in threads_of(os.getpid())) == 1
 
-    return _holds_in_fork(trial)
+    return _is_true_in_fork(trial)
 
 
-def _holds_in_fork(check: Callable[[], bool]) -> bool:
+def _is_true_in_fork(check: Callable[[], bool]) -> bool:
     try:
         pid = os.fork()
     except OSError:

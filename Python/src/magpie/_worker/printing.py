@@ -1,4 +1,4 @@
-"""What calls print."""
+"""Forwards what calls print."""
 
 import contextlib
 import os
@@ -15,12 +15,12 @@ class Stream:
         self._descriptor = descriptor
         self._send = send
         self._name = "stdout" if descriptor == 1 else "stderr"
-        self._begun = b""
+        self._partial_line = b""
         self._is_stale = False
         self.reader, self._writer = os.pipe()
 
     def redirect(self) -> None:
-        """In a fork: prints into the pipe."""
+        """In a fork: redirects the stream into the pipe."""
         os.dup2(self._writer, self._descriptor)
 
     def read(self) -> None:
@@ -28,20 +28,20 @@ class Stream:
         with contextlib.suppress(OSError):
             while rest:
                 rest = rest[os.write(self._descriptor, rest) :]
-        lines, end, self._begun = (self._begun + data).rpartition(b"\n")
+        lines, end, self._partial_line = (self._partial_line + data).rpartition(b"\n")
         if end:
             self._send(self._name, lines + end)
             self._is_stale = False
-        if len(self._begun) >= _READ_BYTES:
+        if len(self._partial_line) >= _READ_BYTES:
             self.flush()
 
     def flush_if_stale(self) -> None:
-        """Sends a line that had no end the last time either, such as a progress bar."""
+        """Sends a line that has been incomplete since the last check, such as a progress bar."""
         if self._is_stale:
             self.flush()
-        self._is_stale = bool(self._begun)
+        self._is_stale = bool(self._partial_line)
 
     def flush(self) -> None:
-        if self._begun:
-            self._send(self._name, self._begun)
-            self._begun = b""
+        if self._partial_line:
+            self._send(self._name, self._partial_line)
+            self._partial_line = b""

@@ -1,4 +1,4 @@
-"""A fork of the worker that makes calls, so that a crash costs only one."""
+"""A fork of the worker that makes calls, so that a crash fails only one call."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _SIZE_BYTES = 8
 
 
 class Process:
-    """Makes `calls_max` calls, one at a time, and exits. The fork begins with `prepare`."""
+    """Makes `calls_max` calls, one at a time, and exits. The fork first calls `prepare`."""
 
     def __init__(
         self,
@@ -32,7 +32,7 @@ class Process:
         prepare: Callable[[], None],
     ) -> None:
         self.calls_left = calls_max
-        #: Whether threads keep it from exiting after its last call.
+        #: Whether threads keep the process from exiting after its last call.
         self.lingers = False
         self._status: int | None = None
         calls, self._calls = os.pipe()
@@ -45,7 +45,7 @@ class Process:
                 self.close()
                 prepare()
                 atexit._clear()
-                # So that `finalize` looks only at what the calls have made.
+                # Freeze the existing objects, so that `finalize` scans only those of the calls.
                 gc.freeze()
                 preloader.reseed()
                 self._serve(calls, outcomes, f"{folder}/{RESULTS}", maker, preloader)
@@ -66,7 +66,7 @@ class Process:
     def outcome(self) -> tuple[Outcome, Imports | None]:
         """How the call ended, and the modules to preload."""
         if self._status is not None:
-            # Its children may hold the pipe open.
+            # The process has exited, but its children may hold the pipe open.
             os.set_blocking(self.outcomes, False)
         try:
             outcome, imports, self.lingers = _read(self.outcomes)
@@ -79,7 +79,7 @@ class Process:
         return has_gpu(self._pid)
 
     def mapped_files(self) -> set[str]:
-        """Those that it can write through memory."""
+        """The files that the process has mapped shared and writable."""
         with contextlib.suppress(OSError), open(f"/proc/{self._pid}/maps", "rb") as maps:
             return {os.fsdecode(line[:-1].split(None, 5)[-1]) for line in maps if b" rw-s " in line}
         return set()
@@ -100,7 +100,7 @@ class Process:
             os.kill(self._pid, number)
 
     def close(self) -> None:
-        """A process that waits for a call then exits."""
+        """Closes the pipes, which makes a process that waits for a call exit."""
         os.close(self._calls)
         os.close(self.outcomes)
 
@@ -124,7 +124,7 @@ class Process:
                 self._finish(outcomes, outcome, preloader.imported())
 
     def _finish(self, outcomes: int, outcome: Outcome, imports: Imports | None) -> None:
-        """The last outcome follows the files that the exit writes, unless threads delay that."""
+        """Runs the exit steps, then sends the last outcome; earlier if threads delay the exit."""
 
         def linger() -> None:
             self.lingers = True

@@ -8,12 +8,12 @@ from typing import Final, TypedDict, Union
 WORK = "/work"
 # The folder in /work that holds this package, its settings, and large arguments.
 CALLS = ".magpie-calls"
-# In there: large results, and in `UNSENT` the messages that the caller has not confirmed.
+# The folder in `CALLS` for large results. Its file `UNSENT` has the unconfirmed reports.
 RESULTS = "results"
 UNSENT = "unsent"
-# In there: numbered batches of the files that calls have written.
+# The folder in `CALLS` for numbered batches of the files that calls have written.
 BATCHES = "batches"
-# In there: begins the name of a value from `put`.
+# The prefix of the files in `CALLS` that hold values from `put`.
 SNAPSHOT = "snapshot-"
 
 # An argument or a result of at least this size gets a file of its own.
@@ -39,11 +39,11 @@ Content = tuple[int, bytes]
 
 
 class Settings(TypedDict):
-    """The same for all tasks of an executor."""
+    """The settings that all tasks of an executor share."""
 
     initializer: PackedCall | None
     calls_per_process: int | None
-    #: The patterns of the files that go home.
+    #: The patterns of the files to download.
     downloads: list[str]
 
 
@@ -85,5 +85,5 @@ Outcome = tuple[int, Reference, str]
 
 
 def proof(secret: bytes, role: bytes, nonces: bytes) -> bytes:
-    """Nothing from a connection is unpickled before its other end has sent this."""
+    """Proves knowledge of the secret. Nothing is unpickled before the peer has sent its proof."""
     return hmac.digest(secret, role + nonces, "sha256")

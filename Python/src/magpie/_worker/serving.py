@@ -32,14 +32,14 @@ from .protocol import (
 
 # A worker with nothing to do ends when its caller has been silent for this long.
 _ALONE_SECONDS_MAX = 15.0
-# A call that has waited this long goes back, since another worker may be free.
+# A call that has waited this long is returned to the caller, since another worker may be free.
 _HELD_SECONDS_MAX = 3 * ADVANCE_SECONDS
-# While more calls wait, the results of this long share a packet.
+# While more calls wait, results are collected for this long and sent in one packet.
 _GATHER_SECONDS = 0.005
 _TICK_SECONDS = 0.05
-# What `client kill` sends is meant for the call.
+# Signals from `client kill` are meant for the running call, and are forwarded to it.
 _PASSED_SIGNALS = {signal.SIGHUP, signal.SIGINT, signal.SIGTERM, signal.SIGUSR1, signal.SIGUSR2}
-# Without the wrapper that makes enums, which costs a fork many pages.
+# The raw `pthread_sigmask`: its wrapper builds enums, which makes a fork copy many pages.
 _set_mask = sys.modules["_signal"].pthread_sigmask
 
 
@@ -60,7 +60,7 @@ class _Running:
 
 
 class Server:
-    """One thread, so that it can fork."""
+    """The worker's event loop. It has only one thread, so that it can fork."""
 
     def __init__(self, folder: str, settings: Settings, listener: socket.socket, secret: bytes):
         self._folder = folder
@@ -74,14 +74,14 @@ class Server:
             self._caller.poll.register(reader, select.POLLIN)
         self._is_dropping_output = False
         self._has_mentioned_threads = False
-        self._forks = Forks(folder, settings, self._leave)
+        self._forks = Forks(folder, settings, self._prepare_fork)
         self._waiting: deque[_Call] = deque()
         self._running: _Running | None = None
         self._is_stuck = False
         self._exit_code: int | None = None
 
     def run(self) -> int:
-        # They are collected at each tick.
+        # Blocked signals are collected at each tick.
         signal.pthread_sigmask(signal.SIG_BLOCK, _PASSED_SIGNALS)
         gc.freeze()
         flush_at = tick_at = beat_at = 0.0
@@ -108,7 +108,7 @@ class Server:
                 has_ended = True
             elif descriptor not in self._streams:
                 for order in self._caller.handle(descriptor, events):
-                    self._obey(*order)
+                    self._handle_order(*order)
             elif self._caller.channel and self._caller.is_behind:
                 time.sleep(_GATHER_SECONDS)
             else:
@@ -116,13 +116,13 @@ class Server:
         if has_ended and self._running:
             self._end_call(self._running)
 
-    def _obey(self, order: int, *fields: Any) -> None:
+    def _handle_order(self, order: int, *fields: Any) -> None:
         if order == Order.CALL:
             self._waiting.append(_Call._make((*fields, time.monotonic())))
         elif order == Order.CANCEL and self._running and self._running.call.number == fields[0]:
             self._running.is_canceled = True
         elif order == Order.CANCEL:
-            # Cancels come in crowds, and the caller sorts them out.
+            # Cancels come in bursts, so return all waiting calls, and let the caller filter them.
             self._return_waiting()
         elif order == Order.FETCHED:
             self._batches.note_fetched(*fields)
@@ -164,7 +164,7 @@ class Server:
             self._waiting.clear()
 
     def _begin_call(self) -> None:
-        if self._running or not self._waiting or self._is_stuck or not self._forks.has_room():
+        if self._running or not self._waiting or self._is_stuck or not self._forks.has_capacity():
             return
         if self._caller.channel and self._caller.is_behind:
             return
@@ -201,8 +201,8 @@ class Server:
                 self._caller.flush()
             self._forks.replace(call.is_fresh, imports, seconds)
 
-    def _leave(self) -> None:
-        """In a fork: gives up what is the worker's."""
+    def _prepare_fork(self) -> None:
+        """In a fork: closes the worker's sockets, redirects output, and unblocks signals."""
         self._caller.close_in_fork()
         for stream in self._streams.values():
             stream.redirect()

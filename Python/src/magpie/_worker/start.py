@@ -1,4 +1,4 @@
-"""The task's script, which lies beside this package there. Any Python 3 must be able to read it."""
+"""The task's entry script, uploaded beside this package. Any Python 3 must be able to parse it."""
 
 import importlib
 import json

@@ -19,7 +19,7 @@ class Thread(NamedTuple):
 
 
 def threads_of(pid: int) -> list[Thread]:
-    """Those that are alive."""
+    """The live threads of a process."""
     threads = []
     with contextlib.suppress(OSError):
         for number in os.listdir(folder := f"/proc/{pid}/task"):

@@ -22,7 +22,7 @@ _Stamp = tuple[int, ...]
 
 
 class Watch:
-    """Asks inotify where to look. Where the kernel refuses that, it looks at every file.
+    """Finds changes with inotify, or by scanning every file if the kernel refuses that.
 
     Writes to a file for which `is_log` holds count only once it is closed.
     """
@@ -45,9 +45,9 @@ class Watch:
         self._stamps = dict(self._walk(self._roots))
 
     def changes(self) -> set[str]:
-        """What was made, changed or removed since the last look."""
+        """What was made, changed or removed since the last check."""
         if self._descriptor < 0:
-            # Otherwise the next write could leave the same stamp.
+            # Wait for a tick of the file clock, or the next write could leave the same stamp.
             time.sleep(_TICK_SECONDS)
             return self._compare_all()
         changed: set[str] = set()

@@ -19,35 +19,35 @@ from ._worker.protocol import Content
 from ._worker.watching import Watch
 
 _UNSENT = (".git", ".magpie", "__pycache__", ".ipynb_checkpoints")
-# A project sends these, but what the caller logs there is no input of its calls.
+# Folders of experiment trackers. A project sends them, but calls do not read what is logged there.
 _TRACKERS = ("mlruns", "lightning_logs")
-# How many of the latest files that calls wrote a new worker is told of.
+# A new worker is told about at most this many of the files that calls wrote last.
 _WRITTEN_MAX = 50_000
-# The least time between two questions to Git.
+# The minimum time between two runs of Git.
 _GIT_SECONDS = 1.0
-# The ending of a task's file that was saved beside a local one.
-_BESIDE = re.compile(r"\.task(\.\d+)?$")
+# The suffix of a task's file that was saved beside a local one.
+_CONFLICT_SUFFIX = re.compile(r"\.task(\.\d+)?$")
 # What the client may send although Git ignores it: modules, their libraries, translations and
 # package metadata. See `PythonModules` in Sources/FileTrees.
 _IMPORT_FILE = re.compile(r"\.(py|so|mo|egg-info)$|(\.so\.|\.egg-info/)[^/]*$")
 
 
-class Moment(NamedTuple):
-    """The caller's files when a call is submitted."""
+class FileState(NamedTuple):
+    """The version of the caller's files when a call is submitted."""
 
-    #: Rises with each edit, and whenever calls' files come home.
+    #: Rises with each edit, and whenever the files of calls are downloaded.
     version: int
     #: The oldest version that a worker may have.
     needed: int
 
 
-class Home:
+class LocalFiles:
     """Counts the versions of the folder, the uploads and the modules."""
 
     def __init__(self, environment: Environment) -> None:
         self._environment = environment
         self._lock = threading.RLock()
-        #: What has outdated the workers last, for a message.
+        #: The last change that outdated the workers, for a warning.
         self.last_changed = "the environment"
         self._ask_git_at = 0.0
         self._watch: Watch | None = None
@@ -56,16 +56,16 @@ class Home:
         self._arriving: Counter[str] = Counter()
         self._version = self._last_change = self._last_edit = 0
 
-    def now(self) -> Moment:
+    def now(self) -> FileState:
         with self._lock:
-            self._look()
-            return Moment(self._version, self._last_change)
+            self._update()
+            return FileState(self._version, self._last_change)
 
-    def since(self, start: Moment) -> Moment:
-        """For a later call of one loop, which does not depend on the files of the others."""
+    def since(self, start: FileState) -> FileState:
+        """The state for a later call of a loop, which ignores files that other calls wrote."""
         with self._lock:
-            self._look()
-            return Moment(start.version, max(start.needed, self._last_edit))
+            self._update()
+            return FileState(start.version, max(start.needed, self._last_edit))
 
     def written(self) -> dict[str, tuple[int, Content]]:
         """The files that calls have written, each with the first version that can have it."""
@@ -74,12 +74,15 @@ class Home:
 
     def receive(
         self, paths: Mapping[str, Content | None], copy: Callable[[], None], version: int
-    ) -> Moment:
-        """Has `copy` fetch files from a worker at `version`; `needed` is its version afterwards."""
+    ) -> FileState:
+        """Runs `copy`, which downloads `paths` from a worker whose files are at `version`.
+
+        Returns the new local version and, as `needed`, the worker's new version.
+        """
         names = {name for path in map(Path, paths) for name in (path, *path.parents)}
         arriving = Counter(str(self._environment.folder / name) for name in names)
         with self._lock:
-            self._look()
+            self._update()
             self._arriving += arriving
             for path, content in paths.items():
                 if content:
@@ -91,14 +94,14 @@ class Home:
             copy()
         finally:
             with self._lock:
-                self._look()
+                self._update()
                 self._arriving -= arriving
         with self._lock:
             is_current = version >= self._last_change
             self._version += 1
             if any(self._is_sent(self._environment.folder / path) for path in paths):
                 self._last_change, self.last_changed = self._version, min(paths)
-            return Moment(self._version, self._version if is_current else version)
+            return FileState(self._version, self._version if is_current else version)
 
     def close(self) -> None:
         with self._lock:
@@ -106,7 +109,7 @@ class Home:
                 self._watch.close()
             self._watch = None
 
-    def _look(self) -> None:
+    def _update(self) -> None:
         if not self._environment.refresh() and self._watch:
             if not (changes := self._watch.changes()) or not (edits := self._edits(changes)):
                 return
@@ -119,7 +122,7 @@ class Home:
         self._last_change = self._last_edit = self._version
 
     def _edits(self, changes: set[str]) -> list[str]:
-        paths = [path for path in changes if _BESIDE.sub("", path) not in self._arriving]
+        paths = [path for path in changes if _CONFLICT_SUFFIX.sub("", path) not in self._arriving]
         # Git and the client name only the excluded files that exist.
         if paths and (self._environment.project or time.monotonic() >= self._ask_git_at):
             self._find_unsent()
@@ -161,7 +164,7 @@ def _is_log(path: str) -> bool:
 
 
 def _ignored(folder: Path, sources: Sequence[Path]) -> set[str]:
-    """What the client surely does not send. To watch too much only costs time."""
+    """The paths that the client certainly does not send. Omitting one only costs time."""
     words = ["git", "ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"]
     try:
         listed = subprocess.run(words, cwd=folder, capture_output=True, check=True).stdout

@@ -13,27 +13,27 @@ from ._worker.protocol import Order, Outcome
 _KEPT_BYTES_MAX = 256 << 20
 
 
-class Holding:
-    """A call is `sent` until its outcome arrives, and then `ended` until its files are at home."""
+class Allocation:
+    """A call is in `sent` until its outcome arrives, then in `ended` until its files do."""
 
     def __init__(self) -> None:
         self.sent: dict[int, Pending] = {}
-        #: By the batch with their files; 0 for none.
+        #: Ended calls, by the batch that has their files, or 0 if they wrote none.
         self.ended: dict[int, list[tuple[Pending, Outcome]]] = {}
         self.load = 0
         self.backoff = Backoff()
         #: The names of the large arguments among the task's inputs.
         self.inputs: set[str] = set()
-        # Those sent on this connection, the one used last at the end.
+        # The large arguments sent on this connection, least recently used first.
         self._objects: dict[str, StoredObject] = {}
-        # The snapshots that were sent. Only their names, so that their handles decide their life.
+        # The snapshots that were sent, by name only, so that their handles decide their lifetime.
         self._snapshots: set[str] = set()
 
     def __bool__(self) -> bool:
         return bool(self.sent or self.ended)
 
     def calls(self) -> list[Pending]:
-        """Any thread may ask."""
+        """All calls that the worker holds. Any thread may call this."""
         sent = list(self.sent.values())
         return [call for calls in list(self.ended.values()) for call, _ in calls] + sent
 
@@ -44,7 +44,7 @@ class Holding:
             if stored.name not in self.inputs:
                 self._send_object(stored, channel)
         data = marshal.dumps((call.packed.call, call.index))
-        channel.send((Order.CALL, call.number, call.is_fresh, call.moment.version, data))
+        channel.send((Order.CALL, call.number, call.is_fresh, call.file_state.version, data))
 
     def remove(self, numbers: Iterable[int]) -> list[Pending]:
         calls = [self.sent.pop(number) for number in numbers]
@@ -62,19 +62,19 @@ class Holding:
         return calls
 
     def note_slow(self) -> None:
-        """The running call takes longer than was thought, so no other is to wait behind it."""
+        """Gives the running call the full cost, so that no call waits behind a slow one."""
         if running := next(iter(self.sent.values()), None):
             self.load += LOAD_MAX - running.cost
             running.cost = LOAD_MAX
 
     def note_new_connection(self, held: Iterable[int], names: Iterable[str]) -> list[Pending]:
-        """Returns the calls that were lost on the way. `names` are the worker's snapshots."""
+        """Returns the calls that were lost in transit. `names` are the worker's snapshots."""
         self._objects.clear()
         self._snapshots = set(names) - self.inputs
         return self.remove(self.sent.keys() - held)
 
     def forget_snapshots(self, channel: Channel) -> None:
-        """Has the worker delete those whose handles and calls are gone."""
+        """Tells the worker to delete the snapshots whose handles and calls are gone."""
         for name in [name for name in self._snapshots if name not in snapshots]:
             self._snapshots.remove(name)
             channel.send((Order.FORGET, name))

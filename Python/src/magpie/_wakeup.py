@@ -8,29 +8,29 @@ import weakref
 _COUNTER_BYTES = 8
 
 
-class Alarm:
+class Wakeup:
     """An eventfd. With a pipe's two descriptors, 256 workers would near the usual limit of 1024."""
 
     def __init__(self) -> None:
-        #: Readable from `ring` until `clear`.
+        #: Readable from `set` until `clear`.
         self.descriptor = _eventfd()
-        self._is_ringing = False
+        self._is_set = False
         weakref.finalize(self, os.close, self.descriptor).atexit = False  # type: ignore[misc]
 
-    def ring(self) -> None:
-        """For any thread."""
-        if not self._is_ringing:
-            self._is_ringing = True
+    def set(self) -> None:
+        """Wakes the waiting thread. Any thread may call this."""
+        if not self._is_set:
+            self._is_set = True
             os.write(self.descriptor, (1).to_bytes(_COUNTER_BYTES, sys.byteorder))
 
     def clear(self) -> None:
-        """For the thread that has found the descriptor readable."""
+        """Resets the wakeup. Call this only after `poll` has found the descriptor readable."""
         os.read(self.descriptor, _COUNTER_BYTES)
-        self._is_ringing = False
+        self._is_set = False
 
 
 def _eventfd() -> int:
-    """Python 3.9 lacks `os.eventfd`."""
+    """Creates an eventfd through libc, since Python 3.9 lacks `os.eventfd`."""
     descriptor: int = ctypes.CDLL(None, use_errno=True).eventfd(0, os.O_CLOEXEC)
     if descriptor < 0:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
