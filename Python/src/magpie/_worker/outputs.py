@@ -1,9 +1,8 @@
-"""The files that calls write, on their way home."""
+"""Finds the files that calls write, and stages them for download by the caller."""
 
 from __future__ import annotations
 
 import contextlib
-import fnmatch
 import hashlib
 import os
 import re
@@ -13,22 +12,25 @@ import sys
 from collections.abc import Callable
 from typing import NamedTuple
 
+from .patterns import DownloadPattern
 from .protocol import CALLS, WORK, Content
 from .watching import Watch
 
-# How many files get a line of each kind.
+# How many files get a notice of each kind.
 _LINES_MAX = 20
-# In place of a call's number, for what processes write as they exit.
+# The call number for files that processes write as they exit.
 _EXIT = 0
+# Linux follows no more symbolic links than this in one path.
+_LINKS_MAX = 40
+# The suffix of a database's journal, which is downloaded with the database.
+_JOURNAL = re.compile(r"-(wal|shm|journal)\Z")
 
 
 class WrittenFiles:
-    """Names what has been written or removed in /work and matches a pattern of `--download`."""
+    """Finds the paths in /work that were written or removed, and that `--download` selects."""
 
     def __init__(self, patterns: list[str]) -> None:
-        plain = (re.sub(r"\\(.)", r"[\1]", pattern).replace("[^", "[!") for pattern in patterns)
-        relative = (os.path.relpath(os.path.join(WORK, pattern), WORK) for pattern in plain)
-        self._patterns = [[] if pattern == "." else pattern.split("/") for pattern in relative]
+        self._patterns = list(map(DownloadPattern, patterns))
         with open("/proc/self/mounts", "rb") as mounts:
             points = (line.split()[1].replace(rb"\040", b" ") for line in mounts)
             skipped = {f"{WORK}/{CALLS}", f"{WORK}/.git", *map(os.fsdecode, points)}
@@ -38,25 +40,54 @@ class WrittenFiles:
         )
 
     def take(self) -> list[str]:
-        """The paths since the last time, relative to /work, each folder before its content."""
+        """The paths changed since the last `take`, relative to /work, parents first."""
         if not (changes := self._watch.changes()):
             return []
         paths = changes - {WORK}
-        wanted = {path for path in paths if self._is_wanted(path)}
-        targets = tuple(f"{os.path.realpath(path)}/" for path in wanted if os.path.islink(path))
-        wanted.update(path for path in paths if f"{path}/".startswith(targets))
+        wanted = set(filter(self._matches, paths))
+        literal_paths = [pattern.literal_path for pattern in self._patterns]
+        links, targets = _follow_links([*literal_paths, *filter(os.path.islink, wanted)])
+        for path in paths - wanted:
+            database = _JOURNAL.sub("", path)
+            is_journal = database != path and os.path.isfile(database) and self._matches(database)
+            if is_journal or path in links or f"{path}/".startswith(targets):
+                wanted.add(path)
         return sorted(os.path.relpath(path, WORK) for path in wanted)
 
-    def _is_wanted(self, path: str) -> bool:
-        return any(_matches(path.split("/")[2:], pattern) for pattern in self._patterns)
+    def _matches(self, path: str) -> bool:
+        # A removed path may have been a folder.
+        is_folder = not os.path.islink(path) and not os.path.isfile(path)
+        relative = path.removeprefix(f"{WORK}/")
+        return any(pattern.matches(relative, is_folder) for pattern in self._patterns)
 
 
-def _matches(names: list[str], pattern: list[str]) -> bool:
-    if not pattern or not names:
-        return not pattern
-    if pattern[0] == "**":
-        return _matches(names, pattern[1:]) or _matches(names[1:], pattern)
-    return fnmatch.fnmatchcase(names[0], pattern[0]) and _matches(names[1:], pattern[1:])
+def _follow_links(paths: list[str]) -> tuple[set[str], tuple[str, ...]]:
+    """The links that these paths lead through, and their targets in /work with a final slash."""
+    passed: set[str] = set()
+    targets = []
+    for path in paths:
+        links, target = _links_in(path), f"{os.path.realpath(path)}/"
+        # A link to a folder above it would bring everything.
+        if links and target.startswith(f"{WORK}/") and not links[0].startswith(target):
+            passed.update(links)
+            targets.append(target)
+    return passed, tuple(targets)
+
+
+def _links_in(path: str) -> list[str]:
+    """The symbolic links that the kernel follows to resolve an absolute path, in order."""
+    links: list[str] = []
+    current, names = "/", path.split("/")
+    while names and len(links) < _LINKS_MAX:
+        place = os.path.normpath(os.path.join(current, names.pop(0)))
+        try:
+            target = os.readlink(place)
+        except OSError:
+            current = place
+        else:
+            links.append(place)
+            current, names = "/", os.path.join(current, target).split("/") + names
+    return links
 
 
 class _Copy(NamedTuple):
@@ -85,15 +116,18 @@ class Batches:
         self._fetched = {0: 0}
 
     def add(self, paths: list[str], call: int, version: int) -> int:
-        """Returns the batch. The call was submitted at this version of the caller's folder."""
+        """Copies a call's files, and returns their batch, or 0 if that is empty.
+
+        `version` is that of the caller's folder when the call was submitted.
+        """
         for path in paths:
-            # A process in the background may remove it.
+            # A background process may remove the file.
             with contextlib.suppress(FileNotFoundError):
                 self._add(path, call, version)
         return self._filling if self._paths else 0
 
     def add_last(self, paths: list[str]) -> None:
-        """The processes have exited, and their files replace what was copied of them."""
+        """Copies the final files after all processes have exited, replacing earlier copies."""
         for path in self._mapped:
             with contextlib.suppress(OSError):
                 if _digest(f"{WORK}/{path}", sys.maxsize) != self._copies[path].digest:
@@ -101,14 +135,14 @@ class Batches:
         self.add(sorted(set(paths)), _EXIT, version=0)
 
     def note_mapped(self, files: set[str]) -> None:
-        """Neither inotify nor a file's time shows each write through memory."""
+        """Remembers memory-mapped files, whose writes neither inotify nor their times show."""
         for path in {file.removeprefix(f"{WORK}/") for file in files} & self._copies.keys():
             self._mapped.add(path)
             line = f"{path} is mapped into memory, so later writes arrive when its worker ends"
             self._say_once("mapped", path, line)
 
     def offer(self, is_last: bool = False) -> tuple[int, dict[str, Content | None]] | None:
-        """Closes the batch, if it is its turn."""
+        """Closes and returns the current batch, once the previous one has been fetched."""
         if not self._paths or not (is_last or self._filling - 1 in self._fetched):
             return None
         paths, self._paths = self._paths, {}
@@ -120,9 +154,12 @@ class Batches:
         shutil.rmtree(f"{self._folder}/{batch}", ignore_errors=True)
 
     def note_written(self, files: dict[str, tuple[int, Content]]) -> None:
-        """Other workers' files may be among the inputs, which the client would simply replace."""
+        """Records the files that other workers wrote, so that a conflict with one is noticed.
+
+        They may be among this task's inputs, whose local copies the client would simply replace.
+        """
         for path, (version, content) in files.items():
-            # Their batches get numbers that no own one has.
+            # Negative batch numbers cannot collide with this worker's own.
             self._fetched[-version] = version
             self._copies.setdefault(path, _Copy(path, -version, *content))
 
@@ -132,7 +169,7 @@ class Batches:
         content = None
         if not is_link and not is_folder:
             if not os.path.isfile(source):
-                # The node names the inputs that were removed.
+                # The node itself reports removed inputs.
                 if path in self._added:
                     self._say_once("removed", path, f"a call removed {path}; it stays at home")
                 return
@@ -159,7 +196,11 @@ class Batches:
             self._say(line)
 
     def _name(self, path: str, call: int, version: int) -> tuple[str, Content]:
-        """A file replaces a version that it extends, or that was at home at the submission."""
+        """Chooses the name under which a file is downloaded, and returns it with the content.
+
+        A file replaces a version that it extends, or that the caller had when it submitted the
+        call. Otherwise it gets a new name.
+        """
         source, name = f"{WORK}/{path}", path
         earlier = self._copies.get(path)
         if earlier and earlier.batch > 0 and call == _EXIT:
@@ -184,7 +225,7 @@ def _digest(path: str, size: int) -> bytes:
 
 
 def stamp(path: str) -> tuple[int, ...] | None:
-    """What is the same for a file in the task and its copy at home; `None` if it is missing."""
+    """The size and time that a task's file shares with its local copy; `None` if it is missing."""
     try:
         status = os.lstat(path)
     except OSError:
