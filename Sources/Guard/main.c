@@ -3,7 +3,7 @@
 //     magpie-guard [--pause] SOCKET
 //
 // A kernel timer on CLOCK_BOOTTIME, which goes on while the machine sleeps, kills this process when
-// the daemon has not moved it on. Each container lives in a PID namespace whose first process is a
+// the daemon has not rearmed it. Each container lives in a PID namespace whose first process is a
 // child of this one and dies with it; the kernel then kills whatever else is in the namespace. So a
 // guard that is killed, frozen or out of memory ends its containers too: it can only fail safe.
 //
@@ -14,8 +14,8 @@
 //
 //     arm NANOSECONDS    the timer's instant on CLOCK_BOOTTIME      armed
 //     open 1|0 [1|0 [N]] a namespace that dies with this process,   opened PID INODE
-//          [UID GID]     or one that does not; with users of its
-//                        own if there is a second 1; its process
+//          [UID GID]     or one that does not; with a private user
+//                        namespace if the second is 1; its process
 //                        IDs begin at N / 2^32 of their range;
 //                        its root is UID and GID on the host
 //     watch PID MONITOR  end the namespace when its monitor ends    watching
@@ -62,17 +62,17 @@
 #include <time.h>
 #include <unistd.h>
 
-// Where the users of namespaces of their own begin on the host, how many each has, and how many
-// ranges there are. A range is chosen by the first process, so that tasks share one only when their
-// first processes are as many processes apart.
+// The host IDs for private user namespaces: the first ID, IDs per range, and the number of ranges.
+// The init process's PID picks the range, so two tasks share one only if those PIDs differ by a
+// multiple of USERS_RANGES.
 #define USERS_FIRST 0x40000000u
 #define USERS_COUNT 0x10000u
 #define USERS_RANGES 0x4000u
-// In place of a root's ID on the host: it is the first of its range.
+// No host ID was given for root, so root maps to the first ID of its range.
 #define NO_ID UINT_MAX
 // The most namespaces at a time; more are refused.
 #define SANDBOXES_MAX 4096
-// Where the kernel goes on when process IDs wrap around.
+// The PID at which the kernel restarts when process IDs wrap around.
 #define PIDS_RESERVED 300
 // The nice value of the guard, and of the first process of each namespace.
 #define GUARD_NICE (-10)
@@ -82,8 +82,8 @@
 struct sandbox {
     pid_t init;   // first process of the namespace, as seen from here
     int monitor;  // pidfd of the container's monitor, or -1
-    // The rest is for --pause.
-    int freezer;             // its control file, or -1 while the container can only be killed
+    // The remaining fields are used only with --pause.
+    int freezer;             // cgroup freezer file, or -1 while the container can only be killed
     bool is_unified;         // whether that is a file of cgroup v2
     bool is_killed;
     long long frozen_since;  // on CLOCK_BOOTTIME, or 0
@@ -106,8 +106,8 @@ static int fail(const char *operation, const char *subject) {
 
 // MARK: The first process of a namespace
 
-// Waits for children, and nothing else, for good. What a task's first process could do, a task with the
-// capability to trace it could do, too: so that is nothing.
+// Permanently restricts init to waiting for children: a task that can ptrace it could do whatever
+// it can.
 static bool lock_up(void) {
     struct sock_filter rules[] = {
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, arch)),
@@ -132,7 +132,7 @@ static bool lock_up(void) {
            prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program) == 0;
 }
 
-// Moves the count of this namespace's process IDs on; where the kernel refuses, they begin at 2.
+// Sets the namespace's next PID to a fraction of the range; if that fails, PIDs start at 2.
 static void start_pids(uint32_t fraction) {
     char text[16] = {0};
     int limit = open("/proc/sys/kernel/pid_max", O_RDONLY | O_CLOEXEC);
@@ -143,16 +143,16 @@ static void start_pids(uint32_t fraction) {
     if (last >= 0) (void)!write(last, text, (size_t)length);
 }
 
-// Reaps orphans until it is killed; has nothing that a container could take from it.
+// Runs a namespace's init: reaps orphans until killed, and holds nothing a container could use.
 static _Noreturn void be_init(int go, bool is_bound, uint32_t pids) {
     char byte;
     if (is_bound && prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) _exit(1);
     if (pids != 0) start_pids(pids);
-    // From here on it dies with the guard, which goes on only then.
+    // Signal the waiting guard that this process now dies with it.
     if (write(go, "", 1) != 1) _exit(1);
     prctl(PR_SET_NAME, "magpie-init");
     prctl(PR_SET_DUMPABLE, 0);
-    // A guard that died before the lines above closed the socket without a word.
+    // End of file means that the guard died before the death signal was set.
     if (read(go, &byte, 1) != 1) _exit(1);
     if (!lock_up()) _exit(1);
     sigset_t child;
@@ -205,8 +205,8 @@ static bool set_freezer(const struct sandbox *sandbox, bool is_frozen) {
     return sandbox->freezer >= 0 && pwrite(sandbox->freezer, word, strlen(word), 0) == (ssize_t)strlen(word);
 }
 
-// The write is enough: no process gets back to its own code after it. One that hangs in the kernel,
-// as on NFS, would never be reported as frozen.
+// Freezes a container, or else kills it. No user code runs after the write, so this does not wait:
+// a process that hangs in the kernel, as on NFS, would never be reported as frozen.
 static void freeze_or_kill(struct sandbox *sandbox) {
     if (sandbox->frozen_since != 0 || sandbox->is_killed) return;
     if (set_freezer(sandbox, true)) {
@@ -242,7 +242,7 @@ static void arm(long long nanoseconds) {
         errno = EINVAL;
         return refuse("arm");
     }
-    // An instant that has passed kills at once, and that is right.
+    // A deadline in the past kills the guard at once, as intended.
     if (timer_settime(timer, TIMER_ABSTIME, &due, NULL) != 0) return refuse("arm");
     is_armed = true;
     answer("armed");
@@ -294,10 +294,10 @@ static void control(const char *verb, pid_t init, const char *file) {
     answer(sandbox->frozen_since == 0 ? "running" : text);
 }
 
-// Says which of the host's users or groups those of a namespace are.
+// Writes the UID or GID map of a user namespace.
 static bool map_ids(pid_t init, const char *file, unsigned root) {
     unsigned range = (unsigned)init % USERS_RANGES;
-    // No ID can be mapped twice.
+    // No host ID can be mapped twice, so skip the range that contains root's.
     if ((root - USERS_FIRST) / USERS_COUNT == range) range = (range + 1) % USERS_RANGES;
     unsigned first = USERS_FIRST + range * USERS_COUNT;
     char text[64], path[64];
@@ -328,7 +328,7 @@ static void open_sandbox(bool is_bound, bool has_users, uint32_t pids, unsigned 
         return refuse("open: clone");
     }
     sandboxes[count++] = (struct sandbox){.init = init, .monitor = -1, .freezer = -1};
-    // Before it goes: from then on it can do nothing more than wait.
+    // Write the ID maps before releasing init: afterwards it can only wait.
     char byte;
     bool is_going = read(go[1], &byte, 1) == 1 &&
                     (!has_users || (map_ids(init, "uid_map", user) && map_ids(init, "gid_map", group))) &&
@@ -370,7 +370,7 @@ static void handle(char *text) {
     else answer("refused: unknown request");
 }
 
-// The daemon is gone: a container that it had not finished making is nobody's.
+// Handles the daemon's disconnect: kills the containers that it had not finished creating.
 static void hang_up(void) {
     for (int index = 0; index < count; index++)
         if (sandboxes[index].monitor < 0) kill(sandboxes[index].init, SIGKILL);
@@ -393,7 +393,7 @@ static void serve(void) {
             polled[number++] = (struct pollfd){.fd = sandboxes[index].monitor, .events = POLLIN};
         if (poll(polled, (nfds_t)number, -1) < 0) continue;
         if (polled[3].revents != 0) pause_all();
-        // The monitors first: reaping moves the table's rows.
+        // Handle the monitors first: reaping reorders `sandboxes`.
         for (int index = 0; index < count; index++)
             if (polled[index + 4].revents != 0) {
                 kill(sandboxes[index].init, SIGKILL);
@@ -416,7 +416,7 @@ static void serve(void) {
             }
         }
         if (polled[1].revents != 0) {
-            // The data directory is locked by its daemon: whoever comes later takes over.
+            // Only one daemon can lock the data directory, so a new client replaces the old one.
             int next = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
             if (next >= 0) {
                 if (client >= 0) hang_up();
@@ -426,10 +426,10 @@ static void serve(void) {
     }
 }
 
-// All containers hang on this process: the kernel is to look elsewhere for memory, and each container
-// takes a descriptor. It must move its timer in time however busy the machine is, so it gets the CPU first
-// and its code stays in memory. Tasks do not descend from it, and inherit none of this. Where it may not
-// ask for something, it does without.
+// All containers depend on the guard, so exempt it from the OOM killer and raise its descriptor
+// limit (each container takes one). It must rearm its timer in time under any load, so raise its
+// priority and lock its code in memory. Tasks do not descend from it and inherit none of this. Each
+// step is skipped if it is not permitted.
 static void be_lasting(void) {
     if (getpriority(PRIO_PROCESS, 0) > GUARD_NICE) setpriority(PRIO_PROCESS, 0, GUARD_NICE);
     mlockall(MCL_CURRENT | MCL_ONFAULT);
@@ -444,7 +444,7 @@ static void be_lasting(void) {
     close(score);
 }
 
-// An empty file system that is mounted nowhere: no way leads up from it.
+// Creates an empty, detached tmpfs: a chroot into it has no parent directory to escape to.
 static bool make_nowhere(void) {
     int context = (int)syscall(SYS_fsopen, "tmpfs", FSOPEN_CLOEXEC);
     if (context < 0) return false;
@@ -460,7 +460,7 @@ static bool make_nowhere(void) {
     return nowhere >= 0;
 }
 
-// Listens at a path of any length: one that is too long for an address goes by way of its directory.
+// Listens at a path of any length; one too long for sun_path is bound through /proc/self/fd.
 static bool make_listener(const char *path) {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
     char above[PATH_MAX];
@@ -486,7 +486,7 @@ static int prepare(const char *path) {
     umask(0177);
     if (!make_nowhere()) return fail("create an empty file system for", path);
     if (!make_listener(path)) return fail("listen on", path);
-    // From here in the background; who started it sees the parent's end as the sign.
+    // Daemonize; the parent's exit signals to the caller that the socket is ready.
     switch (fork()) {
     case -1: return fail("fork to serve", path);
     case 0: break;
@@ -504,7 +504,7 @@ static int prepare(const char *path) {
     sigaddset(&child, SIGCHLD);
     signals = signalfd(-1, &child, SFD_CLOEXEC | SFD_NONBLOCK);
     if (signals < 0) return fail("watch", "child processes");
-    // Not by the process itself: a frozen process handles nothing, but SIGKILL ends it.
+    // The kernel sends SIGKILL, since a frozen guard could not run a handler.
     struct sigevent event = {.sigev_notify = SIGEV_SIGNAL, .sigev_signo = SIGKILL};
     if (timer_create(CLOCK_BOOTTIME, &event, &timer) != 0) return fail("create", "the lease timer");
     return 0;
@@ -521,11 +521,11 @@ int main(int argc, char **argv) {
         return fail("create", "the pause timer");
     int status = prepare(path);
     if (status != 0) return status;
-    // The daemon that asked for it connects first; without one there is nothing to guard.
+    // Wait for the daemon that started the guard; until then there is nothing to guard.
     client = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
     serve();
     unlink(path);
-    // The daemon, if it went before, could not remove the directory with the socket in it.
+    // Remove the socket's directory: a daemon that exited earlier could not, as it was not empty.
     char *slash = strrchr(path, '/');
     if (slash != NULL && slash != path) {
         *slash = 0;

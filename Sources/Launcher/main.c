@@ -9,24 +9,24 @@
 //     magpie-launch [--nice] [--detach] --here PROGRAM ARGS…
 //
 // --nice lowers the program's CPU priority, for tasks that share the daemon's cgroup.
-// --detach returns at once, and leaves the program to the system's first process, which reaps it.
-// --own-users makes the caller, who may be an ordinary user, root of a user namespace first; --mappers
-// write maps with more than the caller's own user in them. --join enters the user namespace of a
-// process instead, if that has it still: containers of an earlier life are in there.
+// --detach returns at once, and leaves the program for init to reap.
+// --own-users first makes the caller, who may be unprivileged, root of a new user namespace; --mappers
+// can map more than the caller's own ID. --join instead enters a process's user namespace, if its inode
+// still matches: an earlier daemon's containers are in there.
 // --hide covers a directory with an empty tmpfs: crun refuses hybrid cgroup hosts when it sees
-// controllers in the unified hierarchy. --pin makes TARGET, and mounts there what is at SOURCE, a path
-// without links: whoever has checked the path can rely on the target, whatever becomes of the path.
-// --cover does the same on a TARGET that exists, and follows no link there.
-// --volume is --pin with the rights that --as names, since root is nobody on NFS. What the host mounts below it later
-// appears there too. Below a --read-only-volume it does not, since it would be writable.
-// --overlay mounts the task's root file system; all of it vanishes with the namespace, so that nothing is
-// left to be unmounted. --users names a process by its directory in /proc, as whose namespace's users the
-// overlay's files appear: on the disk they have the numbers that are seen there. --user-attributes has
-// the overlay keep its marks where a user namespace may set them. --here starts a program where the caller
-// is. But for a whole daemon, the kernel takes what is started for memory like any other program.
+// controllers in the unified hierarchy. --pin creates TARGET and bind-mounts SOURCE, a path without
+// symlinks, on it: a caller that has checked the path can rely on TARGET even if the path changes.
+// --cover does the same on an existing TARGET, and follows no symlink there.
+// --volume is --pin with the IDs from --as, since NFS squashes root. Later host mounts below it propagate,
+// except below a --read-only-volume, where they would be writable.
+// --overlay mounts the task's root file system; it vanishes with the namespace, so nothing needs unmounting.
+// --users takes a process's /proc directory, and ID-maps the overlay to its user namespace: files on disk
+// have the IDs seen inside it. --user-attributes mounts overlays with userxattr, for user namespaces.
+// --here starts a program in the caller's namespaces. Except for a whole daemon, the program's OOM score
+// is reset to the default.
 // --inputs mounts an overlay for /work, after --overlay and in the same layer. --stack mounts folders
-// read-only, the first on top, and --own-stack does so for the users that --users names.
-// --nodes makes DIR a tmpfs that allows devices, and --node creates one, for the users that --users names.
+// read-only, the first on top, and --own-stack does so with the ID mapping of --users.
+// --nodes makes DIR a tmpfs that allows devices, and --node creates one, with the ID mapping of --users.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -47,7 +47,7 @@
 
 #include "users.h"
 
-// The C library's own header does not go with the kernel's.
+// Declared here because <sys/mount.h> conflicts with <linux/mount.h>.
 int mount(const char *, const char *, const char *, unsigned long, const void *);
 
 int fail(const char *operation, const char *subject) {
@@ -58,7 +58,7 @@ int fail(const char *operation, const char *subject) {
 // The most groups of a user that --as takes.
 enum { groups_max = 256 };
 
-// Opens a path that has no links; only asking for a directory makes autofs mount one.
+// Opens a path, refusing symlinks. Tries O_DIRECTORY first, since only that triggers autofs.
 static int open_plain(const char *path) {
     struct open_how how = {.flags = O_PATH | O_CLOEXEC | O_DIRECTORY, .resolve = RESOLVE_NO_SYMLINKS};
     int found = (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
@@ -66,7 +66,7 @@ static int open_plain(const char *path) {
     return found >= 0 || errno != ENOTDIR ? found : (int)syscall(SYS_openat2, AT_FDCWD, path, &how, sizeof how);
 }
 
-// Does that with the IDs of an account, unless that is NULL.
+// Calls `open_plain` with the IDs of an account, or with the caller's if that is NULL.
 static int open_as(const char *account, const char *path) {
     if (account == NULL) return open_plain(path);
     gid_t ids[2 + groups_max];
@@ -85,7 +85,7 @@ static int open_as(const char *account, const char *path) {
     return found;
 }
 
-// Mounts what was found at `source` at `target`.
+// Bind-mounts the descriptor `found`, opened from `source`, at `target`.
 static int attach(int found, const char *source, const char *target, bool makes_target, bool is_read_only) {
     struct stat status;
     if (found < 0 || fstat(found, &status) != 0) return fail("open", source);
@@ -104,12 +104,12 @@ static int attach(int found, const char *source, const char *target, bool makes_
     return 0;
 }
 
-// Mounts what is at `source` at `target`, unless a link has come into the path.
+// Bind-mounts `source` at `target`; fails if `source` now contains a symlink.
 static int pin(const char *source, const char *target, bool makes_target) {
     return attach(open_plain(source), source, target, makes_target, false);
 }
 
-// Shows a directory at `target` as the users of a namespace have it.
+// Mounts a directory at `target` with the ID mapping of the user namespace `users`.
 static int show_as(int users, const char *directory, const char *target) {
     struct mount_attr attributes = {.attr_set = MOUNT_ATTR_IDMAP, .userns_fd = (unsigned)users};
     int tree = (int)syscall(SYS_open_tree, AT_FDCWD, directory, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
@@ -122,8 +122,8 @@ static int show_as(int users, const char *directory, const char *target) {
     return 0;
 }
 
-// Does what follows as root of a namespace, with all that the host's root may: an overlay makes its own
-// files as whoever mounts it.
+// Sets the file-system UID and GID but keeps all capabilities: an overlay creates its own files as
+// the user who mounts it.
 static bool act_as(unsigned user, unsigned group) {
     struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};
     struct __user_cap_data_struct sets[2];
@@ -134,7 +134,7 @@ static bool act_as(unsigned user, unsigned group) {
     return syscall(SYS_capset, &header, sets) == 0;
 }
 
-// The directory above the last part of a path.
+// Copies a path's parent directory into `result`.
 static int parent(const char *path, char *result, size_t size) {
     const char *slash = strrchr(path, '/');
     if (slash == NULL || (size_t)(slash - path) >= size) return -1;
@@ -146,11 +146,11 @@ static int parent(const char *path, char *result, size_t size) {
 // The users or groups of a namespace, as the host sees them.
 struct ids {
     unsigned root;
-    unsigned offset;  // of all others
+    unsigned offset;  // added to all other IDs
 };
 
 struct users {
-    int namespace;  // -1 for those of the host
+    int namespace;  // -1 for the host's
     struct ids user, group;
 };
 
@@ -178,7 +178,7 @@ static int find_users(const char *process, struct users *users) {
     return status != 0 ? status : read_ids(process, "gid_map", &users->group);
 }
 
-// Gives each of some folders, separated by colons, the ID mapping of a namespace, in its own place.
+// Mounts each folder of a colon-separated list over itself with a namespace's ID mapping.
 static int show_each_as(int users, const char *folders) {
     char *copy = strdup(folders), *rest = copy;
     int status = copy == NULL ? fail("read", folders) : 0;
@@ -192,13 +192,14 @@ static int show_each_as(int users, const char *folders) {
     return status;
 }
 
-// Mounts a writable overlay. Upper and work directory lie in one mount, as overlays want it.
+// Mounts a writable overlay. The upper and work directories must be on the same mount.
 static int overlay(struct users known, const char *lower, char **paths, const char *more_options) {
     const char *upper = paths[0], *work = paths[1], *target = paths[2];
     if (known.namespace >= 0 && !act_as(known.user.root, known.group.root))
         return fail("switch to the namespace's root user for", target);
     char options[16384];
-    // The layer goes with its task. Unless it is volatile, unmounting it syncs the whole file system below.
+    // The layer dies with its task. Without `volatile`, unmounting syncs the underlying file
+    // system.
     int length = snprintf(options, sizeof options, "lowerdir=%s,upperdir=%s,workdir=%s%s,volatile", lower,
                           upper, work, more_options);
     if (length < 0 || (size_t)length >= sizeof options) {
@@ -231,7 +232,7 @@ static int mount_inputs(struct users known, bool has_user_attributes, char **pat
     return status != 0 ? status : overlay(known, paths[0], paths + 1, options);
 }
 
-// Shows folders at `target`, with the ID mapping of the namespace `users` unless that is negative.
+// Mounts folders at `target`, with the ID mapping of the namespace `users` unless that is -1.
 static int stack(int users, const char *folders, const char *target) {
     int status = users < 0 ? 0 : show_each_as(users, folders);
     if (status != 0) return status;
@@ -255,9 +256,9 @@ static int make_node(struct users known, const char *path, const char *numbers) 
     return 0;
 }
 
-// Enters the user namespace that the first options ask for.
+// Enters the user namespace that the leading options ask for.
 //
-// What is mounted on the host later is to be seen by a daemon, too, but not the other way round.
+// Later host mounts must propagate to a daemon in it, but not the other way round.
 static int enter_users(int argc, char **argv, int *index, bool *is_entered) {
     struct mappers mappers = {NULL, NULL};
     int status = 0;
@@ -334,8 +335,8 @@ static int prepare(int argc, char **argv, int *index) {
     return status;
 }
 
-// Gives up what keeps a daemon from being killed for lack of memory: its tasks are to go before the machine's
-// other services. An ordinary user may not be free to say so, and has nothing to give up.
+// Resets the OOM score inherited from the daemon, so that tasks are killed before the machine's
+// other services. A rootless process may be denied this, but then has no protection to give up.
 static void be_ordinary(void) {
     int score = open("/proc/self/oom_score_adj", O_WRONLY | O_CLOEXEC);
     if (score < 0) return;
@@ -347,7 +348,7 @@ int main(int argc, char **argv) {
     int index = 1;
     bool has_users;
     if (index < argc && strcmp(argv[index], "--nice") == 0) {
-        // Ten steps are a ninth of the daemon's weight.
+        // Nice 10 gives about a ninth of the daemon's CPU weight.
         (void)!nice(10);
         index++;
     }
@@ -365,7 +366,7 @@ int main(int argc, char **argv) {
     if (status != 0) return status;
     if (!has_users) be_ordinary();
     if (unshare(CLONE_NEWNS) != 0) return fail("create", "a mount namespace");
-    // What is unmounted on the host is to be in use no longer, but nothing that is mounted here appears there.
+    // Host unmounts must propagate here, to free the file system, but no mount propagates back.
     if (mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
         return fail("set slave mount propagation on", "/");
     status = prepare(argc, argv, &index);

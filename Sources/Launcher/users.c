@@ -24,7 +24,7 @@ static bool put(const char *path, const char *text) {
     return is_written;
 }
 
-// Runs a mapper for a process; the code is the mapper's own.
+// Runs newuidmap or newgidmap for a process, and returns its exit code.
 static int run_mapper(const char *mapper, const char *process, const char *map) {
     char *copy = strdup(map), *rest = copy, *words[WORDS_MAX + 3];
     int count = 0;
@@ -45,7 +45,7 @@ static int run_mapper(const char *mapper, const char *process, const char *map) 
     return WIFEXITED(status) ? WEXITSTATUS(status) : 125;
 }
 
-// Waits outside the new namespace until it is there, and has its maps written.
+// Stays outside the new namespace, waits until it exists, and runs the mappers for it.
 static _Noreturn void map_from_outside(int go, struct mappers mappers, const char *users,
                                        const char *groups) {
     char byte, process[16];
@@ -57,7 +57,7 @@ static _Noreturn void map_from_outside(int go, struct mappers mappers, const cha
 }
 
 static int map_own(const char *users, const char *groups) {
-    // Who could give groups up could pass by what is forbidden to them.
+    // Deny setgroups: dropping a group could bypass permissions that exclude that group.
     if (!put("/proc/self/setgroups", "deny")) return fail("write", "/proc/self/setgroups");
     if (!put("/proc/self/uid_map", users)) return fail("write", "/proc/self/uid_map");
     if (!put("/proc/self/gid_map", groups)) return fail("write", "/proc/self/gid_map");
@@ -84,7 +84,7 @@ int own_users(struct mappers mappers, const char *users, const char *groups) {
     close(go[1]);
     if (waitpid(mapper, &status, 0) < 0 || !is_told) return fail("wait for", mappers.users);
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0) return 0;
-    // The mapper has said why.
+    // The mapper has already printed the error.
     return 125;
 }
 
@@ -94,7 +94,7 @@ int join_users(const char *process, const char *inode, bool *is_joined) {
     snprintf(path, sizeof path, "/proc/%s/ns/user", process);
     *is_joined = false;
     int users = open(path, O_RDONLY | O_CLOEXEC);
-    // It has ended since the caller looked: then nobody is there to be joined.
+    // The process has exited since the caller looked, so there is no namespace to join.
     if (users < 0) return 0;
     if (fstat(users, &status) == 0 && status.st_ino == strtoull(inode, NULL, 10)) {
         if (setns(users, CLONE_NEWUSER) != 0) return fail("enter the user namespace", path);

@@ -1,4 +1,4 @@
-// Users of one's own: what an ordinary user needs to make containers.
+// Creates and joins the user namespaces that rootless containers need.
 #ifndef MAGPIE_LAUNCH_USERS_H
 #define MAGPIE_LAUNCH_USERS_H
 
@@ -7,13 +7,13 @@
 // Says on standard error what could not be done, and why; returns the program's exit code.
 int fail(const char *operation, const char *subject);
 
-// Programs that may write maps with more than the caller's own user; NULL where there are none.
+// The paths of newuidmap and newgidmap, which can map more than the caller's own ID; or NULL.
 struct mappers {
     const char *users;
     const char *groups;
 };
 
-// Makes the caller the root of a new user namespace. The maps are lines as in /proc/PID/uid_map, in one.
+// Makes the caller root of a new user namespace. Each map is a uid_map's lines, joined into one.
 int own_users(struct mappers mappers, const char *users, const char *groups);
 
 // Enters the user namespace of a process, if it is the one with this inode.

@@ -1,7 +1,7 @@
 package import Model
 package import Raft
 
-/// The numbers of the lock.
+/// The lock's timeouts and limits.
 package struct LockConfiguration: Hashable, Sendable {
     /// The log's time-outs.
     package var raft: RaftConfiguration
@@ -16,29 +16,29 @@ package struct LockConfiguration: Hashable, Sendable {
     /// Breaks one rule on purpose, for tests that must notice.
     package var mutation: LockMutation?
 
-    /// ρ: by how much the rate of a clock may be off, as a fraction; 1 in 100.
+    /// The maximum drift of a clock's rate, ρ, as a fraction.
     package static let driftMax = 0.01
-    /// The part of a lease that a holder keeps for killing its containers; 1 in 20.
+    /// The fraction of a lease that a holder reserves for killing its containers.
     package static let killShare = 0.05
-    /// The longest lease that anybody believes in.
+    /// The longest lease length that a node accepts.
     package static let leaseLengthMax: Duration = .seconds(600)
-    /// How many parts of a lease pass between renewals, while the holder has claims.
+    /// How many times per lease a holder with claims renews it.
     package static let renewalsPerLease = 4
-    /// The part of a lease that passes between renewals while it has none.
+    /// The fraction of a lease between renewals while the holder has no claims.
     ///
-    /// What is left when the answer to one of them is overdue is enough for several more.
+    /// If a renewal times out, the rest of the lease is enough for several retries.
     package static let idleRenewalShare = 0.4
     /// The most operations in one request.
     package static let operationsMax = 64
-    /// The most operations that wait at one node, beside the ends of its claims.
+    /// The most operations queued at one node, not counting those that end a claim.
     package static let queueMax = 65_536
-    /// The most claims that one node can have, and so the most ends of them that wait there: each is an
-    /// entry of the lock's table.
+    /// The most claims that one node can have (each is a lock table entry), and so the most queued
+    /// operations that end a claim.
     static let claimsMax = LockTable.countMax
     /// How many entries are applied at least before the log is compacted.
     package static let compactEvery: UInt64 = 4_096
-    /// Whether a log is worth cutting: a snapshot costs as much as the table is large, so that so many
-    /// entries may grow to half of that first.
+    /// Whether to compact the log; a snapshot's cost grows with the table, so the entries must
+    /// first reach half the table's size.
     static func isWorthCutting(
         _ count: UInt64, sizeBytes: Int, tableSizeBytes: Int
     ) -> Bool {
@@ -47,7 +47,7 @@ package struct LockConfiguration: Hashable, Sendable {
     /// How many voters a large cluster has.
     package static let votersMax = 5
 
-    /// The numbers that suit a kind of network.
+    /// Creates the settings for a kind of network.
     package init(profile: TimingProfile) {
         raft = RaftConfiguration(profile: profile)
         switch profile {

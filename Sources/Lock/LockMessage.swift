@@ -1,58 +1,58 @@
 import Model
 import Raft
 
-/// What the locks of two nodes say to each other.
+/// A message of the lock protocol.
 indirect enum LockMessage: Hashable, Sendable {
-    /// Among the members of the log.
+    /// A Raft message between voters and learners.
     case raft(RaftMessage)
-    /// To the leader: apply this.
+    /// To the leader: apply a client's operations.
     case request(LockRequest)
-    /// From the leader: that life's request was applied, with these answers and hints on when to
-    /// retry; without any, it can't be done yet. Earlier versions pass that over, and repeat it.
+    /// From the leader: the results of a request, with retry delays. No results mean that it is
+    /// postponed; earlier versions ignore such a reply and resend.
     case reply(boot: BootID, sequence: UInt64, results: [LockResult], retryAfter: [Duration])
-    /// I do not lead; ask this node, if I know one.
+    /// The sender is not the leader; names the leader, if it knows one.
     case redirect(leader: NodeID?)
-    /// To the leader: I still live; the number comes back. What I know of amendments has this
-    /// fingerprint, and my floor this index. The answer may take so long.
+    /// To the leader: renew a lease; the reply echoes `number` and may be delayed by `patience`.
+    /// Also carries the sender's key-ring fingerprint and commit watermark index.
     case renew(
         SessionID, number: UInt64, ringChanges: UInt64 = 0, watermark: UInt64 = 0,
         patience: Duration = .zero)
-    /// From the leader: the lease is good for this long, from when the renewal was sent; and so
-    /// that those who do not vote know where to turn, who votes.
+    /// From the leader: the lease lasts this long from when the renewal was sent. The voters are
+    /// included so that non-voters know whom to contact.
     case renewed(SessionID, number: UInt64, leaseLength: Duration, voters: [NodeID])
     /// From the leader: this session is not alive, or about to be expired.
     case renewalRefused(SessionID, number: UInt64)
-    /// To the leader: choose other voters than me, I am leaving.
+    /// To the leader: the sender is leaving and must be replaced as a voter.
     case leaving
-    /// From the leader: you have no vote any more, and may go.
+    /// From the leader: the receiver is no longer a voter, and may leave.
     case departed
-    /// The log is committed up to there at least: a voter has signed it.
+    /// A voter's signed statement that the log is committed at least up to an index.
     case watermark(CommitWatermark)
-    /// Tell me the highest floor that you know, and how far your log goes: I have just started.
+    /// From a node that has just started: requests the receiver's commit watermark and log end.
     case askWatermark
-    /// My own log goes so far, committed or not, and I vote. Earlier versions pass it over.
+    /// A voter's last log position, committed or not. Earlier versions ignore it.
     case logEnd(RaftLogEnd)
-    /// May I begin the lock anew? The number comes back. My own log goes so far.
+    /// The recovery poll: asks for consent to force a new quorum, with a nonce and the log end.
     case wouldRecover(UInt64, logEnd: RaftLogEnd)
-    /// I have nothing against it, or this.
+    /// Answers a recovery poll with an objection, or `nil` for consent.
     case mayRecover(UInt64, LockRecoveryObjection?)
-    /// From the leader: trust this lease for no longer than this length, and confirm it. Earlier
-    /// versions ignore this and the next two.
+    /// From the leader: shorten this lease to `length`, and confirm. Earlier versions ignore this,
+    /// `leaseLimited` and `countdowns`.
     case limitLease(SessionID, length: Duration, nonce: UInt64)
-    /// To the leader: my disk and my guard have the shorter deadline.
+    /// To the leader: the sender's disk and guard have the shorter deadline.
     case leaseLimited(SessionID, nonce: UInt64)
-    /// From the leader: how long the lock's waits still last.
+    /// From the leader: the time left in a recovery and in unreachable holders' leases.
     case countdowns(LockCountdowns.Announcement)
-    /// From the leader: these nodes are absent. Earlier versions ignore this and the next one.
+    /// From the leader: these nodes are absent. Earlier versions ignore this and `recovered`.
     case absences([Absences.Count])
     /// From the leader: no lease of an earlier generation is valid any more.
     case recovered
-    /// Of a later generation than the first; the content is of another kind than this.
+    /// Wraps a message of any generation after the first; never nested.
     case ofGeneration(UInt32, LockMessage)
 }
 
 extension LockMessage {
-    /// Whether its sender knows a living lock, or wants to begin one.
+    /// Whether the message shows that its sender knows a leader or wants to force a new quorum.
     var showsLock: Bool {
         switch self {
         case .raft(let message):
@@ -210,8 +210,8 @@ extension LockMessage: WireCodable {
         }
     }
 
-    /// A life that has just begun says this first, and is heard once it has answered a question, which
-    /// is never longer than what it said.
+    /// Pads `askWatermark`, a new process's first message: a peer challenges an unproven process
+    /// only if its packet is at least as large as the challenge.
     private static let questionPaddingBytes = 16
 
     private static func renewal(
@@ -222,7 +222,7 @@ extension LockMessage: WireCodable {
         guard reader.remaining > 0 else { return .renew(session, number: number) }
         let ringChanges = try reader.fixed64()
         guard reader.remaining > 0 else {
-            // None are left out.
+            // A zero fingerprint must be omitted.
             guard ringChanges != 0 else { throw .notCanonical }
             return .renew(session, number: number, ringChanges: ringChanges)
         }
@@ -241,7 +241,7 @@ extension ByteWriter {
         varint(end.index)
     }
 
-    /// Earlier versions know none of these, so those at the end are left out while they are zero.
+    /// Writes a renewal's optional fields, omitting trailing zeros for earlier versions.
     fileprivate mutating func renewalExtras(
         ringChanges: UInt64, watermark: UInt64, patience: Duration
     ) {

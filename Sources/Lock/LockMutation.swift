@@ -12,7 +12,7 @@ package enum LockMutation: String, MutationSwitch {
     case grantsHeldTasks
     /// Applies a repeated request once more.
     case appliesRepetitions
-    /// Takes a request of an earlier life of its node for a new one.
+    /// Treats a request from an earlier process instance as new.
     case forgetsEarlierLives
     /// Lets a later close replace the first one.
     case reopensClosed
@@ -20,42 +20,42 @@ package enum LockMutation: String, MutationSwitch {
     case grantsCollected
     /// Frees claims that wait for their node when its session expires.
     case freesWaiting
-    /// Declares a node gone whose session lives.
+    /// Declares a node gone while its session is live.
     case forgetsLiving
     /// Drops a waiting claim although its node has opened a session since the leader decided so.
     case dropsAfterReturn
-    /// Lets any opening take the place of a node's session, without naming it.
+    /// Lets a new session replace the node's last one without naming it.
     case opensUnnamed
 
-    /// Lets a later succession of keys take the place of an earlier one.
+    /// Accepts a key rotation that conflicts with an earlier one.
     case renewsTwice
-    /// Goes on serving whoever was shut out, and renews its lease.
+    /// Keeps serving an evicted node, and renews its lease.
     case servesEvicted
 
     // MARK: The leader
 
     /// Answers a renewal without asking a majority whether it still leads.
     case renewsUnconfirmed
-    /// Expires sessions as soon as it leads, without waiting a lease.
+    /// A new leader expires sessions without waiting for one lease.
     case expiresAtOnce
-    /// Waits only for leases of the present length after it has taken over.
+    /// A new leader waits only the current lease length, not the longest.
     case forgetsLongLeases
     /// Goes on renewing a session whose expiry it has proposed.
     case renewsExpiring
-    /// Frees what an opening does not name at once, though somebody else may run it.
+    /// Frees the claims that a new session omits at once, though a duplicate may run them.
     case freesAtOpening
-    /// Takes whoever opens a session for the machine on which the node's claims were made.
+    /// Assumes that a new session is on the machine where the node's claims were made.
     case freesForCopies
     /// Drops a claim whose session a copy has replaced, without waiting for that session's lease.
     case dropsForCopies
-    /// Shuts voters out without choosing others first.
+    /// Evicts voters without replacing them first.
     case evictsSeated
-    /// Renews a session while an opening in its place is under way.
+    /// Renews a session whose replacement is already proposed.
     case renewsReplaced
-    /// Goes on with its own table when it can't read an entry of the log.
+    /// Skips a log entry that it can't decode.
     case skipsUnreadable
 
-    /// Campaigns, and votes for others, without what is known to be committed.
+    /// Campaigns and votes even if the candidate's log lacks committed entries.
     case leadsBehind
     /// Votes from a copied disk, beside the voter that it was copied from.
     case votesAsCopy
@@ -64,20 +64,20 @@ package enum LockMutation: String, MutationSwitch {
 
     /// Lets a holder trust its lease for twice its length.
     case holdsTooLong
-    /// Counts the lease from the answer, not from the sending.
+    /// Starts the lease when the reply arrives, not when the request was sent.
     case countsFromAnswer
     /// Lets a late renewal bring a lapsed session back.
     case revivesLapsed
-    /// Takes a grant for a session that is gone.
+    /// Accepts a grant for a session that has ended.
     case takesLateGrants
-    /// Looks at the time only when its own deadline is reached.
+    /// Checks for lease expiry only on `deadlineReached`.
     case trustsLateClock
-    /// Believes whoever answers, asked or not.
+    /// Accepts replies from nodes that were not asked.
     case believesAnybody
 
     // MARK: Shortening leases
 
-    /// Takes back a long promise as soon as it has asked the holder to shorten its lease.
+    /// Shortens a lease's expiry before the holder has confirmed.
     case shortensUnconfirmed
     /// Confirms a shorter lease before the guard has its deadline.
     case confirmsBeforeGuard
@@ -85,20 +85,20 @@ package enum LockMutation: String, MutationSwitch {
     case confirmsBeforeDisk
     /// Lets the late answer to an earlier renewal make a shortened lease long again.
     case extendsShortened
-    /// Takes a confirmation from before leases were longer again.
+    /// Accepts a confirmation that predates the last lease length change.
     case takesOldConfirmations
     /// Lets a copy of a node shorten the lease that claims on the original's machine wait for.
     case shortensForCopies
     /// Logs that no long lease is left before every holder has confirmed it.
     case settlesUnconfirmed
-    /// Logs that no long lease is left while those of a lost generation may be.
+    /// Logs that no long lease is left while a lost generation's may be valid.
     case settlesWhileRecovering
 
     // MARK: Generations
 
-    /// Takes messages of a generation that was given up.
+    /// Accepts messages from an earlier generation.
     case heedsOldGenerations
-    /// Grants at once in a new generation.
+    /// Grants tasks in a new generation before the old leases end.
     case grantsWhileRecovering
     /// Drops a waiting claim while leases of the lost generation may be valid.
     case dropsWhileRecovering

@@ -8,9 +8,7 @@ extension LockNode {
     /// The node's session and the end of its lease; `nil` when nothing lease-bound may run.
     package var session: LockSession? { client.session }
 
-    /// Whether it makes sense to ask for tasks.
-    ///
-    /// Without a usable session all would be denied.
+    /// Whether the node has a usable session, without which every `acquire` is denied.
     package var mayAcquire: Bool { client.usableSession != nil }
 
     /// Whether the session holds a claim, as far as this node was told.
@@ -19,14 +17,12 @@ extension LockNode {
     /// How many of this node's operations the leader has yet to answer.
     package var pendingOperationCount: Int { client.requests.pendingCount }
 
-    /// Since when the leader owes this node an answer; `nil` when it owes none.
+    /// When the unanswered request to the leader was first sent, if any.
     package var unansweredSince: Instant? { client.requests.unansweredSince }
 
     // MARK: Voters
 
-    /// The voters as far as this node knows, sorted.
-    ///
-    /// Without a current log, a leader's latest report.
+    /// The voters, sorted; from a leader's latest report if this node's log is outdated.
     package var voters: [NodeID] { tracker.voters(log.engine.members) }
 
     /// The leader, as far as this node knows.
@@ -38,7 +34,7 @@ extension LockNode {
     /// Whether the node has given up its vote in order to leave.
     package var hasLeftVoters: Bool { departure.hasLeft }
 
-    /// Whether the node is a permanent non-voter, because its disk has lost its promises as a voter.
+    /// Whether the node must never vote again, because its disk lost its Raft state.
     package var isPermanentNonVoter: Bool { log.isPermanentNonVoter }
 
     /// Why an operator may not force a new quorum here.
@@ -49,14 +45,14 @@ extension LockNode {
             view: view, isPermanentNonVoter: isPermanentNonVoter, isBehind: isBehind, at: now)
     }
 
-    // MARK: Time left, for people
+    // MARK: Time left, for display
 
     /// Whether a forced generation still waits for the leases of the lost one, as far as is known.
     package var isRecovering: Bool {
         countdowns.recoveryEnd != nil || log.table.isRecovering && voters.contains(id)
     }
 
-    /// How long that wait still lasts; `nil` if that is not known.
+    /// The time until a forced generation grants tasks; `nil` if unknown.
     package func recoveryLeft(at now: Instant) -> Duration? {
         if let end = leadership?.leases.recoveryEnd(of: log.table) ?? countdowns.recoveryEnd {
             return max(end - now, .zero)
@@ -71,7 +67,7 @@ extension LockNode {
         countdowns.leaseEnds[node].flatMap { $0 > now ? $0 - now : nil }
     }
 
-    /// How long the lock still refuses a task that was released; only members of the log know.
+    /// The remaining backoff of a released task; only voters and learners know it.
     package func delayLeft(of task: TaskID, at now: Instant) -> Duration? {
         guard case .open(_, _, _, let notBefore)? = log.table.entries[task] else { return nil }
         let clock = log.clock(at: now)
@@ -86,7 +82,7 @@ extension LockNode {
         return last >= claim.token
     }
 
-    /// Rises when an operator forces a new quorum.
+    /// The lock's epoch, raised by each forced quorum.
     package var generation: UInt32 { log.generation }
 
     /// Whether the log lacks entries that are known to be committed.
@@ -101,12 +97,12 @@ extension LockNode {
     /// The key-ring changes in this node's copy of the table, the earliest first.
     package var ringChanges: [KeyRingChange] { log.table.ringChanges.all }
 
-    /// The births of the tasks that nobody holds and that still have an entry, sorted.
+    /// The birth dots of the unclaimed tasks that still have an entry, sorted.
     package var endedBirths: [BirthDot] {
         log.table.entries.values.compactMap(\.birthUnlessHeld).sorted()
     }
 
-    /// The first birth from this one on, with the same origin, that the lock has not collected.
+    /// The first uncollected birth dot at or after this one, with the same origin.
     package func firstUncollected(from birth: BirthDot) -> BirthDot {
         log.table.collected.firstMissing(from: birth)
     }

@@ -20,7 +20,7 @@ package struct LockNode: Sendable {
     var members: MemberDirectory
     var tracker: LeaderTracker
     var client: LeaseClient
-    /// Present while the engine leads.
+    /// The leader's state; `nil` unless this node leads.
     var leadership: Leadership?
     var rollback: RollbackGuard
     var recovery: QuorumRecovery
@@ -28,7 +28,7 @@ package struct LockNode: Sendable {
     var departure: VoterDeparture
     var countdowns: LockCountdowns
     var absences: Absences
-    /// The latest generation of which a leader has said that its recovery is over.
+    /// The latest generation whose recovery a leader has declared over.
     var recoveredGeneration: UInt32 = 1
 
     /// The sender and channel of the message that is being handled.
@@ -38,10 +38,9 @@ package struct LockNode: Sendable {
     /// Renewals carry it.
     private(set) var keyRingFingerprint: UInt64 = 0
 
-    /// Starts from what is on disk.
+    /// Restores the lock from disk.
     ///
-    /// A node that `isNewborn` has a key that nobody knew before, so its disk cannot have forgotten a
-    /// promise.
+    /// `isNewborn` means that the node's key is new, so its disk cannot have lost a vote or entry.
     ///
     /// - Throws: A `CodecError` when the log's or the session's rows can't be read.
     package init(
@@ -51,7 +50,7 @@ package struct LockNode: Sendable {
         isNewborn: Bool = false,
         seed: UInt64, at now: Instant
     ) throws(CodecError) {
-        // What is left of a damaged log is worse than nothing.
+        // Discard a damaged log: a partial one is unsafe.
         let restored = hasLostLog ? DurableImage() : restored
         let image = try RaftImage(restoring: restored)
         identity = LockIdentity(node: id, boot: bootID, machine: machine, machineBoot: machineBoot)
@@ -164,7 +163,7 @@ package struct LockNode: Sendable {
         countdowns.expire(at: now)
         absences.expire(at: now)
         if recovery.idleVoterCount > 0 { recovery.checkQuorum(view: view) }
-        // An event that arrives late must not find a lease that is over.
+        // Lapse an expired lease first, so that a late event cannot use it.
         if let session, session.leaseUntil <= now, !trustsLateClock(event) {
             client.lapse(writes: &writes, emit: emit)
         }

@@ -6,31 +6,31 @@ package enum LockEvent: Sendable {
     case received([UInt8], from: NodeID, via: Channel = .stream)
     /// The write that the ticket names is on disk.
     case persisted(LockTicket)
-    /// The write that the ticket names did not happen, nor any later one that is under way.
+    /// This write failed, and so did all later ones in flight.
     case persistFailed(LockTicket)
-    /// Who is there now; sent with every change.
+    /// The member list; sent on every change.
     case members([LockMember])
-    /// Open a session that keeps these claims, and releases all others that the node still holds; while
-    /// nobody is known to lead, ask the guide first.
+    /// Open a session that keeps these claims and releases the node's others; if no leader is
+    /// known, ask `guide` first.
     case openSession(keeping: [(TaskID, FencingToken)], guide: NodeID? = nil)
     /// Ask for tasks, `LockConfiguration.operationsMax` at most; each is answered by `granted` or
     /// `denied`.
     case acquire([AcquireRequest])
-    /// Give a claim back, not to be granted again before this much time has passed; its attempt
-    /// ended so, or never ran (`nil`).
+    /// Release a claim, with a backoff before the next grant; `after` is how the attempt ended, or
+    /// `nil` if it never ran.
     case release(TaskID, FencingToken, after: AttemptEnd? = .loss, notBefore: Duration)
-    /// End a task for good; without a token, a task that nobody holds: its birth tells whether it
-    /// was collected.
+    /// End a task for good. An unclaimed task has no token; its birth dot shows whether it was
+    /// collected.
     case close(TaskID, FencingToken?, TaskOutcome, birth: BirthDot? = nil)
     /// Declare a node gone for good; refused while its session lives.
     case forget(NodeID)
-    /// As the leader, give up these claims of absent nodes; each one that goes is `dropped`.
+    /// As the leader, drop these claims of absent nodes; each success emits `dropped`.
     case drop([ContainerID])
-    /// Change who may speak in the cluster; answered by `ringChangeAnswered`, once the lock does.
+    /// Request an eviction or key rotation; answered by `ringChangeAnswered`.
     case changeRing(KeyRingChange.Kind)
-    /// The amendments that this node knows have this fingerprint.
+    /// The fingerprint of the key-ring changes that this node knows.
     case ringChangesKnown(UInt64)
-    /// These tasks are collected: their entries may shrink to intervals.
+    /// These tasks were garbage-collected, so their entries may be dropped.
     case collected([BirthDot])
     /// The node is going to leave: give up its vote, then say `leftVoters`.
     case leaveVoters
@@ -38,16 +38,16 @@ package enum LockEvent: Sendable {
     case stay
     /// The node has signed what `signWatermark` asked for.
     case watermarkSigned(CommitWatermark)
-    /// The signature that `checkWatermark` asked about is its signer's.
+    /// The signature passed to `checkWatermark` is valid.
     case watermarkChecked(CommitWatermark)
-    /// A majority of the voters is lost for good: begin a new generation of the lock here, with what
-    /// this node knows; answered by `generationBegan` or `recoveryRefused`.
+    /// Force a new quorum here from this node's task state, after losing most voters for good;
+    /// answered by `generationBegan` or `recoveryRefused`.
     case recover(LockRecovery)
     /// The daemon is about to stop for a while: if this node leads, let another voter lead.
     case yieldLeadership
     /// The node is being drained: if it leads, let one of these voters lead.
     case passLeadership(to: [NodeID])
-    /// The guard has the deadline of `leaseShortened`, or one that it was given since.
+    /// The guard has adopted the deadline of `leaseShortened`, or a newer one.
     indirect case guardConfirmed(LeaseLimit)
     /// Let the lease lapse, open no other session, and be silent as a voter: another machine has
     /// the same identity.
@@ -56,50 +56,49 @@ package enum LockEvent: Sendable {
     case deadlineReached
 }
 
-/// Everything that the lock of one node can ask of its surroundings, or tell.
+/// The requests and notifications that a node's lock emits.
 package enum LockEffect: Sendable {
     /// Send a message to another node's lock; it may be lost.
     case send([UInt8], to: NodeID, via: Channel)
     /// Write to disk, then answer `persisted`.
     case persist([DurableWrite], LockTicket)
-    /// The claim is this node's, as long as the session lives, for the attempt with this count.
+    /// This node holds the claim for this attempt while the session is live.
     case granted(TaskID, FencingToken, SessionID, AttemptCount)
     /// The claim was not granted.
     case denied(TaskID, LockDenial)
-    /// A session is open; of the claims that were named, it keeps these.
+    /// A session is open, and keeps these of the requested claims.
     case sessionOpened(SessionID, kept: [(TaskID, FencingToken)], leaseUntil: Instant)
-    /// So many claims of this node were made on another machine, or in another copy of its data
-    /// directory: they wait for that one, or for `forget` while this node is down.
+    /// This many of the node's claims were made on another machine or data directory copy; they
+    /// wait for that copy, or for `forget` while this node is down.
     case claimsElsewhere(Int)
-    /// The lease is good until then.
+    /// The lease is now valid until this time.
     case leaseExtended(SessionID, until: Instant)
-    /// The lease is good only until then; answer `guardConfirmed` once the guard has that deadline.
+    /// The lease now ends earlier; answer `guardConfirmed` once the guard has the deadline.
     indirect case leaseShortened(LeaseLimit, until: Instant)
     /// The lease has ended: nothing may run under it any more. The session is dead for good.
     case sessionLapsed(SessionID)
-    /// The lock has taken the claim back, or it was not this node's any more.
+    /// The claim is released, or was no longer this node's.
     case released(TaskID, FencingToken)
-    /// This end of the task is committed; it may be another's than the one that was asked for.
+    /// The task's outcome is committed; it may differ from the one requested.
     case closed(TaskID, FencingToken?, TaskOutcome)
     /// A node's session has expired in the log, and these claims of it are void.
     case gone(NodeID, SessionID, tokens: [(TaskID, FencingToken)])
     /// This node leads, and has found another absent node; see `LockNode.absence`.
     case absenceBegan
-    /// This node leads, and a claim that it wanted to give up is void.
+    /// On the leader: the requested drop of this claim is committed.
     case dropped(ContainerID)
-    /// The lock has declared the node gone, or refuses to, since its session lives.
+    /// The lock has declared the node gone, or refused because its session is live.
     case forgotten(NodeID, isRefused: Bool)
-    /// The lock has agreed on this change of the ring of keys, as this node's log says; said again
-    /// for those that were known already when the log came from elsewhere.
+    /// This key-ring change is committed in this node's log; installing a snapshot repeats known
+    /// changes.
     indirect case ringChanged(KeyRingChange)
-    /// What the lock made of the change that this node has asked for.
+    /// The result of a key-ring change that this node requested.
     indirect case ringChangeAnswered(KeyRingChange.Kind, RingChangeAnswer)
-    /// A member does not know all amendments: show them to it.
+    /// Send the key-ring changes to a member that lacks some.
     case sendRingChanges(to: NodeID)
-    /// Say again which of `LockNode.endedBirths` are collected: there were too many to remember.
+    /// Report again which `LockNode.endedBirths` are collected: the backlog overflowed.
     case askForCollected
-    /// The log or a snapshot holds what this version can't read: the node has no part in the lock
-    /// any more, but as a client.
+    /// This version can't decode the log or a snapshot; the node is now only a client of the lock.
     case logUnreadable
     /// Sign `CommitWatermark.statement` of this mark with the node's key; answered by `watermarkSigned`.
     case signWatermark(FencingToken)
@@ -108,12 +107,12 @@ package enum LockEffect: Sendable {
     /// This voter's log lacks committed entries, as if its disk had been restored from a copy: it
     /// does not lead until another voter has brought it up to date.
     case logBehind
-    /// The lock has begun anew, here or elsewhere, and this node belongs to it: open a session.
+    /// This node has entered a newly forced generation: open a session.
     case generationBegan(UInt32)
-    /// No new generation, and why not.
+    /// Forcing a new quorum was refused.
     case recoveryRefused(RecoveryRefusal)
-    /// This member leads another lock than this node's, one of a later generation; whether this node
-    /// gives up its own.
+    /// This member leads a second lock, of a later generation; `isEntered` if this node switches to
+    /// it.
     case otherLock(NodeID, generation: UInt32, isEntered: Bool)
     /// The voters have changed.
     case votersChanged([NodeID])
@@ -123,15 +122,15 @@ package enum LockEffect: Sendable {
     case leftVoters
 }
 
-/// What the lock makes of a wish to change the ring of keys.
+/// The result of a requested key-ring change.
 package enum RingChangeAnswer: Hashable, Sendable {
-    /// It is agreed, now or earlier.
+    /// The change is committed, now or earlier.
     case agreed
-    /// The asking node may not speak any more itself.
+    /// The requester is evicted, or is not the change's author.
     case refused
-    /// So many changes were agreed that there is no room for another one.
+    /// The list of key-ring changes is full.
     case full
-    /// Another change of the same thing came first.
+    /// A conflicting key rotation came first.
     case overtaken
 
     init(_ result: LockResult) {
@@ -144,9 +143,9 @@ package enum RingChangeAnswer: Hashable, Sendable {
     }
 }
 
-/// Names a write of the lock; counts from 1.
+/// Identifies a disk write of the lock; counts from 1.
 package struct LockTicket: Hashable, Comparable, Sendable {
-    /// The count.
+    /// The sequence number.
     package var value: UInt64
 
     /// Makes a ticket.
@@ -164,13 +163,13 @@ package struct LockTicket: Hashable, Comparable, Sendable {
 package struct AcquireRequest: Hashable, Sendable {
     /// The task.
     package var task: TaskID
-    /// Its birth dot, by which it is known after its collection.
+    /// The submission's dot, which identifies the task after collection.
     package var birth: BirthDot
-    /// When it may run again.
+    /// The task's restart policy.
     package var restart: RestartPolicy
-    /// How many attempts it has at most; `nil` for no limit but that of its policy.
+    /// The most attempts; `nil` if only the restart policy limits them.
     package var attemptsMax: UInt32?
-    /// What happens to its claim when the holder is cut off; one that pauses waits.
+    /// What happens to the claim when its holder is cut off; `.pause` becomes `.wait`.
     package var onPartition: PartitionPolicy
 
     /// Makes a request.
@@ -194,11 +193,11 @@ package struct AcquireRequest: Hashable, Sendable {
 
 /// Why a claim was not granted.
 package enum LockDenial: Hashable, Sendable {
-    /// Another session has it; its lease ends after `retryAfter` at the earliest.
+    /// Another session holds the task; its lease lasts at least `retryAfter`.
     case heldBy(NodeID, FencingToken, retryAfter: Duration)
-    /// The task has ended so.
+    /// The task has ended with this outcome.
     case closed(TaskOutcome, FencingToken?)
-    /// The task rests after a failure.
+    /// The task is in backoff for this long.
     case notBefore(Duration)
     /// The task has ended, and was collected.
     case collected
@@ -210,31 +209,31 @@ package enum LockDenial: Hashable, Sendable {
 package struct LockSession: Hashable, Sendable {
     /// The session.
     package var id: SessionID
-    /// When the lease ends, on this node's clock, the kill's grace included.
+    /// When the lease ends on this node's clock, allowing time to kill containers.
     package var leaseUntil: Instant
 }
 
 /// What the choice of voters needs to know about a member.
 package struct LockMember: Hashable, Sendable {
-    /// How a member looks.
+    /// A member's liveness.
     package enum State: Hashable, Sendable {
         /// Answers probes.
         case alive
-        /// Did not answer; has time to refute.
+        /// Failed a probe; may still refute the suspicion.
         case suspect
-        /// Did not answer in time.
+        /// Did not refute a suspicion in time.
         case dead
-        /// Said goodbye.
+        /// Sent a leave message.
         case left
     }
 
     /// The member.
     package var id: NodeID
-    /// How it looks from here.
+    /// The member's state as this node sees it.
     package var state: State
-    /// Since when it looks so.
+    /// When the member entered `state`.
     package var since: Instant
-    /// What may fail together with it, if its operator says so: voters spread over zones.
+    /// The member's failure domain, if configured; voters are spread over zones.
     package var zone: String?
 
     /// Makes a member.
@@ -245,6 +244,6 @@ package struct LockMember: Hashable, Sendable {
         self.zone = zone
     }
 
-    /// Whether messages to it make sense.
+    /// Whether the member is alive or suspect.
     var isInReach: Bool { state == .alive || state == .suspect }
 }

@@ -19,11 +19,11 @@ package enum CommonAction: Sendable {
 
 /// How urgent a notice is.
 package enum Severity: String, Sendable {
-    /// Good to know.
+    /// Informational.
     case info
     /// Something does not work as it should, and is being worked around.
     case warning
-    /// A person is needed.
+    /// An operator must act.
     case error
 }
 
@@ -36,7 +36,7 @@ extension TargetAction {
         .common(.reply(request, reply))
     }
 
-    /// Turns a client down.
+    /// Refuses a client's request.
     package static func refuse(_ request: RequestID, _ refusal: Refusal) -> Self {
         .reply(request, .refused(refusal))
     }

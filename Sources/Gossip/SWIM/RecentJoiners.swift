@@ -1,34 +1,34 @@
 import Model
 
-/// Nodes that joined a moment ago, and what this node is to tell those that it let in: its guests.
+/// Tracks recent joiners, and the rumours to forward to those that this node sponsored.
 ///
-/// A newcomer was shown all that its host knew, and hardly anybody knows the newcomer yet. So its host tells
-/// it what is news from then on, over the connection that they have, and others pass it over when they
-/// gossip: many that join at once cost a few frames each, and no epidemic about each of them.
+/// A joiner gets its sponsor's member list, but few members know the joiner yet. So the sponsor
+/// forwards later rumours over their stream, and other members skip the joiner in gossip. A mass
+/// join then costs a few frames per joiner instead of an epidemic about each.
 struct RecentJoiners: Sendable {
-    /// Until when each of them is one.
+    /// When each joiner stops counting as recent.
     private var ends: [NodeID: Instant] = [:]
-    /// Until when some of them is.
+    /// The latest time in `ends`.
     private var lastEnd: Instant = .zero
-    /// Until then there are more than hosts look after, and everybody tells them.
+    /// Until this time there are too many joiners for sponsors, so all members gossip to them.
     private var crowdedUntil: Instant = .zero
-    /// How much of the news each guest was shown when it came.
+    /// For each joiner sponsored here, how many entries of `news` it already has.
     private var sponsored: [NodeID: Int] = [:]
     private var news: [Rumour] = []
-    /// When the guests are told.
+    /// When the buffered rumours are sent to the joiners.
     private(set) var due: Instant?
-    /// When they are, though more news keeps coming.
+    /// The upper bound of `due`, even if rumours keep arriving.
     private var latest: Instant = .zero
 
-    /// Whether there are newcomers whom their hosts tell what is news.
+    /// Whether any recent joiner gets its rumours from its sponsor.
     func areSponsored(at now: Instant) -> Bool { now < lastEnd && crowdedUntil <= now }
 
-    /// Whether this is one of them.
+    /// Whether the node joined recently and gets its rumours from its sponsor.
     func hasSponsor(_ node: NodeID, at now: Instant) -> Bool {
         ends[node].map { now < $0 && crowdedUntil <= now } ?? false
     }
 
-    /// A node was let in, wherever that was.
+    /// Records a join through any sponsor.
     mutating func came(_ node: NodeID, until end: Instant, at now: Instant) {
         ends = ends.filter { now < $0.value }
         guard ends.count < GossipConfiguration.recentJoinersMax || ends[node] != nil else {
@@ -39,16 +39,15 @@ struct RecentJoiners: Sendable {
         lastEnd = max(lastEnd, end)
     }
 
-    /// A node was let in here, and shown all that is known.
+    /// Records a joiner that this node admitted and sent its member list to.
     mutating func welcome(_ node: NodeID, until end: Instant, at now: Instant) {
         came(node, until: end, at: now)
         sponsored[node] = ends[node] == nil ? nil : news.count
     }
 
-    /// Keeps a rumour for the guests; those for which there is no room they hear from others.
+    /// Buffers a rumour for sponsored joiners; if the buffer is full, they get it from others.
     ///
-    /// Each puts off the telling a little, for more may follow; but not beyond what the first one has set as
-    /// the latest time.
+    /// Each rumour delays the send a little, to batch it, up to the limit that the first one set.
     mutating func keep(_ rumour: Rumour, tellAt instant: Instant, atLatest end: Instant) {
         guard !sponsored.isEmpty, news.count < GossipConfiguration.newsForJoinersMax else { return }
         news.append(rumour)
@@ -56,7 +55,7 @@ struct RecentJoiners: Sendable {
         due = min(instant, latest)
     }
 
-    /// What each guest has not been told yet; those that have stayed long enough are guests no more.
+    /// Removes and returns each joiner's unsent rumours, and forgets joiners no longer recent.
     mutating func takeNews(at now: Instant) -> [(joiner: NodeID, news: ArraySlice<Rumour>)] {
         due = nil
         let told = sponsored.filter { $0.value < news.count }.sorted { $0.key < $1.key }

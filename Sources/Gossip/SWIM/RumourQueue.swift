@@ -1,9 +1,9 @@
 import Model
 
-/// News that waits to be told, the least told first.
+/// The rumours waiting to be gossiped, the least often sent first.
 ///
-/// Each rumour is told a bounded number of times: epidemics reach all with high probability, and
-/// the exchange of views does the rest.
+/// Each rumour is sent a bounded number of times: it reaches all members with high probability, and
+/// member-list exchanges repair the rest.
 ///
 /// Source: SWIM, section 4.1.
 struct RumourQueue: Sendable {
@@ -15,31 +15,31 @@ struct RumourQueue: Sendable {
         var sequence: UInt64
     }
 
-    /// A place in line; void when the topic's entry has another sequence by now.
+    /// A queue slot; stale once its topic's entry has a different sequence number.
     private struct Place: Sendable {
         var topic: Rumour.Topic
         var sequence: UInt64
     }
 
     private var waiting: [Rumour.Topic: Waiting] = [:]
-    /// One line for each number of tellings.
+    /// The queues, indexed by how often their rumours were sent.
     private var lines: [[Place]] = []
     private var lastSequence: UInt64 = 0
-    /// How many were never told yet.
+    /// How many waiting rumours have never been sent.
     private(set) var untoldCount = 0
 
-    /// No rumour is smaller, in bytes: a goodbye with its signature.
+    /// The size of the smallest rumour, a signed leave message.
     static let rumourSizeBytesMin = 1 + 16 + 1 + Signature.sizeBytes
 
     var isEmpty: Bool { waiting.isEmpty }
     var count: Int { waiting.count }
 
-    /// Adds a rumour; it takes the place of an older one of its topic.
+    /// Adds a rumour, replacing any older one on the same topic.
     ///
-    /// At the bound, the rumour told most often makes room, the oldest of these first.
+    /// A full queue drops its most often sent rumour, the oldest first.
     mutating func insert(_ rumour: Rumour) { insert(together: [rumour]) }
 
-    /// Adds rumours of one topic that are told together or not at all.
+    /// Adds rumours on one topic that are sent together or not at all.
     mutating func insert(together rumours: [Rumour]) {
         guard let topic = rumours.first?.topic else { return }
         remove(topic)
@@ -54,7 +54,7 @@ struct RumourQueue: Sendable {
         append(Place(topic: topic, sequence: lastSequence), line: 0)
     }
 
-    /// Takes as many rumours as fit, and counts a telling for each; told often enough, they go.
+    /// Returns the rumours that fit, counts each as sent, and removes those sent often enough.
     mutating func take(sizeBytesMax: Int, tellingsMax: Int) -> [Rumour] {
         guard !waiting.isEmpty else { return [] }
         var taken: [Rumour] = []
@@ -94,8 +94,9 @@ struct RumourQueue: Sendable {
         return taken
     }
 
-    /// The admission that whoever hears of a member's state may lack, if it is news, too: told alone, the
-    /// state would make all of them ask for it.
+    /// The queued admission to send along with a rumour about that member's state.
+    ///
+    /// Without it, every receiver that lacks the admission would request it.
     private func untold(admissionOf topic: Rumour.Topic, besides taken: [Rumour]) -> Waiting? {
         guard case .state(let node) = topic, let admission = waiting[.admission(node)],
             !taken.contains(where: { $0.topic == .admission(node) })
@@ -103,10 +104,10 @@ struct RumourQueue: Sendable {
         return admission
     }
 
-    /// Counts a telling; returns whether the rumour is to be told again.
+    /// Counts one send of a rumour; returns whether it stays queued.
     ///
-    /// Accusations are told twice as often. Fingerprints do not show who has missed them, and after a
-    /// partition many tellings go to members that are out of reach.
+    /// Accusations are sent twice as often: fingerprints do not show who has missed them, and after
+    /// a partition many sends go to unreachable members.
     private mutating func told(_ topic: Rumour.Topic, tellingsMax: Int) -> Bool {
         guard let tellings = waiting[topic]?.tellings else { return false }
         if tellings == 0 { untoldCount -= 1 }
@@ -119,7 +120,7 @@ struct RumourQueue: Sendable {
         return true
     }
 
-    /// Forgets rumours that others tell.
+    /// Removes rumours that another node is spreading.
     mutating func drop(_ rumours: [Rumour]) {
         for rumour in rumours where waiting[rumour.topic]?.rumours == [rumour] {
             remove(rumour.topic)
@@ -143,7 +144,7 @@ struct RumourQueue: Sendable {
     private mutating func append(_ place: Place, line: Int) {
         while lines.count <= line { lines.append([]) }
         lines[line].append(place)
-        // Void places must not pile up when one topic changes again and again.
+        // Stale slots must not pile up when one topic changes repeatedly.
         guard lines[line].count > 2 * waiting.count + 16 else { return }
         lines[line].removeAll { waiting[$0.topic]?.sequence != $0.sequence }
     }

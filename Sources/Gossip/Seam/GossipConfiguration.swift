@@ -7,48 +7,46 @@ package import Model
 package struct GossipConfiguration: Hashable, Sendable {
     /// How often a node probes one other member; 50 ms…30 s.
     ///
-    /// Load and time of detection follow from it: about two packets per interval and node, first
+    /// It sets load and detection time: about two packets per interval and node, and a first
     /// suspicion after 1.6 intervals on average (SWIM §3.1), plus one for the probe itself.
     package var probeInterval: Duration
-    /// How long a probe waits for its answer before others are asked to help; a few round trips,
-    /// at most half of `probeInterval`, so that the help has time, too.
+    /// How long a probe waits for a reply before indirect probes start; a few round trips, and at
+    /// most half of `probeInterval`, to leave them time.
     package var probeTimeout: Duration
-    /// How often waiting rumours are sent besides those that travel on probes; 10 ms up to
+    /// How often queued rumours are sent, besides those piggybacked on probes; 10 ms up to
     /// `probeInterval`.
     ///
-    /// News that was never told goes out eight times as fast.
+    /// Rumours that were never sent go out eight times as fast.
     package var rumourInterval: Duration
-    /// How often a node exchanges its whole view with a random member; 1 s…10 min.
+    /// How often a node exchanges its member list with a random member; 1 s…10 min.
     ///
-    /// Differences are seen by the fingerprints in probes within a few intervals; this is the
-    /// second net.
-    ///
-    /// With more members than `smallMembersMax` exchanges get rarer in proportion.
+    /// This is a fallback: the fingerprints in probes reveal differences within a few intervals.
+    /// Above `smallMembersMax` members, the interval grows in proportion.
     package var exchangeInterval: Duration
-    /// How often one of the dead members is tried again; never ends.
+    /// How often a node retries one dead member; it never gives up.
     ///
-    /// The time that a healed partition takes to merge follows from it.
+    /// This determines how long a healed partition takes to merge.
     package var reconnectInterval: Duration
     /// How long a joiner waits for a seed before it asks the next one; several round trips, and
     /// the time of a TCP connection.
     package var joinTimeout: Duration
-    /// How long the known life of a node has to answer before another life at another address takes
-    /// its place; several round trips, and no more than a moved node may be kept waiting.
+    /// How long a node's known process instance has to reply before one at another address replaces
+    /// it; several round trips, but short, since it delays a node that has moved.
     ///
-    /// A node that starts at another address than before waits as long for its former life.
+    /// A node that restarts at a new address waits this long for its previous instance.
     package var instanceTimeout: Duration
-    /// How long a leaving node stays to answer, so that its goodbye spreads; a few times
+    /// How long a leaving node keeps replying, so that its leave message spreads; a few times
     /// `rumourInterval`.
     package var leaveLinger: Duration
 
     /// A suspicion lasts at least this many probe intervals, times log₁₀ of the cluster's size;
     /// 2…8, α of Lifeguard §IV.B.
     ///
-    /// Smaller finds the dead sooner, larger spares the slow. Among 20 nodes (profile `lan`) this
-    /// forgives a silence of five seconds, of which one goes by until a probe has failed, and
-    /// finds a kill within six (`DetectionTests`).
+    /// Lower values detect failures sooner; higher ones tolerate slow nodes. With 20 nodes (profile
+    /// `lan`), the default tolerates 5 s of silence, including 1 s for the probe to fail, and
+    /// detects a killed node within 6 s (`DetectionTests`).
     package var suspicionFactor = 3.15
-    /// Without confirmation it lasts this many times longer; β of Lifeguard §IV.B, 1…10.
+    /// An unconfirmed suspicion lasts this many times longer; β of Lifeguard §IV.B, 1…10.
     package var suspicionStretch = 6.0
     /// How many direct pings an unanswered probe sends, evenly spaced; 1…10.
     ///
@@ -57,64 +55,64 @@ package struct GossipConfiguration: Hashable, Sendable {
     /// A rumour is sent this many times, times log₁₀ of the cluster's size, rounded up (λ of SWIM
     /// §4.1).
     package var retransmitFactor = 4.0
-    /// A rumour is sent at least this often: in a small cluster a single miss weighs more.
+    /// The minimum number of sends per rumour; one lost packet matters more in a small cluster.
     package var retransmitMin = 8
     /// How many members help with a probe that was not answered (k of SWIM §3.1).
     package var indirectCount = 3
     /// How many members get rumours at a time.
     package var rumourFanout = 3
-    /// The worst local health (Lifeguard §IV.A): time-outs stretch by up to one more than this.
+    /// The worst local health score (Lifeguard §IV.A); timeouts are multiplied by score + 1.
     package var healthMax = 8
-    /// How many times all seeds together are asked before a join fails.
+    /// How many join requests are sent, over all seeds, before a join fails.
     package var joinAttemptsMax = 8
 
-    /// Up to so many members a cluster is small: views are exchanged as often as `exchangeInterval`
-    /// says, and who draws some of the members looks at all of them.
+    /// The largest cluster that counts as small: `exchangeInterval` applies unscaled, and picking
+    /// random members scans the whole list.
     package static let smallMembersMax = 64
-    /// How many exchanges of views in a row are left out as long as all that are heard agree.
+    /// How many member-list exchanges in a row are skipped while all fingerprints match.
     package static let exchangesSparedMax = 9
-    /// How many nodes may have come a moment ago for their hosts alone to tell them what is news.
+    /// Up to this many recent joiners get rumours from their sponsors alone, not by gossip.
     package static let recentJoinersMax = 64
-    /// The most rumours that are kept for newcomers until they are told.
+    /// The most rumours that a sponsor buffers for its joiners.
     package static let newsForJoinersMax = 1_024
-    /// The most rumours that wait; beyond it the most told ones are dropped.
+    /// The most queued rumours; beyond this, the most often sent are dropped.
     package static let rumoursMax = 4_096
     /// The largest payload of a datagram for other parts of the node, in bytes.
     package static let datagramPayloadSizeBytesMax =
         Channel.datagramSizeBytesMax - Envelope.overheadSizeBytes(via: .datagram) - 8
     /// How many packets of one source address are verified in a second.
     package static let packetsPerSecondMax = 4_000
-    /// How many datagrams with a wrong veil have their signature verified in a second, from all sources.
+    /// How many undecryptable datagrams get a signature check per second, over all sources.
     ///
-    /// They are forged, unless one end has renewed its key; a probe by stream finds that out, too.
+    /// They are forged, unless one side has rotated its key, which a probe by stream also detects.
     package static let undecryptablePerSecondMax = 256
-    /// How many source addresses are told apart; the others share.
+    /// How many source addresses get their own rate limit; the rest share one.
     package static let sourcesMax = 4_096
     /// How many joiners are answered in a second.
     package static let unauthenticatedPerSecondMax = 128
-    /// How many times in a second members are asked for what they told about and did not show.
+    /// How many lookups per second this node sends for data that members mentioned but did not
+    /// send.
     package static let questionsPerSecondMax = 20
-    /// How many times in a second this node refutes accusations: each costs a write on every disk.
+    /// How many accusations this node refutes per second; each costs a write on every node's disk.
     ///
-    /// An accusation that goes unanswered is shown again with the next probe, long before its time
-    /// is over.
+    /// A skipped accusation arrives again with the next probe, long before the suspicion times out.
     package static let refutationsPerSecondMax = 8
-    /// How many times in a second nodes that were shut out, all together, are told so.
+    /// How many eviction notices this node sends per second, to all evicted nodes together.
     package static let evictionNoticesPerSecondMax = 2
-    /// How many words in a second two lives of this node's own key change.
+    /// How many messages per second this node sends to duplicates that have its key.
     package static let duplicateAliveMessagesPerSecondMax = 16
-    /// How many changes of one member's word are taken in per second; what it says beyond that is
-    /// learned when it has calmed down, from the next exchange of views.
+    /// How many new alive messages of one member are accepted per second; the next member-list
+    /// exchange delivers any that were skipped.
     package static let aliveMessagesPerSecondMax = 16
-    /// How much of a view travels in one frame, in bytes.
+    /// The most bytes of a member list in one frame.
     static let memberListPageSizeBytesMax = 1 << 20
 
     /// A known bug that is put back on purpose, for tests that must notice.
     package var mutation: GossipMutation?
 
-    /// The time-outs that suit a kind of network.
+    /// Creates the timeouts for a kind of network.
     ///
-    /// `lan` and `wan` are Serf's in spirit; `local` is five times as fast as `lan`.
+    /// `lan` and `wan` are modelled on Serf's; `local` is five times as fast as `lan`.
     package init(profile: TimingProfile) {
         switch profile {
         case .local:

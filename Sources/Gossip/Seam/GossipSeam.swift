@@ -2,47 +2,46 @@ package import Model
 
 /// Everything that can happen to a node's membership.
 package enum GossipEvent: Sendable {
-    /// Bytes arrived from anybody.
+    /// Bytes arrived from an unverified sender.
     case received([UInt8], from: PeerAddress, via: Channel)
-    /// A stream with this member has ended, for whatever reason: a hint that its daemon may have, too.
+    /// A stream to this member closed, for any reason: a hint that its daemon may have exited.
     case streamEnded(NodeID)
-    /// Another part of the node says something to a member.
+    /// Send a payload to a member on behalf of another component of this node.
     case send(payload: [UInt8], to: NodeID, via: Channel)
     /// Join the token's cluster by way of these seeds; ends with `joined`, `joinRefused` or
     /// `joinUnreachable`.
     case join(seeds: [PeerAddress], token: JoinToken)
-    /// Say goodbye; ends with `left`.
+    /// Announce that this node leaves; ends with `left`.
     case leave
-    /// What this node tells about itself has changed.
+    /// This node's advertised metadata has changed.
     case updateMetadata(NodeMetadata)
-    /// The lock has agreed on a change of the ring of keys, as this node's own log says.
+    /// This node's copy of the lock's log has committed a key-ring change.
     case changeRing(KeyRingChange)
-    /// A member lacks some of these: show them to it.
+    /// Send these key-ring changes to a member that lacks some of them.
     case sendRingChanges([KeyRingChange], to: NodeID)
-    /// These vote in the lock, as far as this node knows: what they sign of amendments is believed.
+    /// The lock's known voters, whose signatures on key-ring changes are trusted.
     case voters([NodeID])
-    /// The wall clock shows this; only expiry of tokens depends on it.
+    /// The current wall-clock time; only token expiry depends on it.
     case wallClock(WallTime)
     /// The time that `nextDeadline` named has come.
     case deadlineReached
 }
 
-/// Everything that a node's membership can ask of its surroundings, or tell.
+/// The requests and notifications that membership emits.
 package enum GossipEffect: Sendable {
-    /// Send bytes to the node that is said to be there; they may be lost.
+    /// Send bytes to a node at this address; they may be lost.
     ///
-    /// A stream is to end at that node's key, or at any when it is `.none`: seeds are not known yet.
+    /// A stream's peer must have that node's key; `.none` accepts any key, as for an unknown seed.
     case send([UInt8], to: PeerAddress, of: NodeID, via: Channel)
-    /// A member says this to another part of this node; verified, and not a replay.
+    /// Deliver a member's payload to another component; it is verified, and not a replay.
     case deliver([UInt8], from: NodeID, via: Channel)
-    /// A probe of a member, or its answer to one of this node's, carried this for another part of the
-    /// node.
+    /// A member's ping or ack carried this piggyback payload for another component.
     case piggybackReceived([UInt8], from: NodeID, isAnswer: Bool)
     /// A member's state, address or metadata has changed; `previous` is `nil` for a new one.
     indirect case memberChanged(MemberInfo, previous: MembershipState?)
     /// Write to disk; nobody waits for it.
     case persist([DurableWrite])
-    /// This node is a member now; its host let it in.
+    /// This node has joined the cluster through this sponsor.
     case joined(sponsor: NodeID)
     /// A seed refused.
     case joinRefused(JoinRefusal)
@@ -52,22 +51,22 @@ package enum GossipEffect: Sendable {
     case olderJoinerRefused(name: String, release: String)
     /// Bytes were dropped, for this reason.
     case dropped(reason: String)
-    /// Another daemon with this node's key is alive at that address. It is the younger one, and the
-    /// cluster goes on with this one.
+    /// A newer daemon with this node's key runs at this address. The cluster refuses that duplicate
+    /// and keeps this daemon.
     case duplicateRefused(at: PeerAddress)
-    /// Another daemon with this node's key is alive at that address, and is the elder: this one
-    /// has stopped, says nothing more and hears nothing more.
+    /// An older daemon with this node's key runs at this address, so this daemon is the duplicate
+    /// and has stopped sending and receiving.
     case refusedAsDuplicate(of: PeerAddress, since: WallTime)
-    /// The goodbye is said.
+    /// This node has finished announcing that it leaves.
     case left
-    /// The ring of keys has changed: these are known to be shut out now, and were not before.
+    /// This node has applied a key-ring change that was new to it.
     indirect case ringChanged(KeyRingChange)
-    /// The node speaks under this key from now on; the one before is worth nothing.
+    /// This node's key is rotated to this one; the old key is invalid.
     case keyRenewed(PublicKey)
-    /// Somebody else has renewed this node's key, and speaks for it from now on: this one says
-    /// nothing more and hears nothing more.
+    /// Another process has rotated this node's key and taken over its identity, so this one has
+    /// stopped sending and receiving.
     case superseded
-    /// This node is shut out for good: it says nothing more and hears nothing more.
+    /// This node was evicted, and has stopped sending and receiving.
     indirect case ownEviction(KeyRingChange)
 }
 
@@ -77,26 +76,26 @@ package enum JoinRefusal: UInt8, Hashable, Sendable, Error {
     case wrongCluster = 1
     /// The token has expired.
     case expiredToken = 2
-    /// No member made the token, or the joiner does not know its secret.
+    /// No member issued the token, or the joiner does not know its secret.
     case badToken = 3
     /// The cluster has admitted as many nodes as it ever can (`Membership.admittedMax`).
     case full = 4
     /// The joiner's description of itself can't be read or is not signed by its key.
     case malformed = 5
-    /// The seed does not know the member that made the token, at least not yet.
+    /// The seed does not know the token's issuer, at least not yet.
     case unknownInviter = 6
-    /// The member that made the token has been asked: it alone lets nodes in by it, and its answer
-    /// may still come.
+    /// The request was forwarded to the token's issuer, which alone can admit the joiner and may
+    /// still reply.
     case inviterAsked = 7
-    /// The token was taken back.
+    /// The token was revoked.
     case revokedToken = 8
-    /// The token has let in as many nodes as it may.
+    /// The token has reached its limit of uses.
     case usedToken = 9
-    /// The joiner's key was shut out of the cluster for good.
+    /// The joiner's key was evicted.
     case evicted = 10
-    /// The member that made the token was shut out, and its tokens with it.
+    /// The token's issuer was evicted, which invalidates its tokens.
     case evictedInviter = 11
-    /// The joiner is a member, and has another key by now.
+    /// The joiner is a member, but used a key that has since been rotated.
     case retiredKey = 12
     /// The joiner's version lacks a feature that the cluster uses.
     case olderVersion = 13
@@ -105,37 +104,37 @@ package enum JoinRefusal: UInt8, Hashable, Sendable, Error {
     var isProvisional: Bool { self == .unknownInviter || self == .inviterAsked }
 }
 
-/// How a member looks.
+/// A member's liveness as this node sees it.
 package enum MembershipState: UInt8, Hashable, Sendable {
     /// Answers probes.
     case alive = 1
-    /// Did not answer; has time to refute.
+    /// Failed a probe; still has time to refute the suspicion.
     case suspect = 2
-    /// Did not refute in time.
+    /// Did not refute a suspicion in time.
     case dead = 3
-    /// Said goodbye.
+    /// Sent a leave message.
     case left = 4
-    /// Is shut out for good, or was let in by somebody who is.
+    /// Was evicted, or was admitted by an evicted node.
     case evicted = 5
 }
 
-/// One line of the membership view.
+/// One entry of the member list.
 package struct MemberInfo: Hashable, Sendable {
     /// The member.
     package var id: NodeID
-    /// Where it listens.
+    /// The member's listen address.
     package var address: PeerAddress
-    /// What it tells about itself.
+    /// The metadata that the member advertises.
     package var metadata: NodeMetadata
-    /// Its own count of refutations and changes.
+    /// SWIM's version number, which the member raises on each refutation or change.
     package var incarnation: UInt64
-    /// The life in which it last said so.
+    /// The process instance that sent the member's latest alive message.
     package var bootID: BootID
-    /// How it looks from here.
+    /// The member's state as this node sees it.
     package var state: MembershipState
-    /// Since when it looks so, on this node's clock.
+    /// When the member entered `state`, on this node's clock.
     package var stateSince: Instant
 
-    /// Its name, for people.
+    /// The member's display name.
     package var name: String { metadata.name }
 }

@@ -1,21 +1,21 @@
 package import Model
 
-/// Where a node's disk says that it and the others are.
+/// The addresses of a node and its peers, as stored on its disk.
 ///
-/// By this its surroundings choose the address under which it goes on.
+/// The daemon uses them to choose its own address after a restart.
 package struct KnownAddresses: Equatable, Sendable {
-    /// Where the others know the node; `nil` before it has said so.
+    /// The address that the node last advertised; `nil` if none yet.
     package var own: PeerAddress?
-    /// Where the others are, in order of their IDs.
+    /// The peers' addresses, sorted by node ID.
     package var others: [PeerAddress]
 
-    /// Makes them by hand.
+    /// Creates the value from explicit addresses.
     package init(own: PeerAddress?, others: [PeerAddress]) {
         self.own = own
         self.others = others
     }
 
-    /// Reads them from the disk of the node with this key.
+    /// Reads the addresses from the disk of the node with this key.
     ///
     /// - Throws: A `CodecError` when a row can't be read.
     package init(_ image: DurableImage, of key: NodeKey) throws(CodecError) {

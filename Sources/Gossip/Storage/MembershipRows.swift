@@ -3,19 +3,18 @@ import Model
 /// What membership keeps on disk.
 struct MembershipRows: Sendable {
     var genesis: Genesis?
-    /// Who the node is, once its key is not its first one any more.
+    /// The node's ID; stored only once its key has been rotated.
     var owner: NodeID?
     var admissions: [Admission] = []
     var members: [AliveStatement] = []
-    /// Goodbyes, so that who has left is not taken for failed after a restart.
+    /// Leave messages, so that after a restart members that left are not mistaken for failed.
     var leaves: [LeaveStatement] = []
-    /// Changes of the ring of keys.
     var ringChanges: [KeyRingChangeCertificate] = []
-    /// Who voted, as far as the node knew.
+    /// The lock's last known voters.
     var voters: [NodeID] = []
-    /// The mark of the amendment that has shut this node out.
+    /// The log position of the key-ring change that evicted this node.
     var ownEviction: FencingToken?
-    /// The tokens that this node has made.
+    /// The join tokens that this node has issued.
     var tokens: [TokenRecord] = []
 
     static let genesisKey: [UInt8] = [1]
@@ -28,7 +27,7 @@ struct MembershipRows: Sendable {
     private static let tokenPrefix: UInt8 = 4
     private static let ringChangePrefix: UInt8 = 5
 
-    /// Reads what `genesis`, `admission`, `member`, `leave`, `token` and `ringChange` gave.
+    /// Decodes the rows that this type's static functions write.
     ///
     /// - Throws: A `CodecError` when a row can't be read.
     init(_ image: DurableImage) throws(CodecError) {

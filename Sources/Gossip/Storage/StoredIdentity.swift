@@ -1,10 +1,10 @@
 package import Model
 
-/// Who a node's disk says that it is.
+/// A node's identity as stored on its disk.
 package struct StoredIdentity: Sendable {
-    /// The cluster that it belongs to.
+    /// The node's cluster.
     package let cluster: ClusterID
-    /// Its own ID.
+    /// The node's ID.
     package let node: NodeID
 
     /// Reads the disk of the node with this key; `nil` before it has become a member.

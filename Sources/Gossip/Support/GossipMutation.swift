@@ -2,36 +2,36 @@ import Model
 
 /// Known bugs of other implementations of membership, to be put back by tests: each must be caught.
 package enum GossipMutation: String, MutationSwitch {
-    /// Who was seen dead once stays dead, whatever it says: after a mass restart live nodes are seen
-    /// dead (memberlist#311).
+    /// A member once seen dead stays dead despite its messages, so after a mass restart live nodes
+    /// appear dead (memberlist#311).
     case leavesDeadForGood
-    /// An old view of a member, heard again, brings the dead back (memberlist#312).
+    /// Receiving a stale alive message again revives a dead member (memberlist#312).
     case revivesByOldView
-    /// Who has left is taken for dead, and so is never let go (memberlist#253).
+    /// A member that left is treated as dead, so it is never released (memberlist#253).
     case takesLeftForDead
-    /// News comes first: as long as some is waiting, payloads are not sent (memberlist#299).
+    /// Payloads are not sent while any rumour is queued (memberlist#299).
     case starvesPayloads
-    /// Who was dead for a day is not tried any more (serf#605).
+    /// A member that has been dead for a day is no longer retried (serf#605).
     case stopsReconnecting
-    /// One packet that can't be read ends the receiving of all.
+    /// After one malformed packet, the node ignores all packets.
     case stopsAtMalformed
-    /// A suspicion that a node hears of itself is obeyed instead of refuted.
+    /// A node accepts a suspicion about itself instead of refuting it.
     case obeysSuspicion
-    /// The newest life of a node is believed without asking the one that is known: a copy of a data
-    /// directory shuts out the original.
+    /// A node's newest process instance is accepted without querying the known one, so a copy of a
+    /// data directory displaces the original.
     case believesNewest
-    /// Any answer of the known life counts, also one to an earlier question: a node that has moved
-    /// is refused for a life that is over.
+    /// A reply to an earlier query counts as proof that the known process instance runs, so a node
+    /// that has moved is refused as a duplicate.
     case believesOldAnswers
-    /// A node stops on the word of a member alone: whoever has that member's key stops all others.
+    /// A node stops on one member's unverified refusal, so one stolen key can stop all nodes.
     case obeysRefusal
-    /// Any member lets nodes in by any token, without asking the one that made it: a token is used
-    /// more often than it may, and after it was taken back.
+    /// Any member accepts any join token without asking its issuer, so use limits and revocation
+    /// are bypassed.
     case admitsByAnyToken
-    /// Any member's word on who is shut out is believed, not only a voter's: whoever has one
-    /// member's key shuts out all others.
+    /// Evictions signed by any member are accepted, not only a voter's, so one stolen key can evict
+    /// all other nodes.
     case believesAnyAmendment
-    /// Who was shut out is still heard.
+    /// Packets from evicted nodes are still accepted.
     case hearsEvicted
     /// Each copy of an accusation counts as a confirmation: one stolen key makes a quorum.
     case countsRepeatedAccuser

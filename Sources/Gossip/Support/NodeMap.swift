@@ -1,24 +1,22 @@
 import Model
 
-/// Values by node, in order of their IDs; copies share what they have in common.
+/// A map from node ID to value, sorted by ID, whose copies share unchanged storage.
 ///
-/// IDs are hashes: once there are many, their first byte spreads them evenly over short sorted lists. A
-/// change copies one of these and no more, so that many thousand nodes that know each other fit into one
-/// simulation. IDs that somebody chose to be alike cost time in proportion to their number, which is
-/// bounded (`KeyRing.membersMax`).
+/// IDs are hashes, so a large map is sharded evenly by their first byte. A change copies only one
+/// shard, which lets thousands of nodes that know each other fit into one simulation. IDs crafted
+/// to collide cost linear time, bounded by `KeyRing.membersMax`.
 struct NodeMap<Value: Sendable>: Sendable {
     private struct Entry: Sendable {
         var node: NodeID
         var value: Value
     }
 
-    /// One, or as many as there are first bytes.
+    /// One shard while the map is small, then one per value of an ID's first byte.
     private var shards: [[Entry]] = [[]]
-    /// How many values there are.
     private(set) var count = 0
 
     private static var shardCount: Int { 256 }
-    /// More values than these are spread.
+    /// The map is split into shards above this count.
     private static var gatheredMax: Int { 64 }
 
     subscript(node: NodeID) -> Value? {
@@ -34,7 +32,7 @@ struct NodeMap<Value: Sendable>: Sendable {
         }
     }
 
-    /// All nodes, in order.
+    /// All node IDs, sorted.
     var nodes: [NodeID] { shards.flatMap { $0.map(\.node) } }
 
     /// All values, in order of their nodes.
@@ -45,7 +43,7 @@ struct NodeMap<Value: Sendable>: Sendable {
         for shard in shards { for index in shard.indices { body(shard[index].value) } }
     }
 
-    /// The node before which so many others come; 0 ..< `count`.
+    /// The node at this position in ID order; 0 ..< `count`.
     func node(at rank: Int) -> NodeID {
         var left = rank
         for shard in shards {
@@ -85,7 +83,7 @@ struct NodeMap<Value: Sendable>: Sendable {
         shards.count == 1 ? 0 : Int(node.value.high >> 56)
     }
 
-    /// Where the node is in its shard, or would be.
+    /// The node's index in its shard, or its insertion point.
     private func place(of node: NodeID, in shard: Int) -> Int {
         var low = 0
         var high = shards[shard].count
@@ -97,7 +95,7 @@ struct NodeMap<Value: Sendable>: Sendable {
     }
 }
 
-/// A value that copies share until one of them is changed.
+/// An immutable box, so that copies of a container share the value.
 final class Shared<Value: Sendable>: Sendable {
     let value: Value
 

@@ -1,15 +1,15 @@
 import Model
 
-/// Remembers which counter this node had a moment ago.
+/// Remembers this node's packet counter of a moment ago.
 ///
-/// A challenged node tells it, so that the challenger can take what was sent just now and refuse
-/// what an eavesdropper has kept for longer.
+/// A challenge reply includes that counter, so that the challenger can accept packets sent just now
+/// and reject older ones that an eavesdropper replays.
 struct CounterMarks: Hashable, Sendable {
     private var older: UInt64 = 0
     private var newer: UInt64 = 0
     private var newerAt: Instant
 
-    /// What is older than two of these is a replay.
+    /// Packets older than two such intervals count as replays.
     static let interval: Duration = .seconds(1)
 
     init(at now: Instant) {
@@ -22,7 +22,7 @@ struct CounterMarks: Hashable, Sendable {
         return older
     }
 
-    /// Takes note of the counter before the next packet is sent.
+    /// Records the counter; call it before sending each packet.
     mutating func note(_ counter: UInt64, at now: Instant) {
         let passed = now - newerAt
         guard passed >= CounterMarks.interval else { return }

@@ -12,21 +12,20 @@ import Model
 /// Source: RFC 7748 (X25519); draft-irtf-cfrg-xchacha-03 (XChaCha20-Poly1305).
 struct DatagramCipher: Sendable {
     private let scheme: any SignatureScheme
-    /// The key for which those below were computed.
+    /// This node's key that the cached `keys` were derived from.
     private var own: PublicKey?
-    /// What is shared with each of the others, by their keys.
+    /// The cached shared keys, by the peer's public key.
     private var keys: [PublicKey: [UInt8]] = [:]
 
     /// How many bytes encryption adds.
     static let overheadSizeBytes = 16
-    /// How many keys are kept; the others are computed when they are wanted.
+    /// The most shared keys that are cached; others are derived on demand.
     static let keysMax = 4_096
 
     init(scheme: any SignatureScheme) {
         self.scheme = scheme
     }
 
-    /// How many keys are kept now.
     var keyCount: Int { keys.count }
 
     /// Encrypts a payload for a member; `nil` when `other` is not a valid key.

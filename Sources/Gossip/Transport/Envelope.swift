@@ -1,10 +1,10 @@
 import Model
 
-/// What surrounds every datagram and every stream frame between nodes.
+/// The signed wrapper of every datagram and stream frame between nodes.
 ///
 /// Layout: version (1), first half of the cluster ID (8), sender (16), boot ID (8), counter (8),
-/// payload (in datagrams veiled), signature (64). The signature covers the receiver's ID and the channel too, which do
-/// not travel, so that a packet sent on to another node, or by another way, is inert.
+/// payload (encrypted in datagrams), signature (64). The signature also covers the receiver's ID
+/// and the channel, which are not sent, so a packet is invalid on any other node or channel.
 package struct Envelope {
     var sender: NodeID
     var boot: BootID
@@ -16,12 +16,12 @@ package struct Envelope {
     /// How many bytes an envelope adds to its payload.
     static let overheadSizeBytes = headerSizeBytes + Signature.sizeBytes
 
-    /// How many bytes are added to what a member says this way, the veil included.
+    /// How many bytes are added to a payload on this channel, including encryption.
     static func overheadSizeBytes(via channel: Channel) -> Int {
         overheadSizeBytes + (channel == .datagram ? DatagramCipher.overheadSizeBytes : 0)
     }
 
-    /// Closes and signs an envelope.
+    /// Builds and signs an envelope.
     static func seal(
         _ payload: [UInt8], by key: NodeKey, boot: BootID, counter: UInt64, cluster: ClusterID,
         to receiver: NodeID, via channel: Channel
@@ -53,13 +53,13 @@ package struct Envelope {
             payload: bytes[headerSizeBytes..<(bytes.count - Signature.sizeBytes)])
     }
 
-    /// The payload of bytes that are long enough, whatever else they are.
+    /// The payload of a packet, without validating it; `nil` if the packet is too short.
     static func payload(of bytes: [UInt8]) -> ArraySlice<UInt8>? {
         guard bytes.count > overheadSizeBytes else { return nil }
         return bytes[headerSizeBytes..<(bytes.count - Signature.sizeBytes)]
     }
 
-    /// Whether the owner of `key` closed the envelope for `receiver`, to be sent this way.
+    /// Whether `key` signed the envelope for this receiver and channel.
     static func isGenuine(
         _ bytes: [UInt8], by key: PublicKey, to receiver: NodeID, via channel: Channel,
         scheme: any SignatureScheme
@@ -69,7 +69,7 @@ package struct Envelope {
             bytes[end...], of: statement(of: bytes[..<end], to: receiver, via: channel), by: key)
     }
 
-    /// What begins every statement that signs a packet.
+    /// The prefix of the signed bytes of every packet.
     private static let packetMark = Array("magpie-packet-1".utf8)
 
     private static func statement(

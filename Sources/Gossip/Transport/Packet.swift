@@ -21,8 +21,9 @@ struct AuthenticPacket {
     var source: PeerAddress { raw.source }
     var channel: Channel { raw.channel }
 
-    /// This packet as proof that its instance runs; counters up to `floor` stay untrusted, and at most all
-    /// those before its own.
+    /// Makes this packet a proof that its process instance runs.
+    ///
+    /// Counters up to `floor`, capped just below this packet's, stay untrusted.
     func proof(above floor: UInt64, at now: Instant) -> PeerSession.Proof {
         PeerSession.Proof(
             at: now, floor: min(floor, counter - 1), counter: counter, source: source,
@@ -32,10 +33,10 @@ struct AuthenticPacket {
 
 /// A message that a component wants sent, and how its receiver is found.
 enum Outgoing {
-    /// To a member, wherever it is known to be; by stream if it does not fit a datagram.
+    /// To a member at its known address; by stream if the message does not fit a datagram.
     ///
-    /// `source` is where the request came from that it answers. Nothing is sent to an evicted member, nor
-    /// while this node is stopped or checks for a duplicate at startup.
+    /// For a reply, `source` is the request's source address. Nothing is sent to an evicted member,
+    /// nor while this node is stopped or checks for a duplicate at startup.
     case toMember(GossipMessage, NodeID, via: Channel, source: PeerAddress? = nil)
     /// To the holder of a member's key at this address.
     case toAddress(GossipMessage, NodeID, at: PeerAddress, via: Channel)

@@ -4,15 +4,14 @@ import Model
 ///
 /// An unauthenticated peer is heard only on a stream, and only with a join request or an introduction.
 struct PacketAuthenticator: Sendable {
-    /// What a packet turned out to be.
     enum Verdict {
         case authentic(AuthenticPacket)
-        /// Signed by the key that it names, which need not be a member's.
+        /// A join request signed by the key that it contains, which need not be a member's.
         case joinRequest(GossipMessage.JoinRequest)
         /// A join request for another cluster; it is answered so that the joiner can report the cause.
         case foreignJoinRequest(GossipMessage.JoinRequest)
         case introduction(Introduction)
-        /// Drop it for this reason.
+        /// Drop the packet for this reason.
         case drop(String)
         /// The key ring has no admission of the sender.
         case unknownSender(NodeID)
@@ -46,7 +45,8 @@ struct PacketAuthenticator: Sendable {
             perSecond: GossipConfiguration.undecryptablePerSecondMax, at: now)
     }
 
-    /// Whether a packet is within the size limit and its source's rate limit; reports it otherwise.
+    /// Whether a packet is within the size limit and its source's rate limit; reports a drop if
+    /// not.
     mutating func admits(_ packet: Packet, at now: Instant, emit: (GossipEffect) -> Void) -> Bool {
         let isDatagram = packet.channel == .datagram
         let sizeBytesMax = isDatagram ? Channel.datagramSizeBytesMax : Channel.frameSizeBytesMax

@@ -2,7 +2,7 @@ import Model
 
 /// Numbers, encrypts and signs outgoing packets; it also decrypts, since both directions share their keys.
 struct PacketSealer: Sendable {
-    /// The number of the last packet; each has its own.
+    /// The counter of the last packet sent; never reused.
     private var counter: UInt64 = 0
     private var marks: CounterMarks
     private var cipher: DatagramCipher
@@ -78,7 +78,7 @@ struct PacketSealer: Sendable {
         }
     }
 
-    /// The counter of a moment ago; a challenger treats packets up to it as replays.
+    /// The packet counter of a moment ago; a challenger treats packets up to it as replays.
     mutating func replayFloor(at now: Instant) -> UInt64 { marks.floor(at: now, counter: counter) }
 
     private mutating func advanceCounter(at now: Instant) {

@@ -1,54 +1,54 @@
 import Model
 
-/// The process instances (boot IDs) of one peer: the believed one with its replay windows, earlier ones,
-/// and unproven ones.
+/// The process instances (boot IDs) of one peer: the accepted one with its replay windows, former
+/// ones, and unproven ones.
 ///
-/// A new instance must answer a challenge before its packets count. If another one is known, that one must
-/// have left its address or be silent. A replaced instance that proves itself again takes its place back,
-/// because it was there first.
+/// A new instance must answer a challenge before its packets count. If another one is known, that
+/// one must have left its address or be silent. A replaced instance that proves itself again takes
+/// its place back, because it was there first.
 struct PeerSession: Sendable {
     /// A boot ID that has not yet shown that it is alive.
     struct Pending: Sendable {
         var boot: BootID
-        /// When it was last challenged, by whichever way.
+        /// When the instance was last challenged, on any channel.
         var asked: Instant
-        /// The same, way by way: a stream leads to the known address alone, a datagram to where it
-        /// spoke from.
+        /// The last challenge time per channel: a stream reaches only the known address, a datagram
+        /// the packet's source.
         var askedVia: [Channel: Instant] = [:]
-        /// Genuine packets of that instance, to be taken once it has answered.
+        /// The instance's authentic packets, held until it answers a challenge.
         var held: [Packet] = []
-        /// Its answer, when another instance stands in its way.
+        /// The instance's challenge reply, kept while another instance may still run.
         var proof: Proof?
     }
 
-    /// That a boot ID was alive a moment ago.
+    /// Evidence that a process instance was running a moment ago.
     struct Proof: Hashable, Sendable {
         var at: Instant
-        /// Counters up to this one are not believed.
+        /// Packets with counters up to this one are rejected as replays.
         var floor: UInt64
         var counter: UInt64
         var source: PeerAddress
         var channel: Channel
     }
 
-    /// A boot ID that was believed once.
+    /// A process instance that was accepted and later replaced.
     struct Former: Hashable, Sendable {
         var boot: BootID
-        /// Where it was, if that is known: it may be there again when its successor is gone.
+        /// The instance's address, if known; it may reappear there when its successor is gone.
         var address: PeerAddress?
     }
 
-    /// The boot ID that is alive, as far as is known.
+    /// The peer's accepted process instance.
     private(set) var boot: BootID?
     private var datagrams = ReplayWindow()
     private var streams = ReplayWindow()
-    /// When it was last heard of at first hand.
+    /// When the last packet arrived directly from the peer.
     var lastHeard: Instant?
-    /// Since when it counts as alive: only what was asked later proves that another one is.
+    /// When `boot` was accepted; only later challenges can prove that another instance runs.
     var settledAt: Instant = .zero
-    /// Where it spoke from when it settled, if it did so in a datagram.
+    /// The source address of the datagram that proved `boot`, if it was a datagram.
     var source: PeerAddress?
-    /// When it last answered a question that a newcomer had given cause for.
+    /// When `boot` last answered a liveness query that a new instance had triggered.
     var vouchedAt: Instant?
     /// Former boot IDs, the latest last.
     private(set) var retired: [Former] = []
@@ -59,40 +59,39 @@ struct PeerSession: Sendable {
     private var memberListLimit: RateLimit?
     private var questionLimit: RateLimit?
 
-    /// How many former boot IDs are remembered.
     static let retiredMax = 16
     /// How many packets of former instances are looked at in a second.
     static let formerPerSecondMax = 16
-    /// How many times in a second one member is shown the whole view: it may be large.
+    /// How many times per second one member is sent the member list, which may be large.
     static let memberListsPerSecondMax = 4
-    /// How many questions for single admissions are answered to one member in a second; more than
-    /// any member asks (`GossipConfiguration.questionsPerSecondMax`, and as many for strangers).
+    /// How many admission lookups of one member are answered per second; more than any member sends
+    /// (`GossipConfiguration.questionsPerSecondMax`, plus as many about unknown senders).
     static let questionsPerSecondMax = 64
-    /// How many unproven boot IDs are told apart; beyond it the one asked first is forgotten.
+    /// The most unproven boot IDs tracked; the least recently challenged is dropped first.
     static let pendingMax = 4
     /// How many packets wait for an unproven boot ID.
     static let heldMax = 8
     /// How many bytes of packets wait for an unproven boot ID.
     static let heldSizeBytesMax = 64 << 10
-    /// How long a challenge waits before another one is sent.
+    /// The minimum time between two challenges to one instance.
     static let challengeInterval: Duration = .milliseconds(100)
 
-    /// Whether a packet is worth verifying: not a replay, and of no former instance.
+    /// Whether a packet is worth verifying: not a replay, and not from a former instance.
     ///
-    /// A few of former instances are looked at all the same, and change nothing here: one that is
-    /// still alive has been cloned, and should hear of it.
+    /// A few datagrams of former instances pass anyway, without changing state: a former instance
+    /// that still runs has been duplicated and should be notified.
     mutating func admits(
         _ boot: BootID, _ counter: UInt64, via channel: Channel, at now: Instant
     ) -> Bool {
         if let greeting, greeting == (boot, counter) { return false }
         if boot == self.boot { return window(channel).accepts(counter) }
         guard isRetired(boot) else { return true }
-        // Streams prove nothing here: a busy one must not use up what its datagrams may.
+        // A stream frame proves nothing here, and must not use up the datagrams' rate limit.
         guard channel == .datagram else { return false }
         return PeerSession.admits(&formerLimit, PeerSession.formerPerSecondMax, at: now)
     }
 
-    /// Whether one more question to a former instance is asked now.
+    /// Whether the rate limit allows another challenge to a former instance.
     mutating func admitsFormer(at now: Instant) -> Bool {
         PeerSession.admits(&formerLimit, PeerSession.formerPerSecondMax, at: now)
     }
@@ -100,12 +99,12 @@ struct PeerSession: Sendable {
     /// Whether a boot ID has been replaced by a newer one.
     func isRetired(_ boot: BootID) -> Bool { retired.contains { $0.boot == boot } }
 
-    /// Whether this member may see the whole view once more now.
+    /// Whether the rate limit allows sending this peer the member list again.
     mutating func admitsMemberList(at now: Instant) -> Bool {
         PeerSession.admits(&memberListLimit, PeerSession.memberListsPerSecondMax, at: now)
     }
 
-    /// Whether one more question of this member is answered now.
+    /// Whether the rate limit allows answering another lookup from this peer.
     mutating func admitsQuestion(at now: Instant) -> Bool {
         PeerSession.admits(&questionLimit, PeerSession.questionsPerSecondMax, at: now)
     }
@@ -118,15 +117,15 @@ struct PeerSession: Sendable {
         return current.admits(at: now)
     }
 
-    /// Takes note of a greeting, which is a replay from now on; returns whether it is the first that was
-    /// heard of this sender, else nothing is changed.
+    /// Records the peer's very first packet, so that a repeat counts as a replay; returns `false`
+    /// and changes nothing if it is not the first.
     mutating func takeGreeting(_ boot: BootID, _ counter: UInt64) -> Bool {
         guard self.boot == nil, pending.isEmpty, greeting == nil else { return false }
         greeting = (boot, counter)
         return true
     }
 
-    /// Takes note of a packet of the living boot ID.
+    /// Records a packet of the accepted instance in the replay window.
     mutating func take(_ counter: UInt64, via channel: Channel) {
         switch channel {
         case .datagram: datagrams.insert(counter)
@@ -134,16 +133,16 @@ struct PeerSession: Sendable {
         }
     }
 
-    /// A boot ID has shown that it is alive; the former one is not believed any more.
+    /// Accepts a proven process instance in place of the current one.
     ///
-    /// When a former one takes its place again, those that came after it are unproven again.
+    /// If it is a former instance, those that came after it become unproven again.
     ///
     /// - Parameters:
-    ///   - boot: The boot ID that is alive.
-    ///   - floor: Counters up to this one are not believed: they may be replays from a time before
-    ///     this node kept account.
-    ///   - address: Where the instance was that it replaces.
-    /// - Returns: What waited for this.
+    ///   - boot: The proven instance.
+    ///   - floor: Counters up to this one are rejected: they may be replays from before this node
+    ///     tracked the instance.
+    ///   - address: The address of the replaced instance.
+    /// - Returns: The packets that were held for the instance.
     mutating func settle(
         _ boot: BootID, above floor: UInt64, inPlaceOf address: PeerAddress? = nil
     ) -> [Packet] {
@@ -175,20 +174,20 @@ struct PeerSession: Sendable {
         return true
     }
 
-    /// Notes that an unproven boot ID is alive, though it is not believed yet.
+    /// Stores the proof of a pending instance without accepting the instance yet.
     mutating func prove(_ boot: BootID, _ proof: Proof) {
         expect(boot, at: proof.at)
         guard let index = pending.firstIndex(where: { $0.boot == boot }) else { return }
         pending[index].proof = proof
     }
 
-    /// The boot ID that counts as alive has answered: forgets all others that are not believed.
+    /// Records that the accepted instance has replied, and forgets all pending ones.
     mutating func vouch(at now: Instant) {
         pending = []
         vouchedAt = now
     }
 
-    /// Makes room for an unproven boot ID; the one that was asked first makes it.
+    /// Adds a pending instance; if the list is full, drops the least recently challenged.
     mutating func expect(_ boot: BootID, at now: Instant) {
         guard !pending.contains(where: { $0.boot == boot }) else { return }
         if pending.count >= PeerSession.pendingMax,

@@ -13,20 +13,21 @@ struct PeerSessions: Sendable {
 
     /// What an authentic packet means for its sender's session.
     enum Verdict {
-        /// It comes from the believed instance: record it and handle its message.
+        /// The packet is from the accepted instance: record it and handle its message.
         case current
-        /// It challenges this process: answer at this address.
+        /// The packet challenges this process: answer at this address.
         case challenged(nonce: UInt64, PeerAddress)
-        /// It answers this node's challenge to a new instance.
+        /// The packet answers this node's challenge to a new instance.
         case proven(PeerSession.Proof)
-        /// A replaced instance has answered a challenge that was sent after its successor was believed.
+        /// A replaced instance has answered a challenge sent after its successor was accepted.
         ///
-        /// It is running and was there first, so it takes its place again. The successor is a duplicate, or
-        /// an earlier instance whose proof came late; it is named if it has another address.
+        /// It is running and was there first, so it takes its place again. The successor is a
+        /// duplicate, or an earlier instance whose proof came late; it is named if it has another
+        /// address.
         case revived(PeerSession.Proof, successor: Instance?)
-        /// It comes from a new instance that has not answered a challenge.
+        /// The packet is from a new instance that has not answered a challenge.
         case unproven
-        /// It is not handled; send this challenge, if any.
+        /// Ignore the packet, and send this challenge, if any.
         case ignored(Outgoing?)
     }
 
@@ -48,16 +49,17 @@ struct PeerSessions: Sendable {
     /// The peers that have a session, sorted.
     var peers: [NodeID] { sessions.keys.sorted() }
 
-    /// Whether the table's entry is not from the believed instance: the peer has restarted or is duplicated.
+    /// Whether the table's entry is not from the accepted instance: the peer has restarted or is
+    /// duplicated.
     func isOutdated(_ node: NodeID, in table: MemberTable) -> Bool {
         guard let boot = sessions[node]?.boot else { return table.state(of: node) == nil }
         return table.boot(of: node) != boot
     }
 
-    /// Where to send to a member.
+    /// The address to send to for a member.
     ///
-    /// Until the believed instance has announced its address, a datagram goes to `source`, from which it
-    /// has asked, or else to the address from which it has answered its challenge.
+    /// Until the accepted instance has announced its address, a datagram goes to the request's
+    /// `source`, or else to the address from which the instance answered its challenge.
     func address(
         of node: NodeID, via channel: Channel, source: PeerAddress?, table: MemberTable
     ) -> PeerAddress? {
@@ -87,15 +89,15 @@ struct PeerSessions: Sendable {
             ?? true
     }
 
-    /// Relates a peer's packet to the instances that are known of it.
+    /// Classifies a packet by which of the peer's process instances sent it.
     mutating func classify(
         _ packet: AuthenticPacket, table: MemberTable, key: NodeKey, context: NodeContext,
         emit: (GossipEffect) -> Void
     ) -> Verdict {
         let isCurrent = sessions[packet.sender]?.boot == packet.boot
         if case .challenge(let nonce, let boot) = packet.message {
-            // Any instance gets an answer, which is no larger than the challenge. Otherwise two nodes that
-            // each believe a copy of the other would wait for each other forever.
+            // Any instance gets an answer, no larger than the challenge. Otherwise two nodes that
+            // have each accepted a duplicate of the other would wait for each other forever.
             if isCurrent { sessions[packet.sender]?.take(packet.counter, via: packet.channel) }
             guard boot == context.boot, let address = replyAddress(for: packet, table: table) else {
                 return .ignored(nil)
@@ -109,7 +111,7 @@ struct PeerSessions: Sendable {
         return proof(in: packet, key: key, context: context).map(Verdict.proven) ?? .unproven
     }
 
-    /// Records a packet of the believed instance; a repeat of it is a replay.
+    /// Records a packet of the accepted instance, so that a repeat counts as a replay.
     mutating func record(_ packet: AuthenticPacket, at now: Instant) {
         sessions[packet.sender, default: PeerSession()].take(packet.counter, via: packet.channel)
         heard(from: packet.sender, at: now)
@@ -125,8 +127,8 @@ struct PeerSessions: Sendable {
             && sessions[envelope.sender, default: PeerSession()].admitsQuestion(at: context.now)
     }
 
-    /// Records the first packet of a live member, if it comes from the instance and address in the table;
-    /// returns whether it does.
+    /// Records a live member's first packet if its instance and address match the table; returns
+    /// whether it was recorded.
     mutating func recordGreeting(_ packet: AuthenticPacket, table: MemberTable) -> Bool {
         let node = packet.sender
         return packet.channel == .datagram && table.state(of: node) == .alive
@@ -134,7 +136,7 @@ struct PeerSessions: Sendable {
             && sessions[node, default: PeerSession()].takeGreeting(packet.boot, packet.counter)
     }
 
-    /// Whether a member's request for the whole view is within its rate limit.
+    /// Whether a member's request for the member list is within its rate limit.
     mutating func admitsMemberListRequest(from node: NodeID, at now: Instant) -> Bool {
         sessions[node]?.admitsMemberList(at: now) == true
     }
@@ -144,9 +146,9 @@ struct PeerSessions: Sendable {
         sessions[node]?.admitsQuestion(at: now) == true
     }
 
-    // MARK: Changing the believed instance
+    // MARK: Changing the accepted instance
 
-    /// Believes the sponsor whose reply has repeated this node's join nonce.
+    /// Accepts the process instance of the sponsor whose reply echoed this node's join nonce.
     mutating func acceptSponsor(_ envelope: Envelope, at now: Instant) {
         var session = PeerSession()
         _ = session.settle(envelope.boot, above: envelope.counter)
@@ -154,7 +156,7 @@ struct PeerSessions: Sendable {
         sessions[envelope.sender] = session
     }
 
-    /// Believes an instance; returns its packets that were held until then.
+    /// Accepts a peer's process instance; returns the packets that were held for it.
     mutating func accept(
         _ boot: BootID, of node: NodeID, _ proof: PeerSession.Proof, table: MemberTable,
         context: NodeContext
@@ -171,19 +173,19 @@ struct PeerSessions: Sendable {
         return held
     }
 
-    /// Keeps the proof of an instance that must wait for an inquiry.
+    /// Stores a new instance's proof until the known instance has been checked for liveness.
     mutating func keep(_ proof: PeerSession.Proof, of boot: BootID, _ node: NodeID) {
         sessions[node, default: PeerSession()].prove(boot, proof)
     }
 
-    /// Records the original's answer to an inquiry, and forgets the unproven instances.
+    /// Records that the original instance still runs, and forgets the unproven instances.
     mutating func confirm(_ packet: AuthenticPacket, at now: Instant) {
         sessions[packet.sender]?.take(packet.counter, via: packet.channel)
         heard(from: packet.sender, at: now)
         sessions[packet.sender]?.vouch(at: now)
     }
 
-    /// Remembers the believed instance's address before another alive message replaces this one.
+    /// Saves the accepted instance's address before its alive message is replaced.
     mutating func keepAddress(in alive: AliveStatement) {
         let node = alive.subject
         guard sessions[node]?.source == nil, sessions[node]?.boot == alive.boot else { return }
@@ -225,9 +227,10 @@ struct PeerSessions: Sendable {
         return challenge(boot, of: node, at: address, via: .datagram, key: key, context: context)
     }
 
-    /// Looks for a dead member at one of its earlier addresses.
+    /// Challenges a dead member at one of its earlier addresses.
     ///
-    /// The instance believed last may have been a copy, and the original may know only a copy of this node.
+    /// The instance accepted last may have been a duplicate, and the original may know only a
+    /// duplicate of this node.
     mutating func challengeEarlierAddress(
         of node: NodeID, table: MemberTable, key: NodeKey, context: inout NodeContext
     ) -> Outgoing? {
@@ -241,10 +244,10 @@ struct PeerSessions: Sendable {
 
     /// The nonce of a challenge to an instance.
     ///
-    /// It is derived and not stored, so a flood of replays cannot push out the challenge that the running
-    /// instance is about to answer. It changes whenever another instance is believed, so an answer proves
-    /// that its sender runs beside that one. It differs by channel, because a challenge by stream goes only
-    /// to the known address.
+    /// It is derived and not stored, so a flood of replays cannot push out the challenge that the
+    /// running instance is about to answer. It changes whenever another instance is accepted, so an
+    /// answer proves that its sender runs beside that one. It differs by channel, because a
+    /// challenge by stream goes only to the known address.
     func nonce(
         for node: NodeID, _ boot: BootID, via channel: Channel, periodsAgo: Int64 = 0, key: NodeKey,
         context: NodeContext

@@ -1,12 +1,12 @@
 package import Model
 
-/// An allowance that fills up steadily: so many per second, and as many at once.
+/// A token bucket whose burst size equals its rate per second.
 package struct RateLimit: Hashable, Sendable {
     private let perSecond: Double
     private var left: Double
     private var at: Instant
 
-    /// Begins with a full allowance; traps when nothing may pass.
+    /// Starts with a full bucket; traps unless `perSecond` is positive.
     package init(perSecond: Int, at now: Instant) {
         precondition(perSecond > 0, "a rate limit lets something pass")
         self.perSecond = Double(perSecond)
@@ -14,7 +14,7 @@ package struct RateLimit: Hashable, Sendable {
         at = now
     }
 
-    /// Whether one more may pass; if so, it counts.
+    /// Takes one token from the bucket; returns `false` if there is none.
     package mutating func admits(at now: Instant) -> Bool {
         refill(at: now)
         guard left >= 1 else { return false }
@@ -22,7 +22,7 @@ package struct RateLimit: Hashable, Sendable {
         return true
     }
 
-    /// Whether the allowance is as good as new.
+    /// Whether the bucket has refilled completely.
     func isFull(at now: Instant) -> Bool {
         var copy = self
         copy.refill(at: now)

@@ -1,4 +1,4 @@
-/// Which counters of one life of a sender were seen: each packet is taken once.
+/// The packet counters seen from one process instance, so that each packet is accepted once.
 ///
 /// Source: RFC 6479, sliding windows against replay.
 struct ReplayWindow: Hashable, Sendable {
@@ -14,7 +14,7 @@ struct ReplayWindow: Hashable, Sendable {
         seen = [UInt64](repeating: floor == 0 ? 0 : .max, count: Int(ReplayWindow.width / 64))
     }
 
-    /// Whether a counter is new, and not too old to tell.
+    /// Whether a counter is unseen and not older than the window.
     func accepts(_ counter: UInt64) -> Bool {
         guard counter > 0 else { return false }
         if counter > highest { return true }
@@ -22,7 +22,7 @@ struct ReplayWindow: Hashable, Sendable {
         return seen[word(counter)] & bit(counter) == 0
     }
 
-    /// Takes note of a counter that was accepted.
+    /// Marks a counter as seen.
     mutating func insert(_ counter: UInt64) {
         if counter > highest {
             if counter - highest >= ReplayWindow.width {

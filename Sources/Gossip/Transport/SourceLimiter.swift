@@ -1,9 +1,9 @@
 package import Model
 
-/// How many packets a source may send per second before they are even looked at.
+/// Rate-limits packets per source IP address, before they are verified.
 ///
-/// A source is an IP address. One whose allowance has filled up again is forgotten when room is
-/// needed; sources that find no room share one allowance.
+/// When the table is full, sources whose bucket has refilled are forgotten. Sources that still do
+/// not fit share one bucket.
 package struct SourceLimiter: Sendable {
     private var sources: [[UInt8]: RateLimit] = [:]
     private var shared: RateLimit
@@ -11,10 +11,10 @@ package struct SourceLimiter: Sendable {
     private let packetsPerSecondMax: Int
     private let sourcesMax: Int
 
-    /// How many sources are told apart now.
+    /// How many sources have their own bucket.
     var count: Int { sources.count }
 
-    /// Begins with full allowances.
+    /// Starts with full buckets.
     package init(
         at now: Instant, packetsPerSecondMax: Int = GossipConfiguration.packetsPerSecondMax,
         sourcesMax: Int = GossipConfiguration.sourcesMax
@@ -34,8 +34,8 @@ package struct SourceLimiter: Sendable {
             .admits(at: now)
     }
 
-    /// Forgets those that would be treated alike if they were new; not more than once a second,
-    /// so that a flood of addresses costs no more than its packets.
+    /// Forgets sources whose bucket is full; at most once a second, so that a flood of addresses
+    /// costs no more than its packets.
     private mutating func sweep(at now: Instant) {
         guard nextSweep <= now else { return }
         nextSweep = now + .seconds(1)

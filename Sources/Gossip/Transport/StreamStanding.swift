@@ -1,28 +1,27 @@
 package import Model
 
-/// Who is at the other end of a stream, by the key that it has proven.
+/// The status of a stream's peer, according to the key that it has proven.
 package enum StreamStanding: Hashable, Sendable {
     /// A member, under its newest key.
     case member(NodeID)
-    /// Anybody: may ask to join or show its new key, in frames of so many bytes at most, and does
-    /// not stay.
+    /// A non-member, which may only briefly ask to join or present a new key, in limited frames.
     case unauthenticated(NodeID, frameSizeBytesMax: Int)
-    /// A node that has renewed this key since: no more than a stranger, who is told so.
+    /// A node using a key it has since rotated; it is notified and treated as unauthenticated.
     case retired(NodeID, frameSizeBytesMax: Int)
 
-    /// For whom this end speaks.
+    /// The peer's node ID.
     package var node: NodeID {
         switch self {
         case .member(let node), .unauthenticated(let node, _), .retired(let node, _): node
         }
     }
 
-    /// Whether it is a member.
+    /// Whether the peer is a member.
     package var isMember: Bool {
         if case .member = self { true } else { false }
     }
 
-    /// The largest frame that may come from there, in bytes.
+    /// The largest frame accepted from the peer, in bytes.
     package var frameSizeBytesMax: Int {
         switch self {
         case .member: Channel.frameSizeBytesMax
@@ -30,14 +29,14 @@ package enum StreamStanding: Hashable, Sendable {
         }
     }
 
-    /// Whether it is the node that was called; anybody is when it is `.none`.
+    /// Whether the peer is the node that was dialled; `.none` matches any peer.
     package func answers(for called: NodeID) -> Bool {
         if case .retired = self { return called == .none }
         return called == .none || called == node
     }
 
-    /// Whether a frame may come from there under this key: it is said by the node itself, or shows
-    /// the key, as who asks to join or shows a new key does.
+    /// Whether the peer may send this frame: its sender must be the peer's node, or it must contain
+    /// the stream's key, as join requests and introductions do.
     package func maySay(_ frame: [UInt8], under key: NodeID) -> Bool {
         guard Envelope.sender(of: frame) != node else { return true }
         let shown = Envelope.payload(of: frame).flatMap(GossipMessage.claimedKey)
@@ -46,7 +45,7 @@ package enum StreamStanding: Hashable, Sendable {
 }
 
 extension Envelope {
-    /// Whom a packet claims to be from; `nil` when it is too short to say.
+    /// A packet's claimed sender; `nil` if the packet is too short.
     package static func sender(of bytes: [UInt8]) -> NodeID? {
         var reader = ByteReader(bytes)
         guard bytes.count > overheadSizeBytes, (try? reader.byte()) != nil,

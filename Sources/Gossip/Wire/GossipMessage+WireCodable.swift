@@ -9,7 +9,7 @@ extension GossipMessage: WireCodable {
             writer.fixed64(number)
             writer.fixed64(memberList)
             writer.list(rumours) { $1.encode(into: &$0) }
-            // Earlier versions know of none.
+            // Omitted when empty: earlier versions do not know this field.
             if !piggyback.isEmpty { writer.blob(piggyback) }
         case .pingRequest(let number, let target):
             writer.fixed64(number)
@@ -69,7 +69,7 @@ extension GossipMessage: WireCodable {
             var piggyback: [UInt8] = []
             if reader.remaining > 0 {
                 piggyback = Array(try reader.blob(max: GossipMessage.piggybackSizeBytesMax))
-                // None is left out.
+                // An empty piggyback payload must be omitted.
                 guard !piggyback.isEmpty else { throw .notCanonical }
             }
             self =

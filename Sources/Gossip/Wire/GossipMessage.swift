@@ -1,54 +1,54 @@
 import Model
 
-/// What the memberships of two nodes say to each other.
+/// A message of the membership protocol.
 enum GossipMessage: Sendable {
-    /// Are you there? The number comes back. The view is `Membership.fingerprint`; the rider is for
-    /// another part of the node.
+    /// A liveness probe, whose `ack` echoes `number`; `memberList` is `Membership.fingerprint`, and
+    /// `piggyback` is a payload for another component.
     case ping(number: UInt64, memberList: UInt64, [Rumour], piggyback: [UInt8] = [])
-    /// I am: answers a ping.
+    /// The reply to a ping.
     case ack(number: UInt64, memberList: UInt64, [Rumour], piggyback: [UInt8] = [])
-    /// Ping that member for me.
+    /// Asks the receiver to ping `target` on the sender's behalf.
     case pingRequest(number: UInt64, target: NodeID)
-    /// A ping that the origin could not bring home; answer it by way of me.
+    /// A ping on behalf of `origin`, whose direct ping failed; reply through the sender.
     case indirectPing(number: UInt64, origin: NodeID, [Rumour])
-    /// Answers an indirect ping: an `ack` packet, sealed for the origin, to be sent on as it is.
-    /// The helper can neither make nor change it.
+    /// Answers an indirect ping with an `ack` packet that is sealed for the origin. The helper
+    /// forwards it, and can neither forge nor change it.
     case indirectAck(number: UInt64, origin: NodeID, packet: [UInt8])
-    /// It has not answered me either, but I am there (Lifeguard §IV.A).
+    /// A helper's report that its indirect ping got no reply either (Lifeguard §IV.A).
     case nack(number: UInt64)
-    /// News.
+    /// Membership updates that spread by gossip.
     case rumours([Rumour])
-    /// My whole view, or a page of it; send yours when `wantsReply`.
+    /// The sender's member list, or a page of it; `wantsReply` asks for the receiver's.
     case exchange([Rumour], wantsReply: Bool)
-    /// Do you run under this boot ID? The number comes back.
+    /// Asks the receiver to prove that it runs under this boot ID by echoing `number`.
     case challenge(number: UInt64, boot: BootID)
-    /// I do; and a moment ago my counter stood at `floor`, so believe no packet before it.
+    /// Answers a challenge; the sender's packets with counters up to `floor` count as replays.
     case challengeAnswer(number: UInt64, floor: UInt64)
-    /// I lack this node's admission, or what it says of itself.
+    /// Requests a node's admission and alive message.
     case wantAdmission(NodeID)
-    /// Is there a life of our key at this address? I have lived for so long. To another life of the
-    /// sender's own key.
+    /// Asks whether another process instance with the sender's own key runs at the destination;
+    /// includes the sender's uptime.
     case instanceQuestion(number: UInt64, ageMilliseconds: UInt64)
-    /// There is, and it has lived for so long. The number comes back.
+    /// Answers an `instanceQuestion` with its `number` and the sender's uptime.
     case instanceAnswer(number: UInt64, ageMilliseconds: UInt64)
-    /// That boot ID of yours is refused: an elder one is alive at that address.
+    /// Refuses the receiver's process instance as a duplicate: the original runs at this address.
     case refusal(of: BootID, original: BootID, at: PeerAddress)
-    /// For another part of the node.
+    /// A payload for another component of the node.
     case application(ArraySlice<UInt8>)
-    /// Let me in.
+    /// Asks to join the cluster.
     case joinRequest(JoinRequest)
-    /// You are in: the founding record, and the first page of the whole view.
+    /// Admits a joiner, with the cluster's genesis record and the first page of the member list.
     case joinReply(key: PublicKey, number: UInt64, Genesis, [Rumour])
-    /// You are not let in.
+    /// Refuses a joiner.
     case joinRefused(key: PublicKey, number: UInt64, JoinRefusal)
-    /// Somebody showed me a token that you have made: a whole packet with a `joinRequest`, as it came.
+    /// A whole `joinRequest` packet, forwarded unchanged to the issuer of its token.
     case passedOn(ArraySlice<UInt8>)
 
-    /// This is why I am a member, why I have this key by now, or why you are not heard: admissions,
-    /// amendments, and my own word; signed with the key.
+    /// Proves the sender's membership or new key, or explains why the receiver is rejected; holds
+    /// admissions, key-ring changes and an alive message, and is signed with `key`.
     case introduction(key: PublicKey, [Rumour])
 
-    /// What a joiner shows.
+    /// A joiner's credentials.
     struct JoinRequest: Sendable {
         /// The joiner's key; first in the payload, since the signature is checked before parsing.
         var key: PublicKey
@@ -58,7 +58,7 @@ enum GossipMessage: Sendable {
         var alive: AliveStatement
     }
 
-    /// The numbers stand on the wire and never change their meaning.
+    /// The message tags on the wire; a number never changes its meaning.
     enum Kind: UInt8 {
         case ping = 1
         case ack = 2
@@ -81,7 +81,7 @@ enum GossipMessage: Sendable {
         case passedOn = 19
         case introduction = 20
 
-        /// Whether the sender's key may be unknown yet; it comes first in the payload.
+        /// Whether this kind may come from an unknown key, which then starts the payload.
         var isUnauthenticated: Bool {
             switch self {
             case .joinRequest, .joinReply, .joinRefused, .introduction: true
@@ -94,26 +94,25 @@ enum GossipMessage: Sendable {
     static let rumoursMax = 4 * KeyRing.membersMax
     /// The most rumours in an introduction.
     static let credentialsMax = 1_024
-    /// The largest rider, in bytes: it costs rumours their room.
+    /// The largest piggyback payload, in bytes; it takes space from rumours.
     static let piggybackSizeBytesMax = 32
-    /// How many bytes an introduction may take, or what a node is told of itself; the largest
-    /// amendment fits.
+    /// The largest introduction, in bytes; the largest key-ring change fits.
     static let introductionSizeBytesMax = 80 << 10
-    /// The most admissions among them, of some 340 bytes each: a node's own, and those of its nearest
-    /// ancestors.
+    /// The most admissions in an introduction, about 340 bytes each: a node's own, and those of its
+    /// nearest sponsors up the chain.
     static let admissionsShownMax = 48
-    /// The largest ack that is sent on, in bytes; it fits a datagram with the message around it.
+    /// The largest forwarded ack, in bytes; it fits a datagram inside an `indirectAck`.
     static let forwardedSizeBytesMax = 512
-    /// The largest request to join that is passed on, in bytes: its signatures, keys and numbers,
-    /// and metadata of the largest size.
+    /// The largest forwarded join request, in bytes: signatures, keys, numbers and the largest
+    /// metadata.
     static let joinRequestSizeBytesMax = 1_024 + NodeMetadata.sizeBytesMax
 
-    /// Whether a member introduces itself: to one who may not know its newest key, or it.
+    /// Whether the payload is an introduction, meant for a peer that may not know the sender's key.
     static func isIntroduction(_ payload: ArraySlice<UInt8>) -> Bool {
         payload.first == Kind.introduction.rawValue
     }
 
-    /// The key that a stranger claims, at its fixed place; `nil` when this is no stranger's message.
+    /// The key that an unauthenticated peer's message claims; `nil` for other kinds of message.
     static func claimedKey(in payload: ArraySlice<UInt8>) -> PublicKey? {
         guard let first = payload.first, Kind(rawValue: first)?.isUnauthenticated == true,
             payload.count > PublicKey.sizeBytes

@@ -1,10 +1,10 @@
 import Model
 
-/// "I am here": what a member says of itself, signed by it.
+/// A member's signed announcement that it is alive, with its address and metadata.
 struct AliveStatement: Hashable, Sendable {
     var subject: NodeID
     var incarnation: UInt64
-    /// The life in which it says so: two lives at once are a clone.
+    /// The announcing process instance; two at once mean that the node is duplicated.
     var boot: BootID
     var address: PeerAddress
     /// The metadata as its subject encoded it, so that the signature holds across versions.
@@ -27,14 +27,14 @@ struct AliveStatement: Hashable, Sendable {
         writer.blob(metadata)
     }
 
-    /// Whether this takes the place of another statement of its subject; a total order, so that
-    /// all nodes keep the same one even of two that a clone has made.
+    /// Whether this statement replaces another about the same member; a total order, so that all
+    /// nodes keep the same one even if a duplicate made the other.
     func isNewer(than other: AliveStatement) -> Bool {
         (incarnation, boot) > (other.incarnation, other.boot)
     }
 }
 
-/// "I am leaving": signed by its subject.
+/// A member's signed announcement that it leaves.
 struct LeaveStatement: Hashable, Sendable {
     var subject: NodeID
     var incarnation: UInt64
@@ -50,7 +50,7 @@ struct LeaveStatement: Hashable, Sendable {
     }
 }
 
-/// "It did not answer me": signed by its accuser; alone it is only a reason to probe.
+/// An accuser's signed report that a member failed a probe; alone it only triggers a probe.
 struct SuspectStatement: Hashable, Sendable {
     var subject: NodeID
     var incarnation: UInt64
@@ -84,7 +84,7 @@ enum Rumour: Hashable, Sendable {
         case ringChange(FencingToken)
     }
 
-    /// The admission, if this is one.
+    /// The admission, if the rumour is one.
     var admission: Admission? {
         if case .admission(let admission) = self { admission } else { nil }
     }

@@ -21,7 +21,7 @@ struct LeaseClient: Sendable {
     enum RenewalCheck: Sendable {
         /// There is no session to renew.
         case skip
-        /// Send a renewal. If the last one timed out, doubt the leader first.
+        /// Send a renewal. If the last one timed out, first treat the leader as possibly gone.
         case send(SessionID, hasTimedOut: Bool)
     }
 
@@ -48,9 +48,9 @@ struct LeaseClient: Sendable {
     private var leaseLength: Duration
     /// The claims of the session, as far as this node was told.
     private var claims: Set<ContainerID> = []
-    /// A shorter length that the leader waits to hear of, and whether the guard has its deadline.
+    /// A shorter lease limit yet to be confirmed, and whether the guard has its deadline.
     private var adoption: (limit: LeaseLimit, isGuarded: Bool)?
-    /// Whether nothing on disk says yet which machine the disk is on.
+    /// Whether the disk still lacks a record of which machine it is on.
     private var needsMachineMark = false
 
     /// Restores the session if its lease is still valid on this machine and in this boot.
@@ -88,7 +88,7 @@ struct LeaseClient: Sendable {
         return true
     }
 
-    /// Ends the session for good, whatever the leader still thinks of it.
+    /// Ends the session for good, even if the leader still considers it live.
     mutating func lapse(writes: inout LockWriteQueue, emit: (LockEffect) -> Void) {
         guard let lapsed = session.take() else { return }
         claims = []
@@ -98,9 +98,7 @@ struct LeaseClient: Sendable {
         emit(.sessionLapsed(lapsed.id))
     }
 
-    /// The leader does not know this session as live.
-    ///
-    /// It lapses if it is the current one.
+    /// Lapses the current session if it is the one that the leader has refused as dead.
     mutating func sessionRefused(
         _ id: SessionID, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
     ) {
@@ -110,7 +108,7 @@ struct LeaseClient: Sendable {
     /// Stops renewing, and opens no further session.
     mutating func halt() { isHalted = true }
 
-    /// A new generation of the lock knows no earlier session.
+    /// Forgets the last session, which a new generation of the lock does not know.
     ///
     /// Queued requests carry over.
     mutating func enterNewGeneration() { lastSession = nil }
@@ -216,7 +214,7 @@ struct LeaseClient: Sendable {
         guard let current, current.id == id, let sent = renewals.finish(number) else { return }
         leaseLength = min(length, sent.lengthMax)
         renewals.scheduleNext(at: sent.sentAt + renewalInterval)
-        // The holder counts from the sending. The leader counts from a later moment.
+        // The holder's lease starts when the renewal was sent; the leader's starts later.
         let start = configuration.mutation.isOn(.countsFromAnswer) ? now : sent.sentAt
         let extended = LockSession(id: id, leaseUntil: start + trustedLength)
         guard extended.leaseUntil > current.leaseUntil else { return }
@@ -227,11 +225,11 @@ struct LeaseClient: Sendable {
 
     // MARK: Shortening the lease
 
-    /// Trusts the lease for no longer than the limit's length from now, and has the guard told.
+    /// Shortens the lease to end within the limit's length from now, and notifies the guard.
     ///
-    /// Returns whether the lease ends earlier than before; renew it then. A session from the disk is
-    /// left alone, since another process may hold it too. So is any session if the length is below this
-    /// node's own setting.
+    /// Returns whether the lease ends earlier than before; renew it then. A session restored from
+    /// disk is not shortened, since another process may hold it too. Nor is any session if the
+    /// length is below this node's own setting.
     mutating func adopt(
         _ limit: LeaseLimit, writes: inout LockWriteQueue, at now: Instant,
         emit: (LockEffect) -> Void
@@ -252,12 +250,12 @@ struct LeaseClient: Sendable {
         return end < current.leaseUntil
     }
 
-    /// The guard has the deadline of this limit.
+    /// Records that the guard has adopted this limit's deadline.
     mutating func guardConfirmed(_ limit: LeaseLimit) {
         if adoption?.limit == limit { adoption?.isGuarded = true }
     }
 
-    /// Returns the limit, once, when neither the guard nor a restarted daemon can outlast it.
+    /// Returns the shortened limit, once, when both the guard and the disk have its deadline.
     mutating func takeAdoptedLimit(writes: LockWriteQueue) -> LeaseLimit? {
         guard adoption?.isGuarded == true,
             writes.count(ofRow: LockSessionRow.key) == 0
@@ -363,7 +361,8 @@ struct LeaseClient: Sendable {
         emit(.released(claim.task, claim.token))
     }
 
-    /// Only a shortened lease waits for this write: otherwise an older row ends the lease earlier.
+    /// Stores the session on disk; only a shortened lease must wait for the write, since otherwise
+    /// a stale row merely ends the lease early.
     private mutating func store(
         _ session: LockSession, writes: inout LockWriteQueue, emit: (LockEffect) -> Void
     ) {
@@ -384,7 +383,7 @@ struct LeaseClient: Sendable {
         return configuration.mutation.isOn(.holdsTooLong) ? length * 2 : length
     }
 
-    /// When the request was sent that the current lease counts from.
+    /// The start of the current lease: when its request or renewal was sent.
     private var leaseStart: Instant? { session.map { $0.leaseUntil - trustedLength } }
 
     /// A node without claims loses nothing when its lease ends, so it renews less often.

@@ -4,12 +4,10 @@ import Model
 ///
 /// The row stays after the session has lapsed, because the next session must name its predecessor.
 struct LockSessionRow: WireCodable {
-    /// `none` before the first session.
+    /// The session's ID; `none` before the first session.
     var id: SessionID
     var leaseUntil: Instant
-    /// Where the session was opened.
-    ///
-    /// A copy of the disk is on another machine.
+    /// The machine on which the session was opened, used to detect a copied disk.
     var machine: MachineID
     /// The machine boot whose clock `leaseUntil` refers to.
     var machineBoot: MachineBoot

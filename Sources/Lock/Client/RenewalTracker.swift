@@ -15,7 +15,7 @@ struct RenewalTracker: Sendable {
     struct Sent: Sendable {
         let sentAt: Instant
         let recipient: NodeID?
-        /// The longest lease that its answer can give.
+        /// The longest lease that the answer to this renewal may grant.
         var lengthMax = LockConfiguration.leaseLengthMax
     }
 
@@ -128,7 +128,7 @@ struct RenewalTracker: Sendable {
         return sent
     }
 
-    /// Limits what the renewals in flight can give: their answers may be from before leases got shorter.
+    /// Caps the lease that renewals in flight may grant: their answers may predate the shortening.
     mutating func limitUnanswered(to length: Duration) {
         unanswered = unanswered.mapValues {
             Sent(sentAt: $0.sentAt, recipient: $0.recipient, lengthMax: min($0.lengthMax, length))

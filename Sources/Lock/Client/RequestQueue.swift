@@ -7,9 +7,7 @@ struct RequestQueue: Sendable {
         let operation: LockOperation
         let result: LockResult
         let retryAfter: Duration
-        /// When the request was first sent.
-        ///
-        /// A lease that it opens counts from here.
+        /// When the request was first sent, which is when any lease that it opens starts.
         let sentAt: Instant
     }
 
@@ -17,9 +15,7 @@ struct RequestQueue: Sendable {
         let request: LockRequest
         let firstSent: Instant
         var resendAt: Instant
-        /// Redirects followed since the last resend.
-        ///
-        /// Bounds the chase after a moving leader.
+        /// Redirects followed since the last resend, counted to limit them.
         var redirects = 0
         var recipients: [NodeID] = []
     }
@@ -46,12 +42,10 @@ struct RequestQueue: Sendable {
 
     // MARK: Queueing
 
-    /// Queues an operation.
+    /// Queues an operation; returns `false` if the queue is full.
     ///
-    /// Returns `false` if the queue is full.
-    ///
-    /// The end of a claim has room of its own. Nobody would send it again, and the lock would keep
-    /// the claim for as long as the node lives.
+    /// Operations that end a claim have reserved capacity. Nothing would resend a dropped one, and
+    /// the lock would keep the claim for as long as the node lives.
     mutating func append(_ operation: LockOperation) -> Bool {
         let reserve = operation.endsClaim ? LockConfiguration.claimsMax : 0
         guard waitingCount < LockConfiguration.queueMax + reserve else { return false }
@@ -167,8 +161,8 @@ struct RequestQueue: Sendable {
     /// How many operations wait or are in flight.
     var pendingCount: Int { waitingCount + (inFlight?.request.operations.count ?? 0) }
 
-    /// A key-ring change goes alone: it is identified by the index of its log entry, and it may
-    /// have to wait for a change of voters.
+    /// The next operations to send; a key-ring change goes alone, because its log index identifies
+    /// it and it may have to wait for a change of voters.
     private var nextBatch: [LockOperation] {
         if let first = queue.first, first.isKeyRingChange { return [first] }
         return Array(queue.prefix(LockConfiguration.operationsMax).prefix { !$0.isKeyRingChange })

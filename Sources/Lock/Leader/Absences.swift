@@ -1,20 +1,20 @@
 import Model
 
-/// Since when the machines for which claims wait have certainly had no lease.
+/// Tracks since when each absent node with waiting claims has certainly had no lease.
 ///
-/// The leader counts from the expiry of their sessions, or from its election if that is later: nobody
-/// could return while there was no leader. Other members hear its counts, and only show them.
+/// The leader counts from the expiry of the node's session, or from its own election if that is
+/// later: no node could return while there was no leader. Other members only display its counts.
 struct Absences: Sendable {
-    /// An absent node, and for how long it has been so.
+    /// An absent node and the length of its absence.
     struct Count: Hashable, Sendable {
         var node: NodeID
         var length: Duration
     }
 
-    /// An absence that has begun, or will.
+    /// A node's absence, whose start may be in the future.
     struct Absence: Hashable, Sendable {
         var start: Instant
-        /// The node's last session; another one ends the absence.
+        /// The node's last session; a new session ends the absence.
         var session: SessionID = .none
     }
 
@@ -30,17 +30,17 @@ struct Absences: Sendable {
     private let requestTimeout: Duration
     /// The absences that have begun.
     private(set) var begun: [NodeID: Absence] = [:]
-    /// Those and the ones to come, as the leader knows them.
+    /// All absences that the leader knows, including those that start in the future.
     private var known: [NodeID: Absence] = [:]
     private var updatedAt = Instant.zero
     private var announcedAt = Instant.zero
 
     init(requestTimeout: Duration) { self.requestTimeout = requestTimeout }
 
-    /// Another node leads, or none.
+    /// Forgets all absences when the leader changes.
     mutating func reset() { (begun, known) = ([:], [:]) }
 
-    /// Looks at the leader's table.
+    /// Updates the absences from the lock table, on the leader.
     ///
     /// - Returns: Whether an absence has begun, and the counts if they are to be announced.
     mutating func lead(_ table: LockTable, at now: Instant) -> (isNew: Bool, counts: [Count]?) {
@@ -57,7 +57,7 @@ struct Absences: Sendable {
         return (begun.keys.contains { former[$0] == nil }, counts)
     }
 
-    /// Takes a leader's announcement.
+    /// Stores the absences that the leader has announced.
     mutating func receive(_ counts: [Count], at now: Instant) {
         (begun, updatedAt) = ([:], now)
         for count in counts { begun[count.node] = Absence(start: now - count.length) }
@@ -68,7 +68,8 @@ struct Absences: Sendable {
         if !begun.isEmpty, now - updatedAt > requestTimeout * Self.validity { reset() }
     }
 
-    /// Claims wait for a node with a session if a copy of it has replaced theirs, whose lease may be valid.
+    /// Computes each absence; if a duplicate replaced the node's session, it starts a lease later,
+    /// since the old lease may still be valid.
     private func absences(in table: LockTable, at now: Instant) -> [NodeID: Absence] {
         guard !table.isRecovering || table.mutation.isOn(.dropsWhileRecovering) else { return [:] }
         let present = Set(table.sessions.values.map(\.node))

@@ -5,7 +5,7 @@ import Raft
 ///
 /// None of it outlives the leadership.
 struct Leadership: Sendable {
-    /// How often the leader checks sessions and voters, and at most signs a commit watermark.
+    /// How often the leader checks sessions and voters; also the least time between watermarks.
     private static let upkeepInterval: Duration = .milliseconds(250)
 
     var leases: LeaseService
@@ -40,8 +40,8 @@ struct Leadership: Sendable {
 
     mutating func didAnnounceGeneration(at now: Instant) { announcedAt = now }
 
-    /// The announcement is repeated once per lease, so that members of another lock hear it even if
-    /// a message is lost.
+    /// Whether to announce the generation again; it repeats once per lease, so that members of
+    /// another generation get it despite lost messages.
     func isAnnouncementDue(leaseLength: Duration, at now: Instant) -> Bool {
         now - announcedAt >= leaseLength
     }

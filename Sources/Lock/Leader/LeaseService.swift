@@ -17,9 +17,7 @@ struct LeaseService: Sendable {
         let keyRingFingerprint: UInt64
         /// The index of the commit watermark that the node knows.
         let watermarkIndex: UInt64
-        /// The channel that it arrived on.
-        ///
-        /// The answer takes the same one.
+        /// The channel that the renewal arrived on, and that the answer uses.
         let channel: Channel
     }
 
@@ -45,7 +43,7 @@ struct LeaseService: Sendable {
     /// A proposal that the engine has neither accepted nor dropped yet.
     private struct Proposal: Sendable {
         let requester: Requester
-        /// The leader's own operation, if it is one.
+        /// The proposed operation if the leader originated it; `nil` for a client's request.
         let own: LockOperation?
     }
 
@@ -90,7 +88,7 @@ struct LeaseService: Sendable {
     private var reads: [UInt64: Renewal] = [:]
     /// When the lease length last changed under this leader.
     private var lengthChangedAt: Instant?
-    /// How often it has changed under this leader.
+    /// How often the lease length has changed under this leader.
     private var lengthChangeCount: UInt64 = 0
     /// When the holders of longer leases were last asked to shorten them.
     private var limitsRequestedAt: Instant?
@@ -145,9 +143,9 @@ struct LeaseService: Sendable {
     /// The engine has appended a proposal to the log.
     mutating func proposalAccepted(_ context: UInt64) { proposals[context] = nil }
 
-    /// The engine has dropped a proposal.
+    /// Forgets a proposal that the Raft engine has dropped.
     ///
-    /// Its client will retry, or the leader at its next upkeep.
+    /// The client retries it, or the leader does at its next upkeep.
     mutating func proposalDropped(_ context: UInt64) {
         guard let proposal = proposals.removeValue(forKey: context) else { return }
         replaced[proposal.requester] = nil
@@ -180,7 +178,7 @@ struct LeaseService: Sendable {
 
     // MARK: Renewals
 
-    /// Registers a renewal and returns the context of its read.
+    /// Registers a renewal and returns the ID of its Raft read.
     ///
     /// It is answered once a majority has confirmed this leader in a round that began after now.
     mutating func beginRead(for renewal: Renewal) -> UInt64 {
@@ -223,9 +221,9 @@ struct LeaseService: Sendable {
 
     // MARK: Shortening leases
 
-    /// The holders that may trust a lease for longer than the current length, and what to ask of each.
+    /// The holders whose lease may exceed the current length, and the limit to send to each.
     ///
-    /// They are in order of sessions, and are asked once per request timeout.
+    /// They are sorted by session, and are asked once per request timeout.
     mutating func limitsToRequest(log: ReplicatedLog, at now: Instant) -> [(NodeID, LeaseLimit)] {
         guard log.table.longestLease > log.table.leaseLength,
             limitsRequestedAt.map({ now - $0 >= configuration.requestTimeout }) ?? true
@@ -246,7 +244,7 @@ struct LeaseService: Sendable {
         return limits
     }
 
-    /// Takes back a longer promise, because holder and guard have adopted the current length.
+    /// Shortens the promised expiry, because holder and guard have adopted the current length.
     ///
     /// The nonce shows that they did so at this leader's request, and that no longer lease has been
     /// granted since.
@@ -260,9 +258,9 @@ struct LeaseService: Sendable {
         expiries[session] = min(expiry(of: session, in: log.table), until)
     }
 
-    /// Whether the node speaks for all that this session's promise protects.
+    /// Whether the node's confirmation is enough to shorten this session's expiry.
     ///
-    /// A session also outlasts its predecessor's lease for the claims that wait on another machine.
+    /// It is not if claims wait on another machine: the expiry also covers the predecessor's lease.
     private func mayShorten(_ session: SessionID, of node: NodeID, in table: LockTable) -> Bool {
         table.isCurrent(session, of: node)
             && (table.waiting[node] == nil || configuration.mutation.isOn(.shortensForCopies))
@@ -289,11 +287,11 @@ struct LeaseService: Sendable {
         return table.sessions.keys.filter { expiry(of: $0, in: table) <= now }.sorted()
     }
 
-    /// The change of the lease length that is needed, if any.
+    /// The operation that changes or settles the lease length, if one is needed.
     ///
-    /// The length is in the log so that all leaders count alike. Once no longer lease from before can
-    /// be valid, the log says so, and later leaders need not wait for one. That is when the longer
-    /// length has passed, or earlier if every holder has adopted the shorter one.
+    /// The length is in the log so that all leaders count alike. Settling records that no earlier,
+    /// longer lease is still valid, so later leaders need not wait for one. It happens when the
+    /// longer length has passed, or earlier if every holder has adopted the shorter one.
     func leaseLengthChange(log: ReplicatedLog, at now: Instant) -> LockOperation? {
         let length =
             log.engine.members.voters.count >= 3
@@ -305,7 +303,7 @@ struct LeaseService: Sendable {
         return isOver || areAllLeasesShort(in: log.table, at: now) ? .settleLeaseLength : nil
     }
 
-    /// The leases of a lost generation belong to no session, so nobody can confirm them.
+    /// Whether all leases are known to be short; a lost generation's cannot be confirmed.
     private func areAllLeasesShort(in table: LockTable, at now: Instant) -> Bool {
         let mutation = configuration.mutation
         guard !table.isRecovering || mutation.isOn(.settlesWhileRecovering) else { return false }
@@ -325,7 +323,7 @@ struct LeaseService: Sendable {
         table.isRecovering ? since + LockConfiguration.leaderLease(table.longestLease) : nil
     }
 
-    /// When the leases expire of the nodes that hold claims and are not reachable.
+    /// The lease expiry of each unreachable node that holds claims.
     func expiries(ofHoldersMissingFrom members: MemberDirectory, in table: LockTable)
         -> [NodeID: Instant]
     {
@@ -403,9 +401,9 @@ extension LockRequest {
         }
     }
 
-    /// Whether it is a new node's first request.
+    /// Whether this is a new node's first request.
     ///
-    /// Those arrive in bursts and no task depends on them.
+    /// Such requests arrive in bursts, and no task depends on them.
     fileprivate var opensFirstSession: Bool {
         operations.allSatisfy { operation in
             if case .openSession(_, _, after: nil, _) = operation { true } else { false }

@@ -1,8 +1,8 @@
 import Model
 
-/// How long the lock's timed waits still last: a recovery, and the leases of unreachable holders.
+/// The time left in the lock's timed waits: a recovery, and the leases of unreachable holders.
 ///
-/// Only the leader knows these times, so it announces them to all members. They are shown to people,
+/// Only the leader knows these times, so it announces them to all members. They are only displayed,
 /// and no decision depends on them.
 struct LockCountdowns: Sendable {
     /// The times that are left at one moment.
@@ -13,9 +13,9 @@ struct LockCountdowns: Sendable {
             var left: Duration
         }
 
-        /// Until a forced generation grants tasks; `nil` if it does, or none was forced.
+        /// The time until a forced generation grants tasks; `nil` if no recovery is running.
         var recoveryLeft: Duration?
-        /// In order of node IDs.
+        /// The unreachable holders' leases, sorted by node ID.
         var leases: [Lease] = []
     }
 
@@ -36,7 +36,7 @@ struct LockCountdowns: Sendable {
 
     init(requestTimeout: Duration) { self.requestTimeout = requestTimeout }
 
-    /// Takes the leader's own times, and returns an announcement if one is due.
+    /// Updates the countdowns on the leader, and returns an announcement if one is due.
     mutating func lead(recoveryEnd: Instant?, leaseEnds: [NodeID: Instant], at now: Instant)
         -> Announcement?
     {
@@ -56,7 +56,7 @@ struct LockCountdowns: Sendable {
             leases: leases.map { Announcement.Lease(node: $0.key, left: left(until: $0.value)) })
     }
 
-    /// Takes a leader's announcement.
+    /// Stores the countdowns that the leader has announced.
     mutating func receive(_ announcement: Announcement, at now: Instant) {
         recoveryEnd = announcement.recoveryLeft.map { now + $0 }
         leaseEnds = Dictionary(

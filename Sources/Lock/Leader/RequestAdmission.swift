@@ -60,9 +60,7 @@ extension LockRequest {
 }
 
 extension LockOperation {
-    /// Whether a client may request it.
-    ///
-    /// The other operations are the leader's own.
+    /// Whether a client may request this operation; the others are the leader's own.
     fileprivate var isForClients: Bool {
         switch self {
         case .openSession, .acquire, .release, .close, .forget, .changeRing: true

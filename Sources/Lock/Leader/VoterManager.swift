@@ -12,7 +12,7 @@ struct VoterManager: Sendable {
     private let configuration: LockConfiguration
     /// When this leadership began.
     private let since: Instant
-    /// The nodes that are about to leave, and until when that holds without a reminder.
+    /// The nodes that are about to leave, and when each entry expires unless it is repeated.
     private var leaving: [NodeID: Instant] = [:]
     /// When each member of the log last sent a Raft message.
     private var lastHeard: [NodeID: Instant] = [:]
@@ -27,9 +27,9 @@ struct VoterManager: Sendable {
         self.since = since
     }
 
-    /// Records a Raft message.
+    /// Records when a node last sent a Raft message.
     ///
-    /// Learners count too, so that they have been heard once they vote.
+    /// Learners count too, so that they do not seem silent when they become voters.
     mutating func didHear(_ node: NodeID, engine: RaftEngine, at now: Instant) {
         if engine.members.everyone.contains(node) { lastHeard[node] = now }
     }
@@ -46,7 +46,7 @@ struct VoterManager: Sendable {
         members: MemberDirectory, engine: RaftEngine, at now: Instant
     ) -> [NodeID]? {
         guard !members.all.isEmpty else { return nil }
-        // Once a node has left, membership knows it. If it comes back, it is as good as any other.
+        // Forget nodes that have left: if one rejoins, it may become a voter again.
         leaving = leaving.filter { node, until in until > now && members[node]?.state != .left }
         updateUnresponsive(members: members, engine: engine, at: now)
         let voters = VoterChoice.choose(

@@ -1,18 +1,16 @@
 import Model
 
-/// The births of garbage-collected tasks that the log has not recorded yet.
+/// The birth dots of garbage-collected tasks that the log has not recorded yet.
 ///
-/// Every member of the log keeps them, because any member may be the next leader.
+/// All voters and learners keep them, because any may be the next leader.
 struct CollectionBacklog: Sendable {
-    /// How many births are remembered.
-    ///
-    /// Further tasks keep their entry until the leader asks again.
+    /// The most birth dots buffered; further tasks keep their entry until the leader asks again.
     static let countMax = 65_536
 
     private var births: Set<BirthDot> = []
     private var hasOverflowed = false
 
-    /// Remembers the births that are not in `recorded`, as far as there is room.
+    /// Buffers the dots that are not in `recorded`, up to `countMax`.
     mutating func add(_ dots: [BirthDot], recorded: BirthIntervals) {
         for dot in dots where !recorded.contains(dot) {
             guard births.count < Self.countMax else {
@@ -23,17 +21,15 @@ struct CollectionBacklog: Sendable {
         }
     }
 
-    /// Forgets the births that an applied request has recorded.
+    /// Removes the dots that an applied request has recorded.
     mutating func didApply(_ request: LockRequest) {
         for case .collect(let dots) in request.operations { births.subtract(dots) }
     }
 
-    /// Forgets the births that were meant for the log of an earlier generation.
+    /// Clears the backlog, which was for an earlier generation's log.
     mutating func enterNewGeneration() { births = [] }
 
-    /// Returns the next operation to propose.
-    ///
-    /// Once empty, asks again for births that found no room.
+    /// Returns the next `collect` to propose; once empty, asks again for dots that overflowed.
     mutating func nextOperation(
         recorded: BirthIntervals, emit: (LockEffect) -> Void
     ) -> LockOperation? {

@@ -5,7 +5,7 @@ struct LockWriteQueue: Sendable {
     private struct Pending: Sendable {
         let ticket: LockTicket
         var writes: [DurableWrite]
-        /// The only row that it writes, if a newer value may replace it.
+        /// The key of the single row written, if a newer value may replace it.
         let row: [UInt8]?
     }
 

@@ -1,8 +1,8 @@
 import Model
 
-/// Marks on disk a node that has lost its promises as a voter and must never vote again.
+/// The disk marker of a node that has lost its Raft state and must never vote again.
 ///
-/// This also holds in later generations: the node no longer knows which one the promises were for.
+/// It holds in later generations too: the node no longer knows in which one it voted.
 enum PermanentNonVoterRow {
     static let key: [UInt8] = [9]
 

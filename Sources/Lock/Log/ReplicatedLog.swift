@@ -8,10 +8,9 @@ import Raft
 /// never advances by more than the time that passed between their proposals. So a task that must wait
 /// for a lease to end does so under any leader.
 struct ReplicatedLog: Sendable {
-    /// What became of a committed entry.
     enum ApplyResult: Sendable {
         case applied(AppliedEntry)
-        /// This version cannot decode it. The replica has stopped.
+        /// This version cannot decode the entry; the replica has stopped.
         case unreadable
         /// Only under the mutation `skipsUnreadable`.
         case skipped
@@ -20,9 +19,9 @@ struct ReplicatedLog: Sendable {
     /// A request that was applied to the table.
     struct AppliedEntry: Sendable {
         let request: LockRequest
-        /// `nil` for a request that is older than one already applied.
+        /// The results; `nil` if a newer request was already applied.
         let results: [LockResult]?
-        /// The sessions that it opened, if the entry is of the current term.
+        /// The sessions that the entry opened, if it is of the current term.
         let openedSessions: [SessionID]
         let notices: [LockTable.Notice]
     }
@@ -32,9 +31,9 @@ struct ReplicatedLog: Sendable {
     private(set) var table: LockTable
     /// Whether the replica has stopped, because of an undecodable entry or snapshot or a lost log.
     private(set) var isUnreadable: Bool
-    /// Whether the disk has lost this node's promises as a voter, so that it must never vote again.
+    /// Whether the disk has lost this node's Raft state, so that it must never vote again.
     private(set) var isPermanentNonVoter: Bool
-    /// Whether that is not on disk yet.
+    /// Whether `PermanentNonVoterRow` is still to be written.
     private var needsNonVoterRow: Bool
     /// Whether this node still has to start the log as its only voter.
     private(set) var needsBootstrap: Bool
@@ -156,7 +155,7 @@ struct ReplicatedLog: Sendable {
         _ bytes: [UInt8], index: UInt64, term: UInt64, isLeading: Bool, at now: Instant
     ) -> ApplyResult {
         guard let payload = try? LockEntryPayload(decoding: bytes) else {
-            // A newer version may have written it. Skipping it would make this table diverge.
+            // A newer version may have written the entry; skipping it would make replicas diverge.
             guard !configuration.mutation.isOn(.skipsUnreadable) else { return .skipped }
             isUnreadable = true
             return .unreadable
@@ -231,15 +230,15 @@ struct ReplicatedLog: Sendable {
 
     // MARK: Generations
 
-    /// Rises when an operator forces a new quorum.
+    /// The lock's epoch, raised by each forced quorum.
     var generation: UInt32 { table.generation }
 
     /// Drops the table for a later generation.
     ///
     /// The engine stays until `join` or `start` replaces it.
     ///
-    /// A permanent non-voter stays one, because nobody knows which generation its lost promises were
-    /// for. The exception is a generation that it forces itself.
+    /// A permanent non-voter stays one, since the generation of its lost votes is unknown, unless
+    /// it forces the new generation itself.
     mutating func enter(generation: UInt32, isForcedHere: Bool) {
         invariant(
             generation > table.generation, "generation \(generation) follows \(table.generation)")

@@ -3,7 +3,7 @@ import Raft
 
 /// The first state of a generation that this node forces, with itself as the only voter.
 struct ForcedGeneration: Sendable {
-    /// How many numbers the new generation is drawn from.
+    /// The size of the range from which a new generation number is drawn.
     static let spread: UInt32 = 1 << 12
     /// How far a node skips ahead if its disk has lost the latest generation.
     static let lostLogStep: UInt32 = 1 << 15
@@ -11,17 +11,15 @@ struct ForcedGeneration: Sendable {
     let table: LockTable
     let image: RaftImage
 
-    /// Draws the number of a new generation.
+    /// Draws the number of a new generation; `nil` if none is left.
     ///
-    /// Returns `nil` if no number is left.
-    ///
-    /// Part of it is random. Another operator may force a generation in a partition that is unreachable
-    /// from here, and two generations with one number would issue the same tokens.
+    /// The number is partly random: an operator may force another generation in an unreachable
+    /// partition, and two generations with one number would issue the same tokens.
     static func drawNumber(
         after log: ReplicatedLog, known: LockRecovery, using random: inout SeededGenerator
     ) -> UInt32? {
-        // A node whose disk has lost the number finds it in the tokens. Later generations may have
-        // issued no token, so it skips far ahead.
+        // A node whose disk lost the generation reads it from fencing tokens. Later generations may
+        // have issued no token, so it skips far ahead.
         let highest = log.generation.addingReportingOverflow(GenerationGate.stepMax)
         let inTokens = known.generation(upTo: highest.overflow ? .max : highest.partialValue)
         let drawn = UInt32(random.next() % UInt64(spread))

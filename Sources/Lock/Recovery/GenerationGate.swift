@@ -2,10 +2,9 @@ import Model
 
 /// Decides what to do with a message of another generation of the lock.
 ///
-/// Every message after the first generation names its generation. A node that has entered one rejects
-/// all earlier ones. A node that is in contact with a quorum listens only to the leader of a later one.
+/// Messages name their generation, except in the first. A node rejects earlier generations. While
+/// in contact with a quorum, it accepts a later generation only from that one's leader.
 struct GenerationGate: Sendable {
-    /// What to do with a message.
     enum Action: Sendable {
         case deliver
         case drop
@@ -13,7 +12,7 @@ struct GenerationGate: Sendable {
         case redirect
         /// Enter the message's generation, then deliver it.
         case follow
-        /// Two locks are alive and this node's gives way. End the session, then `follow`.
+        /// Two locks are live and this node's is older: end the session, then `follow`.
         case yield
     }
 
@@ -23,7 +22,7 @@ struct GenerationGate: Sendable {
     static let stepMax: UInt32 = 1 << 20
     /// How far ahead a generation forced beside or after this one can be, with a margin.
     private static let usualStepMax: UInt32 = 1 << 13
-    /// The minimum time between entering a generation and taking a larger step than that.
+    /// The minimum time in a generation before a step above `usualStepMax`.
     private static let largeStepInterval: Duration = .seconds(60)
     /// The minimum time between two reports of another lock.
     private static let reportInterval: Duration = .seconds(60)
@@ -38,10 +37,10 @@ struct GenerationGate: Sendable {
 
     init(configuration: LockConfiguration) { self.configuration = configuration }
 
-    /// Judges a message of `generation`.
+    /// Decides how to handle a message of `generation`.
     ///
-    /// While a forced generation `isUnwritten`, nobody may hear of it. While the node `isPolling` after
-    /// its start, its own leader gets time to speak first.
+    /// A forced generation that `isUnwritten` must not be revealed. While the node `isPolling`
+    /// after startup, later generations are deferred so that its own leader can reply first.
     mutating func admit(
         _ message: LockMessage, of generation: UInt32, from sender: NodeID, view: QuorumView,
         isUnwritten: Bool, isPolling: Bool, at now: Instant, emit: (LockEffect) -> Void
@@ -82,7 +81,8 @@ struct GenerationGate: Sendable {
 
     /// Limits how fast the generation can rise.
     ///
-    /// No quorum can be forced after the last generation, so a liar must need days to get there.
+    /// No quorum can be forced after the last generation, so reaching it must take an attacker
+    /// days.
     private func isCredible(step: UInt32, at now: Instant) -> Bool {
         guard step <= Self.stepMax else { return false }
         guard let followedAt else { return true }

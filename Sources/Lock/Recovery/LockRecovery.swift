@@ -1,12 +1,12 @@
 package import Model
 
-/// What a node knows of tasks when it begins the lock anew, for lack of a majority of voters.
+/// The task state from which a node forces a new quorum after most voters are lost.
 package struct LockRecovery: Sendable {
     /// The newest attempt on a task that has no confirmed end.
     package struct Attempt: Hashable, Sendable {
         /// The task.
         package var task: TaskID
-        /// Its birth dot.
+        /// The dot of the task's submission.
         package var birth: BirthDot
         /// The attempt's token.
         package var token: FencingToken
@@ -14,14 +14,14 @@ package struct LockRecovery: Sendable {
         package var session: SessionID
         /// The holder.
         package var node: NodeID
-        /// Whether it may still run, as far as is known.
+        /// Whether the attempt may still be running.
         package var isLive: Bool
-        /// Whether it must not run elsewhere before its node is back or forgotten: its policy is
-        /// to wait, or never to run again.
+        /// Whether the task must not run elsewhere until its node is back or forgotten: its policy
+        /// is to wait, or never to rerun.
         package var waits: Bool
-        /// Of the attempt.
+        /// The attempt and failure counts.
         package var count: AttemptCount
-        /// How it ended, when it has (`isLive` is false).
+        /// How the attempt ended, if `isLive` is false.
         package var end: AttemptEnd
         /// Whether the task may not run again once this attempt is lost.
         package var isLastAttempt: Bool
@@ -45,18 +45,18 @@ package struct LockRecovery: Sendable {
         }
     }
 
-    /// A confirmed end.
+    /// A task's committed outcome.
     package struct Close: Hashable, Sendable {
         /// The task.
         package var task: TaskID
-        /// Its birth dot.
+        /// The dot of the task's submission.
         package var birth: BirthDot
-        /// The token under which it ended, if it was claimed.
+        /// The last claim's token, if the task was claimed.
         package var token: FencingToken?
-        /// How it ended.
+        /// How the task ended.
         package var outcome: TaskOutcome
 
-        /// Makes an end.
+        /// Makes a close.
         package init(
             task: TaskID, birth: BirthDot, token: FencingToken?, outcome: TaskOutcome
         ) {
@@ -69,49 +69,48 @@ package struct LockRecovery: Sendable {
 
     /// The newest attempts on tasks that have no confirmed end.
     package var attempts: [Attempt] = []
-    /// The confirmed ends.
+    /// The committed outcomes.
     package var closes: [Close] = []
-    /// Who may not speak any more, in the order in which that was agreed.
+    /// The evictions and key rotations, in commit order.
     package var ringChanges: [KeyRingChange] = []
-    /// Births of collected tasks: first and last of each interval.
+    /// The birth dots of collected tasks, as intervals.
     package var collected: [(first: BirthDot, last: UInt64)] = []
 
-    /// The latest generation of which a token tells, 0 when none does; later ones than `highest` are
-    /// made up.
+    /// The latest generation in any token, or 0; those above `highest` are ignored as forged.
     func generation(upTo highest: UInt32) -> UInt32 {
         let tokens = attempts.map(\.token) + closes.compactMap(\.token)
         return tokens.map(\.generation).filter { $0 <= highest }.max() ?? 0
     }
 
-    /// Knows nothing.
+    /// Makes an empty state.
     package init() {}
 }
 
-/// Why the lock is not to be begun anew on a node, by what it hears of the others.
+/// Why a node refuses to force a new quorum.
 package enum RecoveryRefusal: Hashable, Sendable {
-    /// The generations are used up: somebody has lied about them for days.
+    /// Generation numbers are exhausted, which takes days of forged messages.
     case noGenerationLeft
-    /// The node's disk has lost its part of the log: it can't tell who votes, and others may.
+    /// The node lost its log, so it does not know the voters, and other members may.
     case lostLog
-    /// A majority of the voters is there, and may agree yet.
+    /// A majority of the voters is reachable, and may still recover.
     case voters(inReach: Int, of: Int)
-    /// This member survives as well, and is the one to begin: two would make two locks.
+    /// This other survivor must force the quorum; two would create two locks.
     case survivor(NodeID)
     /// This member is in touch with a majority of the voters.
     case inTouch(NodeID)
-    /// This member is in reach, and does not say whether it has anything against it.
+    /// This member is reachable but did not answer the recovery poll.
     case silent(NodeID)
 }
 
 extension LockTable {
     /// The table with which a new generation begins.
     ///
-    /// Nothing is granted before `endRecovery`: somebody may hold a claim of which nobody told.
+    /// Nothing is granted before `endRecovery`: a node may hold a claim unknown here.
     ///
     /// - Parameters:
-    ///   - recovery: What is known of the lost one.
-    ///   - generation: The new one.
-    ///   - longest: The longest lease that may be out.
+    ///   - recovery: The known tasks of the lost generation.
+    ///   - generation: The new generation.
+    ///   - longest: The longest lease that may still be valid.
     ///   - lost: This node's copy of the lost table: it may know where claims were made.
     init(
         recovering recovery: LockRecovery, generation: UInt32, longest: Duration,
@@ -155,7 +154,7 @@ extension LockTable {
         return sessions[attempt.session]?.machine ?? .unknown
     }
 
-    /// The longest lease of the lost generation is over: what hung on it is free.
+    /// Ends the recovery once the lost generation's leases are over, and frees their claims.
     mutating func endRecovery(notice: (Notice) -> Void) -> LockResult {
         guard isRecovering else { return .done }
         isRecovering = false
@@ -165,7 +164,7 @@ extension LockTable {
                 endWait(of: task, for: node)
                 lose(task, notice: notice)
             }
-            // Its own session may be of this generation, and good yet.
+            // The node may still have a valid session in this generation.
             freeIfEvicted(node, notice: notice)
         }
         return .done

@@ -3,9 +3,9 @@ import Raft
 
 /// Why a member objects to a new quorum on another node.
 enum LockRecoveryObjection: UInt8, Sendable, CaseIterable {
-    /// It is in contact with a majority of the voters.
+    /// The member is in contact with a majority of the voters.
     case inTouch = 1
-    /// It is forcing a quorum itself, or should, because its log goes further.
+    /// The member is forcing a quorum itself, or should, because its log is longer.
     case first = 2
 }
 
@@ -16,7 +16,6 @@ enum LockRecoveryObjection: UInt8, Sendable, CaseIterable {
 /// member. A node that consents gives up its own poll, so of two nodes that hear each other at most one
 /// goes ahead.
 struct QuorumRecovery: Sendable {
-    /// The next step of a recovery.
     enum Action: Sendable {
         case none
         /// Send this question to these members.
@@ -28,7 +27,7 @@ struct QuorumRecovery: Sendable {
     private struct Poll: Sendable {
         /// The tasks that the new generation starts with.
         let known: LockRecovery
-        /// Answers repeat it, so that answers to an earlier poll do not count.
+        /// A nonce that answers echo, so that those to an earlier poll are ignored.
         let number: UInt64
         var consenting: Set<NodeID> = []
         var roundCount = 0
@@ -41,18 +40,17 @@ struct QuorumRecovery: Sendable {
     /// How long a voter may know no leader and send no Raft message before it counts as having lost
     /// its vote, because its disk has lost the log or is a copy.
     static let idleVoterTimeout: Duration = .seconds(60)
-    /// For how many rounds of asking all voters the last answer of one voter counts.
+    /// How many polling rounds over all voters a voter's last answer stays valid.
     ///
-    /// One answer may be lost. A voter that is silent for longer may follow a leader not heard here.
+    /// This allows one lost answer. A voter silent for longer may follow a leader unknown here.
     private static let idleVoterRounds = 2
 
     private let configuration: LockConfiguration
     private var poll: Poll?
     /// A forced generation that is not on disk yet.
     private var unwritten: (generation: ForcedGeneration, ticket: LockTicket)?
-    /// The voters that answer but know no leader: when each said so first without a long gap, and last.
-    ///
-    /// Empty while this node is in contact with a quorum.
+    /// The voters that report no leader, with the times of their first and last such report in a
+    /// row; empty while this node is in contact with a quorum.
     private var idleVoters: [NodeID: (since: Instant, last: Instant)] = [:]
 
     init(configuration: LockConfiguration) { self.configuration = configuration }
@@ -133,9 +131,7 @@ struct QuorumRecovery: Sendable {
 
     // MARK: Another node's poll
 
-    /// Answers a node whose log ends at `end`.
-    ///
-    /// Consent aborts this node's own recovery.
+    /// Answers another node's recovery poll; consent aborts this node's own recovery.
     mutating func answerPoll(
         of sender: NodeID, logEnd end: RaftLogEnd, view: QuorumView,
         ownRefusal: RecoveryRefusal?, emit: (LockEffect) -> Void
@@ -194,7 +190,7 @@ struct QuorumRecovery: Sendable {
         let present = voters.filter { voter in
             let since = idleSince(voter, voterCount: voters.count, at: now)
             let isIdle = since.map { now - $0 >= Self.idleVoterTimeout } ?? false
-            // Only a voter with a complete log would get Raft messages from an active one.
+            // Trust idleness only if this node is an up-to-date voter: others get no Raft messages.
             return view.members.isReachable(voter) && !(isIdle && isVoter && !isBehind)
         }
         // A reachable majority is of no use if its voters have lost committed entries.

@@ -1,27 +1,26 @@
 package import Model
 
-/// How far the log is committed at least, as a voter that led it has signed.
+/// A leader's signed lower bound on the log's commit index.
 ///
-/// A voter whose disk was rolled back does not know what it has forgotten; others do.
+/// It lets a voter whose disk was rolled back detect that it has lost entries.
 package struct CommitWatermark: Hashable, Sendable {
     /// The lock's generation, and the index of an entry that is committed in it.
     package var mark: FencingToken
-    /// Who led when it was committed.
+    /// The leader that committed the entry.
     package var signer: NodeID
-    /// Its signature of `statement`.
+    /// The signer's signature of `statement`.
     package var signature: [UInt8]
 
-    /// The longest signature.
     static let signatureSizeBytesMax = 128
 
-    /// Makes a floor.
+    /// Makes a watermark.
     package init(mark: FencingToken, signer: NodeID, signature: [UInt8]) {
         self.mark = mark
         self.signer = signer
         self.signature = signature
     }
 
-    /// What is signed.
+    /// The bytes to sign.
     package static func statement(of mark: FencingToken) -> [UInt8] {
         var writer = ByteWriter()
         writer.raw("floor-1".utf8)

@@ -14,7 +14,6 @@ import Raft
 ///   log end proves nothing about this disk and is not stored. It counts for one lease after the start,
 ///   which bounds the delay that a liar, or a dead node with the longest log, can cause.
 struct RollbackGuard: Sendable {
-    /// What to do with a Raft message.
     enum Screening: Sendable {
         case deliver
         case drop
@@ -22,9 +21,7 @@ struct RollbackGuard: Sendable {
         case dropAndSendWatermark
     }
 
-    /// The progress of the check after a start.
-    ///
-    /// It only moves forward.
+    /// The progress of the rollback check after startup; it only moves forward.
     private enum Phase: Sendable {
         /// The node asks the other members, and neither campaigns nor votes.
         case polling(until: Instant, asked: Set<NodeID>, reason: PollReason)
@@ -34,18 +31,18 @@ struct RollbackGuard: Sendable {
     }
 
     private enum PollReason: Sendable {
-        /// The disk may be older than the node's promises.
+        /// The disk may have been rolled back since the node last voted.
         case restart
-        /// The same for the only voter. The poll ends early if the first member list has no peer.
+        /// A restart of the only voter; the poll ends early if the first member list has no peer.
         case soleVoterRestart
-        /// A new key has promised nothing, but its disk comes from another machine.
+        /// The key is new and has never voted, but the disk comes from another machine.
         case movedDisk
     }
 
-    /// The first lease after a start, during which any member is heard.
+    /// The first lease after startup, during which any member's log reports count.
     ///
-    /// Any member may have become a voter since this node's log was written. Within that time a leader
-    /// repairs the log, so a member that lies cannot hold up a voter for longer. The period is
+    /// Any member may have become a voter since this node's log was written. A leader repairs the
+    /// log within that time, so a lying member cannot block a voter for longer. The period is
     /// independent of `Phase`: it can end before, with or after the poll.
     private struct GracePeriod: Sendable {
         let until: Instant
@@ -69,8 +66,8 @@ struct RollbackGuard: Sendable {
 
     /// Restores the watermark and starts the poll.
     ///
-    /// A node with a new key, or one that bootstraps the cluster, cannot have forgotten a promise. All
-    /// others poll, including non-voters: their disk may be older than their vote.
+    /// A node with a new key, or one that bootstraps the cluster, cannot have lost Raft state. All
+    /// others poll, even non-voters: their disk may date from before they became voters.
     init(
         configuration: LockConfiguration, restored: DurableImage, log: ReplicatedLog,
         hasNewKey: Bool, isMovedSoleVoter: Bool, at now: Instant
@@ -212,7 +209,7 @@ struct RollbackGuard: Sendable {
             // Once this node's log is as long as the longest, the engine's own check is enough.
             return isPolling || isOutdone(own) && isOutdone(candidate) ? .drop : .deliver
         case .preVoteReply(isGranted: true), .voteReply(isGranted: true):
-            // The node may have learned what it lacks while it campaigned.
+            // The node may have learned during its campaign that its log lacks entries.
             return mayLead(own) ? .deliver : .drop
         case .timeoutNow: return mayLead(own) && !isPolling ? .deliver : .drop
         default: return .deliver
@@ -247,9 +244,9 @@ struct RollbackGuard: Sendable {
         return end.index < highest.index
     }
 
-    /// Whether a log that ends here is shorter than one that was reported after the start.
+    /// Whether a log that ends here is shorter than one reported since startup.
     ///
-    /// Hearing a leader does not change that: it may fail before its entries arrive.
+    /// This holds even with a known leader, which may fail before its entries arrive.
     func isOutdone(_ end: RaftLogEnd) -> Bool {
         guard let furthest = grace?.furthestLogEnd, !mutation.isOn(.leadsBehind) else {
             return false

@@ -5,9 +5,7 @@ import Raft
 extension LockNode {
     // MARK: Requests
 
-    /// Queues an operation.
-    ///
-    /// With a full queue it is as if lost in transit, and its caller asks again.
+    /// Queues an operation; a full queue drops it like a lost message, and the caller retries.
     mutating func submit(_ operation: LockOperation, at now: Instant, emit: (LockEffect) -> Void) {
         if client.requests.append(operation) { sendNext(at: now, emit: emit) }
     }

@@ -27,7 +27,7 @@ extension LockNode {
         broadcastGeneration(via: .stream, emit: emit)
     }
 
-    /// As the leader of a forced generation, tells members that lost their own where to turn.
+    /// As the leader of a forced generation, announces it to all reachable members.
     mutating func announceGeneration(
         via channel: Channel = .stream, at now: Instant, emit: (LockEffect) -> Void
     ) {

@@ -69,7 +69,7 @@ extension LockNode {
         raft(.readIndex(context: context, within: delay), at: now, emit: emit)
     }
 
-    /// Answers a renewal whose read is confirmed, and sends its node what it is missing.
+    /// Answers a confirmed renewal, and sends any watermark or key-ring changes its node lacks.
     mutating func answerRenewal(_ context: UInt64, at now: Instant, emit: (LockEffect) -> Void) {
         guard let verdict = leadership?.leases.readConfirmed(context, table: log.table, at: now)
         else { return }

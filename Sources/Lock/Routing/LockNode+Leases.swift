@@ -1,7 +1,7 @@
 import Model
 import Raft
 
-/// Connects leader and holders when leases get shorter, and spreads the times that waits have left.
+/// Routes the messages that shorten leases and announce countdowns.
 extension LockNode {
     // MARK: Shortening leases
 
@@ -20,7 +20,7 @@ extension LockNode {
 
     /// Shortens this node's lease, if the request comes from the leader.
     mutating func adopt(_ limit: LeaseLimit, at now: Instant, emit: (LockEffect) -> Void) {
-        // A renewal finds the leader, which repeats its request.
+        // Renew to find the real leader, which will repeat its request.
         guard limit.leader == leader else { return client.renewSoon(at: now) }
         if client.adopt(limit, writes: &writes, at: now, emit: emit) { renew(at: now, emit: emit) }
         confirmLimitIfAdopted(at: now, emit: emit)

@@ -16,7 +16,7 @@ extension LockNode {
     ) {
         let isTrusted = view.trusts(
             sender, term: message.term, engine: log.engine, isPolling: rollback.isPolling)
-        // The sender may be a voter that this node has not heard of. The leader knows.
+        // The sender may be a voter unknown here; a renewal fetches the current voters.
         guard isTrusted else { return client.renewSoon(at: now) }
         recovery.markActive(sender)
         let screening = rollback.screen(message.content, logEnd: log.engine.logEnd)
@@ -40,7 +40,7 @@ extension LockNode {
         confirmLimitIfAdopted(at: now, emit: emit)
     }
 
-    /// The log or a leader has told this node who votes.
+    /// Handles a new voter set from the log or a leader's report.
     mutating func votersChanged(emit: (LockEffect) -> Void) {
         rollback.votersChanged(view: view, writes: &writes, emit: emit)
         tracker.announceVoters(log.engine.members, emit: emit)
@@ -83,11 +83,10 @@ extension LockNode {
         }
     }
 
-    /// A quiescent leader's heartbeats are datagrams.
+    /// Picks a Raft message's channel: a quiescent leader's heartbeats are datagrams.
     ///
-    /// After a lost one, the next takes a stream.
-    ///
-    /// A reply takes the channel of its request, because no other may work.
+    /// After a lost one, the next takes a stream. A reply takes its request's channel, which may be
+    /// the only one that works.
     private func channel(for message: RaftMessage, to peer: NodeID) -> Channel {
         switch message.content {
         case .append(_, _, _, _, _, let quiescence) where quiescence > .zero: .datagram

@@ -30,15 +30,14 @@ extension LockNode {
         emit(.send(message.encoded, to: peer, via: channel))
     }
 
-    /// Tells a node who leads.
-    ///
-    /// It may already have asked that leader in vain, so doubt the leader.
+    /// Redirects a node to the leader, and checks that the leader is alive: the node may already
+    /// have tried it in vain.
     mutating func redirect(_ node: NodeID, at now: Instant, emit: (LockEffect) -> Void) {
         raft(.doubtLeader, at: now, emit: emit)
         send(.redirect(leader: leader), to: node, via: incoming?.channel ?? .stream, emit: emit)
     }
 
-    /// An answer counts only if this process asked its sender.
+    /// Whether to accept a message: a reply counts only if this process asked its sender.
     private func isSolicited(_ message: LockMessage, from sender: NodeID) -> Bool {
         if configuration.mutation.isOn(.believesAnybody) { return true }
         switch message {

@@ -3,7 +3,7 @@ import Raft
 
 /// What the lock does for paused tasks: it counts absences, drops claims, and allows resuming.
 extension LockNode {
-    /// Since when a node for which claims wait is absent, by the leader's count; `nil` if it is not.
+    /// Since when a node with waiting claims is absent, by the leader's count; `nil` if it is not.
     package func absence(of node: NodeID) -> Instant? { absences.begun[node]?.start }
 
     /// Since when a member is out of reach; `nil` if it is not.
@@ -33,7 +33,7 @@ extension LockNode {
     /// Whether a paused container may run again under this claim.
     ///
     /// A forced generation may have taken the claim from a stale table, while another node runs the
-    /// task under a lease of the lost one. Its own tokens show that all those leases are over.
+    /// task under an old lease. A token of the new generation proves that all old leases are over.
     package func mayResume(_ claim: ContainerID, at now: Instant) -> Bool {
         guard let session, now < session.leaseUntil, client.holds(claim) else { return false }
         return claim.token.generation == generation || recoveredGeneration == generation
@@ -60,7 +60,7 @@ extension LockNode {
         }
     }
 
-    /// Tells a holder of claims, with each renewal, that a forced generation has ended its wait.
+    /// Tells a holder of claims, with each renewal, that the recovery is over.
     mutating func confirmRecovery(to renewal: LeaseService.Renewal, emit: (LockEffect) -> Void) {
         guard generation > 1, !log.table.isRecovering,
             log.table.sessions[renewal.session]?.claims.isEmpty == false

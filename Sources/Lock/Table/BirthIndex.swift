@@ -1,17 +1,16 @@
 import Model
 
-/// Which task has which birth, of those with an entry that nobody holds: collecting a few tasks need not
-/// look at all.
+/// Maps birth dots to unclaimed tasks, so that collecting a few tasks need not scan all entries.
 ///
-/// Follows from a table's entries: two are always equal, and none travels.
+/// It is derived from the entries, so it always compares equal and is never encoded.
 struct BirthIndex: Hashable, Sendable {
     private var tasks: [BirthDot: TaskID] = [:]
-    /// Whether each birth had one task at a time.
+    /// Whether no two tasks have ever shared a birth dot.
     ///
-    /// Only broken nodes give two tasks one birth; replicas must not differ by which of them came last.
+    /// Only faulty nodes cause that; replicas must not diverge depending on which task came last.
     private var isExact = true
 
-    /// The birth of a task that nobody holds is another one, or there is none any more.
+    /// Changes or removes the birth dot under which an unclaimed task is indexed.
     mutating func change(of task: TaskID, from last: BirthDot?, to next: BirthDot?) {
         guard last != next else { return }
         if let last, tasks[last] == task { tasks[last] = nil }
@@ -19,7 +18,7 @@ struct BirthIndex: Hashable, Sendable {
         if tasks.updateValue(task, forKey: next) != nil { isExact = false }
     }
 
-    /// The tasks with these births; those that `search` finds when the index can't tell.
+    /// The tasks with these birth dots; falls back to `search` if the index is inexact.
     func tasks(of dots: Set<BirthDot>, orSearch search: () -> [TaskID]) -> [TaskID] {
         isExact ? dots.compactMap { tasks[$0] } : search()
     }

@@ -1,10 +1,9 @@
 import Model
 
-/// A set of birth dots, kept as intervals per origin: equal neighbours merge, gaps stay.
+/// A set of birth dots (task submissions), stored as merged intervals per origin.
 struct BirthIntervals: Hashable, Sendable {
     /// Closed intervals, sorted, with a gap between each two.
     private var intervals: [BootID: [ClosedRange<UInt64>]] = [:]
-    /// How many intervals are kept.
     private(set) var count = 0
 
     /// The most intervals that one decoding accepts.
@@ -28,7 +27,7 @@ struct BirthIntervals: Hashable, Sendable {
     mutating func insert(_ interval: ClosedRange<UInt64>, of origin: BootID) {
         var ranges = intervals[origin] ?? []
         var merged = interval
-        // Swallows every interval that overlaps or touches.
+        // Merge every interval that overlaps or touches.
         ranges.removeAll { range in
             let isBefore = range.upperBound < .max && range.upperBound + 1 < merged.lowerBound
             let isBehind = merged.upperBound < .max && merged.upperBound + 1 < range.lowerBound
@@ -64,7 +63,7 @@ struct BirthIntervals: Hashable, Sendable {
         intervals[dot.origin] = ranges
     }
 
-    /// About how many bytes they take; never too few.
+    /// An upper bound on the encoded size.
     var sizeBytes: Int { 38 * count }
 
     private static func firstEnding(

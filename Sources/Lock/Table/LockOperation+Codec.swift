@@ -126,7 +126,7 @@ extension AcquireRequest: WireCodable {
 }
 
 extension AttemptEnd {
-    /// Zero stands for an attempt that never ran.
+    /// The wire code; zero is reserved for an attempt that never ran.
     fileprivate var code: UInt8 {
         switch self {
         case .success: 1

@@ -1,87 +1,86 @@
 import Model
 
-/// What the lock's table can be asked to do; one log entry holds a request of several.
+/// An operation on the lock table; a log entry holds one request of several.
 enum LockOperation: Hashable, Sendable {
-    /// Begin a session in place of `after`, the node's last one, alive or not; of that one's
-    /// claims those that are named move, the others are released, as far as they were made `on`
-    /// the same machine.
+    /// Open a session that replaces `after`, the node's last one, live or not. Of its claims made
+    /// `on` the same machine, those in `keeping` move over and the rest are released.
     case openSession(
         SessionID, keeping: [ContainerID], after: SessionID?, on: MachineID = .unknown)
     /// End a session whose lease was not renewed.
     case expireSession(SessionID)
     /// Claim a task for a session.
     case acquire(AcquireRequest, SessionID)
-    /// Give a claim back, to rest for this long; the attempt ended so, or never ran (`nil`).
+    /// Release a claim with a backoff; `after` is how the attempt ended, `nil` if it never ran.
     case release(ContainerID, after: AttemptEnd? = .loss, notBefore: Duration)
-    /// End a task; without a token, one that nobody holds, which is known by its birth.
+    /// End a task; an unclaimed one has no token, and is identified by its birth dot.
     case close(TaskID, FencingToken?, TaskOutcome, birth: BirthDot?)
     /// Declare a node gone for good.
     case forget(NodeID)
-    /// Give up one claim that waits for its node, unless that has opened a session `after` this one;
-    /// only from `FeatureLevel.release5`.
+    /// Drop a claim that waits for its node, unless the node has opened a session later than
+    /// `after`; requires `FeatureLevel.release5`.
     case drop(ContainerID, after: SessionID)
-    /// Shrink the entries of collected tasks.
+    /// Remove the entries of collected tasks.
     case collect([BirthDot])
     /// Set the length of leases; longer ones that were granted before are respected.
     case setLeaseLength(Duration)
-    /// No lease longer than the present length is good any more.
+    /// Record that no lease longer than the current length is still valid.
     case settleLeaseLength
-    /// No lease of a lost generation is good any more: grant again.
+    /// Resume granting: the lost generation's leases have all expired.
     case endRecovery
-    /// Change who may speak in the cluster.
+    /// Evict nodes or rotate a key.
     case changeRing(KeyRingChange.Kind)
 }
 
-/// What became of an operation.
+/// The result of an operation.
 enum LockResult: Hashable, Sendable {
     /// Done, or there was nothing to do.
     case done
-    /// The session is open and keeps these claims; leases are this long. So many claims wait for
+    /// The session is open and keeps these claims; `elsewhere` counts the claims that wait for
     /// another machine with this node's identity.
     case opened(kept: [ContainerID], leaseLength: Duration, elsewhere: UInt32 = 0)
-    /// The node's last session is this one (`nil`: it has had none), not the one that was named.
+    /// The request named the wrong predecessor; this is the node's last session, if any.
     case succeeds(SessionID?)
     /// Claimed, for the attempt with this count.
     case granted(FencingToken, AttemptCount)
-    /// Another session holds it.
+    /// Another session holds the task.
     case held(NodeID, FencingToken, SessionID)
-    /// This end stands.
+    /// The task is closed with this outcome.
     case closed(TaskOutcome, FencingToken?)
-    /// It rests for this much longer.
+    /// The task is in backoff for this long.
     case backingOff(Duration)
-    /// Its task was collected.
+    /// The task was collected.
     case collected
     /// The session is not alive.
     case noSession
     /// The node's session is alive: it can't be declared gone.
     case alive
-    /// The table holds as much of this kind as it may.
+    /// The list of key-ring changes is full.
     case full
-    /// Another change of the same thing came first.
+    /// A conflicting key rotation came first.
     case overtaken
 }
 
-/// A request of one node: operations that are applied together, exactly once.
+/// A node's batch of operations, applied together and exactly once.
 ///
-/// A node has one request under way at a time and numbers them, so that remembering the last one
-/// per node is enough to know a repetition.
+/// A node numbers its requests and has one in flight at a time, so remembering the last one per
+/// node is enough to detect a repeat.
 struct LockRequest: Hashable, Sendable {
-    /// Who asks.
+    /// The requesting node.
     var client: NodeID
-    /// In which life.
+    /// The requester's process instance.
     var boot: BootID
-    /// As how manieth request of that life, from 1.
+    /// The request's number in its process instance, from 1.
     var sequence: UInt64
-    /// What is asked, `LockConfiguration.operationsMax` operations at most.
+    /// At most `LockConfiguration.operationsMax` operations.
     var operations: [LockOperation]
 }
 
 /// One entry of the log: a request, and the leader's reading of the lock's own clock.
 struct LockEntryPayload: Hashable, Sendable {
-    /// Time of the lock in nanoseconds; rises from entry to entry, whoever leads.
+    /// The lock clock in nanoseconds; it rises from entry to entry, across leaders.
     var stamp: UInt64
     var request: LockRequest
-    /// How long the lease of the client's present session may be trusted yet, as its leader sees
-    /// it, in nanoseconds: what an opening in its place does not name rests for this long.
+    /// The leader's bound on the rest of the client's current lease, in nanoseconds; claims that a
+    /// replacing session omits get this backoff.
     var leaseRemaining: UInt64 = 0
 }

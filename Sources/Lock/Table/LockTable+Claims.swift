@@ -1,6 +1,6 @@
 import Model
 
-/// Claims: granted, given back, closed, collected.
+/// Grants, releases, closes and collects claims.
 extension LockTable {
     mutating func acquire(
         _ request: AcquireRequest, for session: SessionID, of client: NodeID, token: FencingToken
@@ -27,7 +27,7 @@ extension LockTable {
             if mutation.isOn(.repeatsToken) {
                 granted = lastToken
             } else if granted <= lastToken {
-                // Claimed and given back within one entry: the next entry has a larger index.
+                // Claimed and released in one entry: a retry gets a larger token.
                 return .backingOff(.zero)
             }
             count = next
@@ -51,10 +51,10 @@ extension LockTable {
         return claim.session == session && claim.formerHolder == nil
     }
 
-    /// How long a task rests that is asked for while the lock recovers.
+    /// The backoff for a task requested while the lock recovers.
     static let recoveryBackoff: Duration = .seconds(1)
 
-    /// The longest rest that a release may ask for.
+    /// The longest backoff that a release may ask for.
     static let backoffMax: Duration = .seconds(3_600)
 
     mutating func release(
@@ -76,7 +76,7 @@ extension LockTable {
         return .done
     }
 
-    /// Only a task that nobody holds can be ended without a claim on it.
+    /// Closes a task without a claim; refused if a session holds it.
     mutating func closeUnclaimed(
         _ task: TaskID, _ outcome: TaskOutcome, birth: BirthDot?
     ) -> LockResult {
@@ -91,7 +91,7 @@ extension LockTable {
         case .open(_, let birth, _, _):
             put(.closed(outcome, nil, birth: birth), for: task)
         case nil:
-            // It may have ended so long ago that only its birth is remembered.
+            // The task may be so old that only its birth dot is kept.
             if isCollected(task, birth) { return .collected }
             guard !isFull else { return .backingOff(LockTable.fullTableBackoff) }
             put(.closed(outcome, nil, birth: birth), for: task)
@@ -111,13 +111,13 @@ extension LockTable {
         return .closed(outcome, token)
     }
 
-    /// Drops the entries of collected tasks; their births are remembered as intervals.
+    /// Drops the entries of collected tasks, and keeps their birth dots as intervals.
     ///
-    /// What is held yet keeps its entry until its holder has given it back.
+    /// A claimed task keeps its entry until its holder releases it.
     mutating func collect(_ dots: [BirthDot]) -> LockResult {
         let dots = Set(dots)
         for dot in dots.sorted() { collected.insert(dot) }
-        // By way of `put`, which remembers them.
+        // `put` drops each entry and records its task as collected.
         for task in ended(dots) { put(entries[task], for: task) }
         return .done
     }

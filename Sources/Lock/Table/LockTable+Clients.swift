@@ -2,10 +2,10 @@ import Model
 
 /// What the lock remembers of its clients, so that a request is applied once.
 extension LockTable {
-    /// The last request of a node, and its answer, for repetitions.
+    /// A node's last request and its results, kept to answer repeats.
     struct Client: Hashable, Sendable {
-        /// The last request of an earlier life of the node, and its answer: it may not be over,
-        /// when a copy of the node was listened to for a while.
+        /// The last request and results of an earlier process instance, which may still run if a
+        /// duplicate displaced it for a while.
         struct Instance: Hashable, Sendable {
             var boot: BootID
             var sequence: UInt64
@@ -15,19 +15,19 @@ extension LockTable {
         var boot: BootID
         var sequence: UInt64
         var results: [LockResult]
-        /// The entry that held the request.
+        /// The log index of the request.
         var index: UInt64
-        /// Earlier lives, the latest last: copies of their requests may still be under way.
+        /// Earlier process instances, the latest last: their requests may still be in flight.
         var earlier: [Instance] = []
 
-        /// How many earlier lives are remembered.
+        /// The most earlier instances kept.
         static let earlierMax = 4
 
         private static func sizeBytes(of results: [LockResult]) -> Int {
             results.reduce(0) { $0 + $1.sizeBytes }
         }
 
-        /// About how many bytes it takes in a snapshot; never too few.
+        /// An upper bound on the size in a snapshot.
         var sizeBytes: Int {
             earlier.reduce(64 + Client.sizeBytes(of: results)) {
                 $0 + 24 + Client.sizeBytes(of: $1.results)
@@ -35,7 +35,7 @@ extension LockTable {
         }
     }
 
-    /// How a request stands to those that were applied before.
+    /// Whether a request is new, a repeat, or outdated.
     enum Age {
         case fresh
         case repeated([LockResult])
@@ -77,9 +77,9 @@ extension LockTable {
         if clients.count > LockTable.clientsMax { dropOldestClient() }
     }
 
-    /// How many nodes are remembered; beyond it, those with neither session nor claim go.
+    /// The most nodes remembered; beyond it, the oldest without session or claim is dropped.
     ///
-    /// What they may still have under way needs a session, names a claim or the last session.
+    /// That is safe: its late requests need a session, a claim or the last session's ID.
     static let clientsMax = 4_096
 
     private mutating func dropOldestClient() {
@@ -93,7 +93,7 @@ extension LockTable {
 }
 
 extension LockResult {
-    /// About how many bytes it takes; never too few.
+    /// An upper bound on the encoded size.
     var sizeBytes: Int {
         switch self {
         case .opened(let kept, _, _): 24 + 32 * kept.count

@@ -20,7 +20,7 @@ extension LockTable: WireCodable {
         writer.rows(clients) { $1.encode(into: &$0) }
         collected.encode(into: &writer)
         collectedTasks.encode(into: &writer)
-        // Earlier versions know of none.
+        // Omitted when empty: earlier versions lack this field.
         guard !ringChanges.all.isEmpty else { return }
         writer.list(ringChanges.all) { $1.encode(into: &$0) }
     }
@@ -57,11 +57,11 @@ extension LockTable: WireCodable {
         restore(try CollectedTasks(from: &reader))
         guard reader.remaining > 0 else { return }
         ringChanges = try KeyRingChanges(from: &reader)
-        // None are left out, so that one table has one encoding.
+        // An empty list must be omitted, so that the encoding is unique.
         guard !ringChanges.all.isEmpty else { throw .malformed }
     }
 
-    /// Files an entry, and with it what is derived from the entries.
+    /// Stores a decoded entry, and rebuilds the state derived from it.
     private mutating func take(_ entry: Entry, for task: TaskID) throws(CodecError) {
         put(entry, for: task)
         guard case .held(let claim) = entry else { return }
@@ -151,7 +151,7 @@ extension ByteWriter {
 }
 
 extension ByteReader {
-    /// Reads rows; refuses them in any other order than the rising one of their keys.
+    /// Reads rows; throws unless their keys are in rising order.
     fileprivate mutating func rows<Key: Comparable, Value>(
         _ read: (inout ByteReader) throws(CodecError) -> (Key, Value)
     ) throws(CodecError) -> [(Key, Value)] {

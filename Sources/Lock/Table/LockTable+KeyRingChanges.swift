@@ -1,27 +1,26 @@
 import Model
 
-/// The changes of the ring of keys on which the lock has agreed: a list that only grows.
+/// The append-only list of committed key-ring changes.
 struct KeyRingChanges: Hashable, Sendable {
-    /// All of them, the earliest first.
+    /// The changes, the earliest first.
     private(set) var all: [KeyRingChange] = []
-    /// How many times each node's key was renewed.
+    /// How many times each node's key was rotated.
     private(set) var serials: [NodeID: UInt32] = [:]
-    /// Who is shut out.
     private(set) var evicted: Set<NodeID> = []
-    /// How many nodes they name.
+    /// How many nodes the changes name in total.
     private(set) var namedCount = 0
 
-    /// How many nodes all amendments name at most.
+    /// The limit of `namedCount`.
     static let namedMax = 65_536
 
     init() {}
 
-    /// Takes each once, in their order.
+    /// Sorts the changes and drops duplicates.
     init(_ list: [KeyRingChange]) {
         for ringChange in list.sorted(by: { $0.mark < $1.mark }) { append(ringChange) }
     }
 
-    /// Adds one that is later than all others; an earlier one is passed over.
+    /// Appends a change; ignores it unless it is later than all others.
     mutating func append(_ ringChange: KeyRingChange) {
         guard ringChange.mark > all.last?.mark ?? .zero else { return }
         all.append(ringChange)
@@ -32,15 +31,15 @@ struct KeyRingChanges: Hashable, Sendable {
         namedCount += ringChange.namedCount
     }
 
-    /// Whether one more may be agreed on.
+    /// Whether the change fits within `namedMax`.
     func hasRoom(for change: KeyRingChange.Kind) -> Bool {
         namedCount + KeyRingChange(mark: .zero, kind: change).namedCount <= KeyRingChanges.namedMax
     }
 
-    /// Equal for equal lists.
+    /// A hash for comparing lists between nodes.
     var fingerprint: UInt64 { all.reduce(0) { $0 ^ $1.fingerprint } }
 
-    /// About how many bytes they take in a snapshot; never too few.
+    /// An upper bound on the size in a snapshot.
     var sizeBytes: Int { 160 * all.count + 16 * namedCount }
 }
 
@@ -57,7 +56,7 @@ extension KeyRingChanges {
 }
 
 extension KeyRingChange {
-    /// How many nodes it names.
+    /// How many nodes the change names.
     var namedCount: Int {
         switch change {
         case .eviction(let eviction): eviction.count
@@ -66,7 +65,7 @@ extension KeyRingChange {
     }
 }
 
-/// Who may not speak in the cluster any more has no part in the lock either.
+/// Applies evictions and key rotations; an evicted node loses its claims.
 extension LockTable {
     mutating func changeRing(
         _ change: KeyRingChange.Kind, by client: NodeID, at mark: FencingToken,
@@ -77,7 +76,7 @@ extension LockTable {
             guard eviction.author == client else { return .noSession }
             guard !ringChanges.evicted.isSuperset(of: eviction.nodes) else { return .done }
         case .rotation(let rotation):
-            // Signatures are seen to by those who keep the keys; here counts who was first.
+            // Membership verifies the signatures; the lock only decides the order.
             guard rotation.node == client else { return .noSession }
             guard !ringChanges.all.contains(where: { $0.kind == change }) else { return .done }
             guard
@@ -95,8 +94,8 @@ extension LockTable {
         return .done
     }
 
-    /// A person has declared the node gone: what waits for it need not wait any longer, but for
-    /// the end of its lease, or of those of a lost generation.
+    /// Frees the claims that wait for an evicted node, once its lease and those of any lost
+    /// generation have ended.
     mutating func freeIfEvicted(_ node: NodeID, notice: (Notice) -> Void) {
         guard ringChanges.evicted.contains(node), !isRecovering,
             !sessions.values.contains(where: { $0.node == node })

@@ -1,14 +1,14 @@
 import Model
 
-/// Sessions: opened, expired, and given up by a person.
+/// Opens and expires sessions, and forgets nodes at an operator's request.
 extension LockTable {
-    /// A session is opened in place of the node's last one, which must be named: an opening that
-    /// was under way for long, of an earlier life perhaps, can't displace a later one.
+    /// Opens a session in place of the node's last one, which must be named so that a delayed
+    /// request, perhaps from an earlier process, cannot displace a later session.
     ///
-    /// What it does not name is given back. As long as the last session's lease may be trusted it
-    /// rests, though: if this node's disk was copied, somebody else holds that lease. Of claims
-    /// that were made on another machine it keeps none, since that one may run them: those that wait
-    /// stay there, and others with the session that claimed them, until it expires.
+    /// Claims not in `kept` are released, with a backoff until the old lease ends: if the disk was
+    /// copied, a duplicate holds that lease. Claims made on another machine never move, since that
+    /// machine may run them: waiting claims keep waiting for it, and the others stay with their old
+    /// session until it expires.
     mutating func open(
         _ opening: Session, _ session: SessionID, keeping kept: [ContainerID],
         after last: SessionID?, leaseRemaining: UInt64, notice: (Notice) -> Void
@@ -59,12 +59,12 @@ extension LockTable {
             elsewhere: UInt32(clamping: waiting[node]?.count ?? 0))
     }
 
-    /// Whether a node may act in this session, and renew its lease: not in one that was replaced.
+    /// Whether this is the node's live, latest session, the only one it may use or renew.
     func isCurrent(_ session: SessionID, of node: NodeID) -> Bool {
         sessions[session]?.node == node && lastSessions[node] == session
     }
 
-    /// The node is back: what it did not name it has ended, waiting claims included.
+    /// Frees the waiting claims that a returning node made on this machine and did not keep.
     private mutating func freeWaiting(
         for node: NodeID, on machine: MachineID, notice: (Notice) -> Void
     ) {
@@ -77,7 +77,7 @@ extension LockTable {
         }
     }
 
-    /// Who has no more claims that wait is not in `waiting`, as in a table that was read.
+    /// Removes a task from `waiting`; drops empty sets, to match a decoded table.
     mutating func endWait(of task: TaskID, for node: NodeID) {
         waiting[node]?.remove(task)
         if waiting[node]?.isEmpty == true { waiting[node] = nil }
@@ -112,13 +112,13 @@ extension LockTable {
             }
         }
         notice(.expired(expired.node, session, void))
-        // What an earlier session has left waiting on another machine, too.
+        // Also free claims that an earlier session left waiting on another machine.
         freeIfEvicted(expired.node, notice: notice)
         return .done
     }
 
     mutating func forget(_ node: NodeID, notice: (Notice) -> Void) -> LockResult {
-        // While leases of a lost generation may be out, nobody knows who lives.
+        // While a lost generation's leases may be valid, any node may be alive.
         guard !isRecovering else { return .alive }
         let living = sessions.filter { $0.value.node == node }.keys.sorted()
         guard living.isEmpty || mutation.isOn(.forgetsLiving) else { return .alive }
@@ -129,7 +129,7 @@ extension LockTable {
         return .done
     }
 
-    /// Gives up a waiting claim, whose lease the leader knows to be over if no session has come since.
+    /// Drops a waiting claim whose lease is over, unless its node has opened a session since.
     mutating func dropWaiting(_ id: ContainerID, after last: SessionID, notice: (Notice) -> Void)
         -> LockResult
     {

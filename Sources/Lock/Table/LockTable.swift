@@ -2,15 +2,15 @@ import Model
 
 /// The replicated state of the lock: the same on every voter that has applied the same entries.
 ///
-/// Rules, each with its schedule in `Docs/Internals/Safety.md`: a claim's token is the index of the entry
-/// that granted it, and so larger than every earlier one; only the expiry of a session, or its
-/// holder, opens what it holds; the first close stands; what is collected stays collected.
+/// Rules, each justified in `Docs/Internals/Safety.md`: a claim's token is the index of the entry
+/// that granted it, and so larger than every earlier one; only its holder or its session's expiry
+/// frees a claim; the first close is final; a collected task stays collected.
 struct LockTable: Hashable, Sendable {
     /// What is known about a task; absent when it was never claimed.
     enum Entry: Hashable, Sendable {
         case held(Claim)
-        /// Nobody holds it; may be claimed again when the lock's clock shows `notBefore`, for the
-        /// attempt with the count `next`.
+        /// The task is unclaimed; attempt `next` may be granted once the lock clock reaches
+        /// `notBefore`.
         case open(
             lastToken: FencingToken, birth: BirthDot, next: AttemptCount, notBefore: UInt64)
         case closed(TaskOutcome, FencingToken?, birth: BirthDot?)
@@ -21,15 +21,15 @@ struct LockTable: Hashable, Sendable {
         var token: FencingToken
         var session: SessionID
         var birth: BirthDot
-        /// Of this attempt.
+        /// The attempt and failure counts.
         var count: AttemptCount
         /// Whether the task may not run again once this attempt is lost.
         var isLastAttempt: Bool
         /// Whether the claim outlives its session until the node is back or forgotten.
         var waits: Bool
-        /// Set once the session has expired and the claim `waits`.
+        /// The node that the claim waits for after its session has ended.
         var formerHolder: NodeID?
-        /// Where it was made; unknown when a lost generation's lock did not tell.
+        /// The machine that made the claim; may be unknown after a forced quorum.
         var machine: MachineID
     }
 
@@ -40,7 +40,7 @@ struct LockTable: Hashable, Sendable {
         var claims: Set<TaskID> = []
     }
 
-    /// Something that an entry changed and that others may want to know.
+    /// A change made by a log entry that other components must be notified of.
     enum Notice: Hashable, Sendable {
         case expired(NodeID, SessionID, [ContainerID])
         case closedAsLost(TaskID, FencingToken, TaskOutcome)
@@ -49,12 +49,12 @@ struct LockTable: Hashable, Sendable {
     }
 
     var generation: UInt32 = 1
-    /// Whether claims of a lost generation may be out of which nobody has told: nothing is granted.
+    /// Whether grants are suspended because a lost generation may have unknown claims.
     var isRecovering = false
     /// The lock's own clock, in nanoseconds; moved by the stamps of entries.
     var clock: UInt64 = 0
-    /// How long leases are; zero until the first entry that says so, and until then no session
-    /// can be opened: what a voter's configuration says must not enter replicated state.
+    /// The lease length; zero, and no session can open, until a log entry sets it, because a
+    /// voter's local configuration must not enter replicated state.
     var leaseLength: Duration
     /// The longest lease that a holder may still trust, whichever leader granted it.
     var longestLease: Duration
@@ -68,12 +68,12 @@ struct LockTable: Hashable, Sendable {
     private(set) var clients: [NodeID: Client] = [:]
     var collected = BirthIntervals()
     private(set) var collectedTasks = CollectedTasks()
-    /// Who may not speak any more, in the order in which that was agreed.
+    /// The evictions and key rotations, in commit order.
     var ringChanges = KeyRingChanges()
-    /// About how many bytes entries, and clients, take in a snapshot; never too few.
+    /// Upper bounds on the snapshot sizes of the entries and of the clients.
     private(set) var entriesSizeBytes = 0
     private(set) var clientsSizeBytes = 0
-    /// From here on no task gets an entry that has none; lowered by tests only.
+    /// The size at which new entries are refused; only tests lower it.
     var entriesSizeBytesMax = LockTable.entriesSizeBytesMax
     var sizeBytesMax = LockTable.sizeBytesMax
     var mutation: LockMutation?
@@ -85,11 +85,11 @@ struct LockTable: Hashable, Sendable {
         longestLease = leaseLength
     }
 
-    /// Three quarters of what a snapshot may hold: entries that are there may still grow.
+    /// Three quarters of the snapshot limit, since existing entries may still grow.
     static let entriesSizeBytesMax = 48 << 20
-    /// Seven eighths of what a snapshot may hold, for everything in it.
+    /// The limit for the whole table: seven eighths of the snapshot limit.
     static let sizeBytesMax = 56 << 20
-    /// How long a task rests that finds the table full.
+    /// The backoff for a new task while the table is full.
     static let fullTableBackoff: Duration = .seconds(30)
 
     /// Applies a committed entry; a repetition gives the first answer again.
@@ -107,7 +107,7 @@ struct LockTable: Hashable, Sendable {
         case .fresh: break
         }
         let token = FencingToken(generation: generation, index: index)
-        // What a node had under way when it was shut out is void, whenever it arrives.
+        // Ignore an evicted node's requests, even those sent before its eviction.
         let isVoid =
             ringChanges.evicted.contains(request.client) && !mutation.isOn(.servesEvicted)
         let results = request.operations.map {
@@ -159,7 +159,7 @@ struct LockTable: Hashable, Sendable {
 
     // MARK: Entries
 
-    /// An attempt is lost: the task is open again, or ends when it may not run again.
+    /// Handles a lost attempt: reopens the task, or closes it if it may not run again.
     mutating func lose(
         _ task: TaskID, backoff backoff: UInt64 = 0, notice: (Notice) -> Void
     ) {
@@ -183,7 +183,7 @@ struct LockTable: Hashable, Sendable {
         store(entry, for: task)
     }
 
-    /// Sets an entry unchecked; one that nobody holds and whose task is collected goes instead.
+    /// Sets an entry without checks; drops it instead if the task is unclaimed and collected.
     mutating func store(_ entry: Entry?, for task: TaskID) {
         var entry = entry
         if let birth = entry?.birthUnlessHeld, collected.contains(birth) {
@@ -196,7 +196,7 @@ struct LockTable: Hashable, Sendable {
         entries[task] = entry
     }
 
-    /// The tasks with these births that nobody holds, sorted.
+    /// The unclaimed tasks with these birth dots, sorted.
     func ended(_ dots: Set<BirthDot>) -> [TaskID] {
         func search() -> [TaskID] {
             entries.filter { $0.value.birthUnlessHeld.map(dots.contains) ?? false }.map(\.key)
@@ -210,27 +210,27 @@ struct LockTable: Hashable, Sendable {
         clients[node] = client
     }
 
-    /// About how many bytes the table takes in a snapshot; never too few.
+    /// An upper bound on the table's size in a snapshot.
     var sizeBytes: Int {
         entriesSizeBytes + clientsSizeBytes + collected.sizeBytes + ringChanges.sizeBytes
             + 64 * (1 + sessions.count + lastSessions.count) + 16 * collectedTasks.count
     }
 
-    /// Takes the tasks of a snapshot.
+    /// Restores the collected tasks from a snapshot.
     mutating func restore(_ tasks: CollectedTasks) { collectedTasks = tasks }
 
-    /// Whether a task is known to be collected, by its birth or by itself.
+    /// Whether a task is known to be collected, by its birth dot or its ID.
     func isCollected(_ task: TaskID, _ birth: BirthDot?) -> Bool {
         if let birth, collected.contains(birth) { return true }
         return entries[task] == nil && collectedTasks.contains(task)
     }
 
-    /// Whether a task that has no entry must wait for one.
+    /// Whether the table is too large for new entries.
     var isFull: Bool { entriesSizeBytes >= entriesSizeBytesMax || sizeBytes >= sizeBytesMax }
 }
 
 extension LockTable.Entry {
-    /// At most how many bytes it takes in a snapshot, its task included.
+    /// An upper bound on the entry's size in a snapshot, with its task ID.
     var sizeBytes: Int {
         switch self {
         case .held: 100
@@ -239,7 +239,7 @@ extension LockTable.Entry {
         }
     }
 
-    /// The birth of a task that nobody holds.
+    /// The task's birth dot; `nil` while it is claimed.
     var birthUnlessHeld: BirthDot? {
         switch self {
         case .held: nil
@@ -250,7 +250,7 @@ extension LockTable.Entry {
 }
 
 extension UInt64 {
-    /// The sum, or the end of the range.
+    /// The sum, or `.max` on overflow.
     func saturatingAdding(_ other: UInt64) -> UInt64 {
         let (sum, overflow) = addingReportingOverflow(other)
         return overflow ? .max : sum

@@ -8,15 +8,13 @@ struct LeaderTracker: Sendable {
     private let id: NodeID
     /// The voters that a leader named in its latest answer to a renewal.
     private(set) var reportedVoters: [NodeID] = []
-    /// Whether that leader does not replicate to this node, so that its report is newer than the log.
+    /// Whether `reportedVoters` is newer than the log, as the leader does not replicate here.
     private var isLogOutdated = false
     /// The voters in the latest `votersChanged` effect.
     private var announcedVoters: [NodeID] = []
     /// The leader according to replies and redirects.
     private var hint: NodeID?
-    /// A node to ask once if no leader is known.
-    ///
-    /// Streams to it are already open.
+    /// A node with an open stream, to ask once if no leader is known.
     private var firstContact: NodeID?
     /// Whether the election timeout has passed, even if this node may not campaign.
     private var isLeaderSilent = false
@@ -25,9 +23,7 @@ struct LeaderTracker: Sendable {
 
     // MARK: Events
 
-    /// Notes whether the leader is overdue.
-    ///
-    /// A node that may not campaign must stop trusting it too.
+    /// Notes whether the leader is overdue, even on a node that may not campaign.
     mutating func checkLeader(of engine: RaftEngine, at now: Instant) {
         isLeaderSilent = engine.role != .leader && engine.nextDeadline.map { $0 <= now } ?? false
     }
@@ -35,9 +31,7 @@ struct LeaderTracker: Sendable {
     /// Records a sign that `node` leads.
     mutating func assumeLeader(_ node: NodeID) { hint = node }
 
-    /// Drops the hint after a timeout.
-    ///
-    /// The node that was asked may be gone or know nothing.
+    /// Drops the leader hint after a timeout: that node may be gone or know no leader.
     mutating func forgetLeader() { hint = nil }
 
     /// Sets the node to ask first while no leader is known.
@@ -109,7 +103,7 @@ struct LeaderTracker: Sendable {
 
     // MARK: Queries
 
-    /// The voters by the newest source, sorted.
+    /// The voters, sorted, from the log or a leader's report, whichever is newer.
     func voters(_ members: RaftMembers) -> [NodeID] {
         isLogOutdated && !reportedVoters.isEmpty ? reportedVoters : loggedVoters(members)
     }
@@ -119,9 +113,7 @@ struct LeaderTracker: Sendable {
         reportedVoters.isEmpty || members.everyone.contains(id) ? members.voters : reportedVoters
     }
 
-    /// The leader.
-    ///
-    /// The engine's opinion counts only while this node is an active voter.
+    /// The engine's leader while this node is an active voter; otherwise the hint.
     func leader(of engine: RaftEngine, isSuspended: Bool) -> NodeID? {
         engine.members.isVoter(id) && !isSuspended && hearsLeader(of: engine) ? engine.leader : hint
     }

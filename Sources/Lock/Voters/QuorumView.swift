@@ -46,7 +46,7 @@ struct QuorumView {
         self.mutation = mutation
     }
 
-    /// The voters by the newest source, sorted.
+    /// The voters, sorted, from the log or a leader's report, whichever is newer.
     var voters: [NodeID] { tracker.voters(logMembers) }
 
     /// Whether this node votes according to its own log.
@@ -72,9 +72,9 @@ struct QuorumView {
 
     /// Whether a Raft message from `sender` is trusted.
     ///
-    /// Normally only members of the log are. A node without a leader must also hear unknown senders,
-    /// because its log may be older than their votes. They must not push it to the last term, in which
-    /// no leader can ever be elected.
+    /// Normally only voters and learners are. A node without a leader must also accept unknown
+    /// senders, which may be newer voters than its log shows. They must not push it to the maximum
+    /// term, in which no leader can ever be elected.
     func trusts(_ sender: NodeID, term: UInt64, engine: RaftEngine, isPolling: Bool) -> Bool {
         // Voters of a lost generation are unknown in the next one, so this mutant must trust them.
         if mutation.isOn(.heedsOldGenerations) { return true }
@@ -82,7 +82,7 @@ struct QuorumView {
             || !knowsAllVoters(isPolling: isPolling) && term <= engine.term + Self.termStepMax
     }
 
-    /// Whether no voter can stay unknown to this node for long.
+    /// Whether this node knows every voter, or will soon.
     private func knowsAllVoters(isPolling: Bool) -> Bool {
         if isLeader { return true }
         guard isVoter else { return hasSession && hasReportedVoters }

@@ -1,23 +1,22 @@
 import Model
 
-/// Who should vote, given who is there: pure, so that every leader decides alike.
+/// Chooses the voters from the members; a pure function, so that every leader decides alike.
 ///
-/// One voter with one or two members, three with more, five from `membersForFive` on. Who left goes
-/// at once; who is dead goes when its time is up and somebody can take its place. A majority is
-/// never given up: without a replacement a dead voter stays. Members of one zone are spread over as
-/// many others as there are. Modelled on dqlite's roles.
+/// There is one voter for up to two members, three for more, and five from `membersForFive` on. A
+/// voter that left is removed at once. A dead one is replaced after a timeout, but stays if there
+/// is no replacement, so that a majority is never given up. Voters are spread over as many zones as
+/// possible. Modelled on dqlite's roles.
 package enum VoterChoice {
-    /// What the choice depends on.
     struct Situation {
         /// All members that are known, sorted by ID.
         var members: [LockMember]
-        /// Those that are about to leave.
+        /// The members that are about to leave.
         var leaving: Set<NodeID> = []
-        /// Those that look alive and take no part in the log for long.
+        /// The members that look alive but have long been silent in Raft.
         var unheard: Set<NodeID> = []
         /// The voters in force.
         var voters: [NodeID]
-        /// The leader, who decides and stays if it can.
+        /// The leader, which stays a voter if it can.
         var leader: NodeID
         /// How long a voter may be dead before it is replaced, and how long a member must have
         /// been there before it takes the place of a live voter.
@@ -25,30 +24,29 @@ package enum VoterChoice {
         var now: Instant
     }
 
-    /// From how many members on there are five voters; a cluster that shrinks keeps them while
-    /// there are five members.
+    /// The cluster size at which five voters are chosen; they stay down to five members.
     static let membersForFive = 7
 
-    /// How many voters a cluster gets that has grown to so many members.
+    /// The number of voters for a cluster that has grown to this size.
     package static func voterCount(among memberCount: Int) -> Int {
         if memberCount < 3 { return 1 }
         return memberCount < membersForFive ? 3 : LockConfiguration.votersMax
     }
 
-    /// The voters that should be, sorted; never empty.
+    /// The desired voters, sorted; never empty.
     static func choose(_ situation: Situation) -> [NodeID] {
         let known = Dictionary(situation.members.map { ($0.id, $0) }, uniquingKeysWith: { $1 })
         let staying = situation.members.filter {
             $0.state != .left && !situation.leaving.contains($0.id)
         }
-        // A voter of whom membership knows nothing (yet) is as good as dead, not as good as gone.
+        // A voter that membership does not know (yet) counts as dead, not as having left.
         let silent = situation.voters.filter { voter in
             guard !situation.leaving.contains(voter) else { return false }
             guard let member = known[voter] else { return true }
             return member.state == .dead
                 || member.state != .left && situation.unheard.contains(voter)
         }
-        // Who died lately may come back, and keeps its vote for now.
+        // A voter that died recently may return, so it keeps its vote for now.
         let patient = silent.filter { voter in
             guard let member = known[voter], !situation.unheard.contains(voter) else {
                 return false
@@ -64,10 +62,10 @@ package enum VoterChoice {
                 ? member.isInReach : member.state == .alive
         }
         fill(&seats, from: candidates, target: target, situation)
-        // Too few to replace a silent voter: it stays, so that its return restores the majority.
+        // A silent voter with no replacement stays, so that its return restores the majority.
         let missing = max(target - seats.chosen.count, 0)
         seats.chosen += silent.filter { !seats.chosen.contains($0) }.prefix(missing)
-        // An even number survives no more than the odd one below it, and stops more often.
+        // An even count tolerates no more failures than one fewer, and stalls more often.
         if seats.chosen.count.isMultiple(of: 2), seats.chosen.count > 0 {
             seats.chosen = Array(seats.byWorth(situation).prefix(seats.chosen.count - 1))
         }
@@ -79,7 +77,7 @@ package enum VoterChoice {
         return keepsFive ? LockConfiguration.votersMax : voterCount(among: count)
     }
 
-    /// Voters stay, newcomers take the seats that are free, and then spread over the zones.
+    /// Fills the seats with current voters first, then other members, and balances the zones.
     private static func fill(
         _ seats: inout Seats, from candidates: [LockMember], target: Int, _ situation: Situation
     ) {
@@ -91,7 +89,7 @@ package enum VoterChoice {
                 seats.chosen.append(best.id)
             }
         }
-        // Without neighbours there is nothing to spread, and no need to look at everybody.
+        // If no two voters share a zone, skip the scan of all candidates.
         while let crowded = seats.mostCrowded(but: situation.leader, situation),
             seats.neighbours(of: crowded) > 1,
             let joiner = seats.best(
@@ -104,31 +102,31 @@ package enum VoterChoice {
         }
     }
 
-    /// The seats that are taken so far.
+    /// The voters chosen so far.
     private struct Seats {
         let members: [NodeID: LockMember]
         var chosen: [NodeID]
 
-        /// How many voters there are in the node's zone, itself included; who names no zone is
-        /// alone in it.
+        /// How many chosen voters are in the node's zone; a node without a zone is alone in its
+        /// own.
         func neighbours(of node: NodeID) -> Int {
             guard let zone = members[node]?.zone else { return chosen.contains(node) ? 1 : 0 }
             return chosen.count { members[$0]?.zone == zone }
         }
 
-        /// The one who adds most: from the emptiest zone, then by rank.
+        /// The best next voter: from the zone with the fewest voters, then by rank.
         func best(of candidates: [LockMember], _ situation: Situation) -> LockMember? {
             candidates.filter { !chosen.contains($0.id) }.min { left, right in
                 let first = rank(left.id, situation)
                 let second = rank(right.id, situation)
-                // The leader decides who votes: it comes first wherever it is.
+                // The leader comes first, whatever its zone.
                 if first.0 == 0 || second.0 == 0 { return first < second }
                 let (one, two) = (neighbours(of: left.id), neighbours(of: right.id))
                 return one == two ? first < second : one < two
             }
         }
 
-        /// Of the fullest zone, the voter that is worth least.
+        /// The lowest-priority voter in the zone with the most voters.
         func mostCrowded(but leader: NodeID, _ situation: Situation) -> NodeID? {
             chosen.filter { $0 != leader && members[$0] != nil }.max { left, right in
                 let (one, two) = (neighbours(of: left), neighbours(of: right))
@@ -137,7 +135,7 @@ package enum VoterChoice {
             }
         }
 
-        /// The chosen ones, those in reach first, then by rank.
+        /// The chosen voters, reachable ones first, then by rank.
         func byWorth(_ situation: Situation) -> [NodeID] {
             chosen.sorted { left, right in
                 let isLeftHere = members[left]?.isInReach == true
@@ -147,7 +145,7 @@ package enum VoterChoice {
             }
         }
 
-        /// The leader first, then voters, then the longest in this state; ties by ID.
+        /// The sort key: the leader, then voters, then the longest in its state; ties by ID.
         private func rank(_ node: NodeID, _ situation: Situation) -> (Int, Int64, NodeID) {
             if node == situation.leader { return (0, 0, node) }
             let since = members[node]?.since.nanoseconds ?? .max

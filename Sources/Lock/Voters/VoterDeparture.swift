@@ -2,10 +2,9 @@ import Model
 
 /// Gives up this node's vote before the node leaves the cluster.
 struct VoterDeparture: Sendable {
-    /// The next step of a departure.
     enum Action: Sendable {
         case none
-        /// Transfer leadership; the next leader is asked for the rest. Without a successor, `resign`.
+        /// Transfer leadership, then ask the new leader for removal; without a successor, `resign`.
         case transferLeadership
         /// As the leader, choose voters without this node.
         case resign
@@ -27,9 +26,7 @@ struct VoterDeparture: Sendable {
     private var state = State.staying
     /// When `advance` should be called again.
     private(set) var due: Instant?
-    /// The node that was asked last.
-    ///
-    /// Its redirect is trusted.
+    /// The node last asked for the removal; its redirect is trusted.
     private(set) var contact: NodeID?
 
     init(retryInterval: Duration) { self.retryInterval = retryInterval }

@@ -1,16 +1,16 @@
 package import Model
 
-/// How far a node has come with its drain, as that node knows it.
+/// A node's own report of its drain's progress.
 package struct DrainReport: Hashable, Sendable {
     /// What a draining node waits for, in the usual order; the numbers are sent to peers.
     package enum Step: UInt8, Sendable {
         /// Programs are still running.
         case tasks = 1
-        /// Their outputs are being stored, or the lock has not confirmed their ends.
+        /// Tasks' outputs are being stored, or the lock has not confirmed their ends.
         case results
         /// The node has no lease, so it can't know that the lock has all its results.
         case quorum
-        /// Other nodes are taking copies of its files.
+        /// Other nodes are copying the node's files.
         case files
         /// Other nodes have not confirmed that they have all unfinished tasks.
         case taskTable
@@ -41,11 +41,12 @@ package struct DrainReport: Hashable, Sendable {
     package var timeLeft: Duration?
     /// How many tasks run on the node.
     package var runningCount = 0
-    /// Up to `unmovableMax` of those that the deadline does not stop: they may not run again, or are unsaved.
+    /// Up to `unmovableMax` tasks that the deadline does not stop: they cannot rerun, or are
+    /// unsaved.
     package var unmovable: [TaskID] = []
-    /// Those of `unmovable` that are unsaved.
+    /// The `unmovable` tasks whose checkpoint would be lost.
     package var unsaved: [Unsaved] = []
-    /// Whether the node has tried for long enough to save them; it still moves one that it can save.
+    /// Whether saving the `unsaved` tasks has taken too long; any that is saved still moves.
     package var isStalled = false
     /// How many stored inputs, outputs and logs no other node has taken.
     package var uncopiedCount = 0

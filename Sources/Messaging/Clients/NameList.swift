@@ -1,4 +1,4 @@
-/// The names of some nodes in a message, which stays short however many they are.
+/// Formats node names for a message, truncating a long list.
 package struct NameList: CustomStringConvertible {
     private let names: [String]
     private let shownMax: Int

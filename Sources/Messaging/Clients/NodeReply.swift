@@ -1,11 +1,11 @@
 package import Model
 
-/// Names a request of a local client; drawn by the driver, unique in the process's life.
+/// Identifies a local client's request; assigned by the driver, unique per process.
 package typealias RequestID = Serial<NodeReply>
 
 /// What a node answers to a request.
 package enum NodeReply: Sendable {
-    /// The task is taken in, and on this many disks.
+    /// The task is accepted, and stored on this many disks.
     case submitted(TaskID, copies: Int)
     /// This many disks are known to hold the image and its name.
     case imageCopies(Int)
@@ -13,50 +13,49 @@ package enum NodeReply: Sendable {
     case treeCopies(Int)
     /// Members that store the tree; empty when no reachable one does.
     case treeHolders([BlobPeer])
-    /// How many reachable nodes store each of some trees; two stands for more as well.
+    /// How many reachable nodes store each requested tree; 2 means two or more.
     case copyCounts([Int])
-    /// How full the blob stores of the members are that have answered.
+    /// The blob store usage of each member that answered.
     case stores([NodeID: StoreUse])
     /// A running task's files, which its node keeps for a while.
     case snapshot(FileTree)
     /// These tasks and arrays are canceled, in rising order.
     case canceled([TaskID])
-    /// Done, or under way.
+    /// The request is done or in progress.
     case accepted
     /// An excerpt of a log, and the attempt that it belongs to (`nil`: the task has not run yet;
     /// ask again from the same cursor).
     case log(LogChunk, attempt: FencingToken?)
     /// What a running task uses at this moment.
     case usage(UsageSample)
-    /// What the tasks of each node use, where that is known; with `awaitsAnswers`, more may be known
-    /// in a moment.
+    /// The known resource usage of each node's tasks; `awaitsAnswers` if replies are pending.
     case nodeUse([NodeID: Resources], awaitsAnswers: Bool)
     /// The mean CPU and the peak memory of each interval.
     case useHistory(TimeSeries<Resources>)
-    /// Which call it is, and what the node that runs the task says.
+    /// An exec or attach session, and the reply of the task's node.
     case execSession(ExecSessionHandle, ExecSessionReply)
-    /// How far a member has come with its drain.
+    /// The progress of a member's drain.
     indirect case drain(DrainReport)
     /// This node now belongs to the cluster.
     case joined
-    /// These are shut out.
+    /// These nodes are evicted.
     case evicted([NodeID])
-    /// A join token, and the name by which it is taken back.
+    /// A join token, and the name by which it is revoked.
     case token(String, name: String)
     /// The request can't be granted; nothing was changed.
     case refused(Refusal)
 }
 
-/// A call as the node that its client asks knows it.
+/// Identifies an exec or attach session on the client's node.
 package struct ExecSessionHandle: Hashable, Sendable {
-    /// Its number at this node.
+    /// The session's number on this node.
     package var number: UInt64
-    /// The attempt whose program or container it goes to.
+    /// The attempt that the session connects to.
     package var container: ContainerID
-    /// The node that runs it.
+    /// The node that runs the attempt.
     package var holder: NodeID
 
-    /// Makes a call.
+    /// Makes a handle.
     package init(number: UInt64, container: ContainerID, holder: NodeID) {
         self.number = number
         self.container = container
@@ -66,13 +65,13 @@ package struct ExecSessionHandle: Hashable, Sendable {
 
 /// How full a node's blob store is.
 package struct StoreUse: Hashable, Sendable {
-    /// The disk space of its file trees.
+    /// The disk space of the stored file trees.
     package var usedBytes: UInt64
-    /// How much of that nobody has fetched.
+    /// The part of `usedBytes` that nobody has fetched.
     package var unfetchedBytes: UInt64
     /// The store's budget.
     package var budgetBytes: UInt64
-    /// What is free on its disk.
+    /// The free space on the store's disk.
     package var freeBytes: UInt64
 
     /// Describes a store.
@@ -87,7 +86,7 @@ package struct StoreUse: Hashable, Sendable {
 package struct BlobPeer: Hashable, Sendable {
     /// The member.
     package var node: NodeID
-    /// Where it listens.
+    /// The member's address.
     package var address: PeerAddress
 
     /// Names a member and its address.

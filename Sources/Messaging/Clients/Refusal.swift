@@ -2,13 +2,13 @@ package import Model
 
 /// Why a request was not granted.
 package struct Refusal: Error, Hashable, Sendable {
-    /// What kind of obstacle it is, for programs.
+    /// The machine-readable kind of refusal.
     package enum Code: String, Sendable {
-        /// The request makes no sense as it stands.
+        /// The request is invalid.
         case invalid
         /// There is no such task, node or log.
         case notFound
-        /// The state of the thing forbids it.
+        /// The target's current state forbids the request.
         case conflict
         /// A conflict: the task takes no input, or takes none any more.
         case noInput
@@ -22,13 +22,13 @@ package struct Refusal: Error, Hashable, Sendable {
         case unreachable
         /// The node that could answer can't be reached now.
         case unavailable
-        /// The node is about to end, and takes in nothing more: another one may.
+        /// The node is shutting down; another one may accept the request.
         case leaving
     }
 
-    /// What kind of obstacle it is.
+    /// The kind of refusal.
     package var code: Code
-    /// Subject, operation, cause and remedy, in words for a person.
+    /// The human-readable subject, operation, cause and remedy.
     package var message: String
 
     /// Makes a refusal.
@@ -40,7 +40,7 @@ package struct Refusal: Error, Hashable, Sendable {
     /// The node belongs to no cluster yet.
     package static let notMember = Refusal(.unavailable, "this node has not joined a cluster yet")
 
-    /// The node takes in nothing more.
+    /// The node is leaving, and refuses new requests.
     package static let leavingNode = Refusal(.unavailable, "this node is leaving; use another node")
 
     /// A task's inputs were not uploaded to this node.

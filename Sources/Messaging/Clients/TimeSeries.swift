@@ -6,7 +6,7 @@ package struct TimeSeries<Value: Equatable & Sendable>: Equatable, Sendable {
     package struct Sample: Equatable, Sendable {
         /// The interval's start.
         package var time: WallTime
-        /// What was measured in it.
+        /// The measured value.
         package var value: Value
 
         /// Makes a sample.
@@ -27,21 +27,21 @@ package struct TimeSeries<Value: Equatable & Sendable>: Equatable, Sendable {
     }
 }
 
-/// Keeps a quantity at several resolutions, so that it thins out with age in bounded memory.
+/// Stores a time series in bounded memory, at coarser resolution for older samples.
 package struct TieredSeries<Value: Equatable & Sendable>: Sendable {
     private var tiers: [TimeSeries<Value>]
 
-    /// Makes an empty series, with a tier for each interval; they must rise.
+    /// Makes an empty series with one tier per interval, in rising order.
     package init(intervalsSeconds: [Int]) {
         tiers = intervalsSeconds.map { TimeSeries(intervalSeconds: $0) }
     }
 
-    /// Adds a measurement; `merge` joins it with what its interval has already.
+    /// Adds a measurement; `merge` combines it with its interval's existing value.
     package mutating func add(_ value: Value, at now: WallTime, merge: (Value, Value) -> Value) {
         for index in tiers.indices { Self.add(value, to: &tiers[index], at: now, merge) }
     }
 
-    /// The samples that overlap a period, from the finest tier that is as long.
+    /// The samples that overlap a period, from the finest tier that covers its length.
     package func samples(from start: WallTime, to end: WallTime) -> TimeSeries<Value> {
         let length = end.milliseconds - start.milliseconds
         var tier =

@@ -4,7 +4,7 @@ package import Model
 ///
 /// `client run`, `status` and `why` all show this one value.
 package struct WaitReason: Hashable, Sendable {
-    /// The ways of waiting; the raw values are part of the API.
+    /// The kinds of wait; the raw values are part of the API.
     package enum Kind: String, Sendable, CaseIterable {
         /// Most of the lock's voters are unreachable, or do not answer.
         case noQuorum = "no_quorum"
@@ -12,7 +12,7 @@ package struct WaitReason: Hashable, Sendable {
         case recovery
         /// The lease under which the task last ran has not expired.
         case lease
-        /// The task waits for its unreachable node for any length of time.
+        /// The task waits indefinitely for its unreachable node.
         case absentNode = "absent_node"
         /// The task is frozen until its node has a lease again, or its patience is over.
         case paused
@@ -30,7 +30,7 @@ package struct WaitReason: Hashable, Sendable {
         case preemption
         /// The task's ranks lack room, nodes or containers.
         case ranks
-        /// Nothing is known to be in the way.
+        /// No obstacle is known; the task awaits its turn.
         case turn
         /// A parent has not ended.
         case parents
@@ -40,17 +40,17 @@ package struct WaitReason: Hashable, Sendable {
         case schedule
         /// The pause before the next attempt is not over.
         case backoff
-        /// As many members of the array run as it allows.
+        /// The array is at its limit of parallel members.
         case arrayLimit = "array_limit"
         /// The submitter's running tasks leave too little of one of its limits.
         case userLimit = "user_limit"
-        /// The task alone needs more than one of its submitter's limits.
+        /// The task by itself exceeds a limit of its submitter.
         case userLimitTooLow = "user_limit_too_low"
         /// The image or the input files are being fetched, or are missing.
         case fetch
     }
 
-    /// What the task waits for; of several things, the one that an operator should see to first.
+    /// What the task waits for; of several causes, the one to fix first.
     package var kind: Kind
     /// The cause, in lower case and without a full stop.
     package var reason: String
@@ -58,7 +58,7 @@ package struct WaitReason: Hashable, Sendable {
     package var remedy: String?
     /// How long the wait still lasts, where that is known.
     package var timeLeft: Duration?
-    /// When timeouts make the room free that is kept for the task.
+    /// When running tasks' timeouts will have freed the task's kept room.
     package var latestStart: WallTime?
 
     /// Makes a reason.

@@ -9,10 +9,10 @@ package enum Firewall: String, Sendable {
     /// How many networks a command names.
     private static let networksMax = 16
 
-    /// What to do about closed ports, on a host whose firewall may be unknown.
+    /// Instructions for opening closed ports, on a host whose firewall may be unknown.
     ///
-    /// The node's `port` opens to all, since it authenticates its peers. Ranks do not, so their ports
-    /// open only to the networks of the `rankPeers`.
+    /// The node's `port` opens to all, since it authenticates its peers. Ranks do not, so their
+    /// ports open only to the networks of the `rankPeers`.
     package static func remedy(
         _ firewall: Firewall?, on host: String, port: UInt16?, rankPeers: [PeerAddress]
     ) -> String {

@@ -1,19 +1,19 @@
 package import Gossip
 
-/// How a member looks from one node.
+/// A member's state as one node sees it.
 package enum MemberState: String, Hashable, Sendable {
     /// Answers probes.
     case alive
-    /// Did not answer; has time to refute.
+    /// Failed a probe; may still refute the suspicion.
     case suspect
-    /// Did not answer in time. It may still run.
+    /// Did not refute a suspicion in time; may still be running.
     case dead
-    /// Said goodbye.
+    /// Sent a leave message.
     case left
     /// Was evicted, and cannot rejoin.
     case evicted
 
-    /// The state as membership has it.
+    /// Converts membership's state.
     package init(_ state: MembershipState) {
         switch state {
         case .alive: self = .alive
@@ -24,6 +24,6 @@ package enum MemberState: String, Hashable, Sendable {
         }
     }
 
-    /// The state as a predicate, to follow "the node" or a node's name.
+    /// The state as a phrase, such as "is dead", to follow a node's name.
     package var predicate: String { self == .left ? "has left" : "is \(rawValue)" }
 }

@@ -1,7 +1,7 @@
 package import Gossip
 package import Model
 
-/// Questions about members that several components ask.
+/// Member lookups that several components share.
 extension Membership {
     /// A member's name, or its ID when the name is not known.
     package func displayName(of node: NodeID) -> String { member(node)?.name ?? "\(node)" }
@@ -26,7 +26,7 @@ extension Membership {
 }
 
 extension MembershipState {
-    /// Whether messages to such a member make sense.
+    /// Whether the member is alive or suspect.
     package var isInReach: Bool {
         switch self {
         case .alive, .suspect: true

@@ -1,17 +1,17 @@
 package import Gossip
 
-/// Something that is wrong with one node, and that only that node can find out.
+/// A problem with one node that only that node can detect.
 ///
-/// Each node advertises its own, so that all give the same answer. The raw value is the bit in
+/// Each node advertises its own, so that all nodes report the same. The raw value is the bit in
 /// `NodeReport.troubles`.
 package enum NodeTrouble: UInt16, CaseIterable, Sendable {
     case noLease = 0
     case lockStalled = 1
     case diskFailing = 2
     case diskHanging = 3
-    /// It has just failed to create a container, and the task was not the cause.
+    /// The node just failed to create a container, through no fault of the task.
     case runtimeFailing = 4
-    /// That was some time ago, and it has had no task since.
+    /// Creating a container failed a while ago, and the node has had no task since.
     case runtimeUnproven = 5
     case containersStuck = 6
     case memoryLow = 7
@@ -19,17 +19,17 @@ package enum NodeTrouble: UInt16, CaseIterable, Sendable {
     case voteLost = 9
     case leaving = 10
     case duplicateKey = 11
-    /// Its disk or its --files-max has little room left for results that nobody has fetched.
+    /// The node's disk or --files-max has little room left for unfetched results.
     case resultsAtRisk = 12
 
-    /// What a member advertises; `nil` when its version does not say.
+    /// The troubles that a member advertises; `nil` if its version reports none.
     package static func advertised(by member: NodeMetadata) -> [NodeTrouble]? {
         member.report.map { report in
             report.troubles == 0 ? [] : allCases.filter { report.troubles & $0.bit != 0 }
         }
     }
 
-    /// Its bit in `NodeReport.troubles`.
+    /// The trouble's bit in `NodeReport.troubles`.
     package var bit: UInt16 { 1 << rawValue }
 
     /// Whether the node starts no task of the usual size.
@@ -37,19 +37,19 @@ package enum NodeTrouble: UInt16, CaseIterable, Sendable {
         ![.runtimeUnproven, .blobStoreFull, .voteLost, .duplicateKey, .resultsAtRisk].contains(self)
     }
 
-    /// Whether the node helps the lock to commit nothing, although it may answer as a voter.
+    /// Whether the node cannot help the lock commit, although it may answer as a voter.
     package var voidsVote: Bool { [.diskFailing, .diskHanging, .voteLost].contains(self) }
 
-    /// Whether it only leaves the node without room, so that a smaller task may still fit.
+    /// Whether the trouble only reduces capacity, so that a smaller task may still fit.
     package var isShortage: Bool { self == .containersStuck || self == .memoryLow }
 
-    /// Whether a fault of the whole lock causes it too.
+    /// Whether a failure of the whole lock also causes this trouble.
     package var concernsLock: Bool { self == .noLease || self == .lockStalled }
 }
 
 /// How troubles are shown.
 extension NodeTrouble {
-    /// The trouble as a predicate, to follow the names of one or several nodes.
+    /// The trouble as a phrase, to follow the names of one or several nodes.
     package func predicate(isPlural: Bool = false) -> String {
         let (has, its) = isPlural ? ("have", "their") : ("has", "its")
         return switch self {
@@ -73,7 +73,7 @@ extension NodeTrouble {
         }
     }
 
-    /// What to do on a node that has it; `nil` if it ends by itself.
+    /// How to fix the trouble on a node; `nil` if it ends by itself.
     package func remedy(on node: String) -> String? {
         switch self {
         case .noLease: "read the daemon's log on \(node), and check its network and its CPU"

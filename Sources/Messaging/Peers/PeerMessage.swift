@@ -1,41 +1,41 @@
 package import Model
 
-/// What nodes say to each other beyond membership: the payload of a verified packet.
+/// A message between nodes above the membership layer: the payload of a verified packet.
 package enum PeerMessage {
     /// For the task table.
     case table(ArraySlice<UInt8>)
     /// For the lock.
     case lock(ArraySlice<UInt8>)
-    /// Read a log of yours from there on; wait for output when there is none yet.
+    /// Reads one of the receiver's logs, waiting for output if there is none yet.
     case logQuery(LogQuery)
-    /// What a log query gave; `nil` when there is no such log.
+    /// A log query's result; `nil` if there is no such log.
     case logAnswer(LogReadID, LogChunk?)
-    /// Keep this excerpt of the end of a log of mine.
+    /// Asks the receiver to store a copy of this tail of a log.
     case logCopy(ContainerID, LogChunk)
-    /// The copy of a log of yours goes so far.
+    /// Acknowledges a log's copy up to this cursor.
     case logKept(ContainerID, LogCursor)
-    /// Read the copy that you may keep of that log; answered by `logAnswer`.
+    /// Reads the receiver's copy of a log, if any; answered by `logAnswer`.
     case copyQuery(LogReadID, ContainerID, LogStart)
-    /// Measure a container of yours.
+    /// Requests a container's resource usage.
     case usageQuery(MeasureID, ContainerID)
-    /// What a measurement gave; `nil` when there is no such container.
+    /// A container's resource usage; `nil` if there is no such container.
     case usageAnswer(MeasureID, UsageSample?)
     /// A `UseMessage`; only for peers with `FeatureLevel.schedules`.
     case nodeUse(ArraySlice<UInt8>)
-    /// Carry out a call's command at a container of yours; the number is that of the call.
+    /// Runs a command of exec or attach session `number` on a container.
     case execQuery(ExecQueryID, ContainerID, number: UInt64, ExecSessionCommand)
-    /// What came of a call's command.
+    /// The result of an `execQuery`.
     case execAnswer(ExecQueryID, ExecSessionReply)
-    /// Send a signal to a container of yours.
+    /// Sends a signal to a container.
     case signal(MeasureID, ContainerID, Int32)
-    /// Whether there was such a container for a signal to go to.
+    /// Whether the signalled container existed.
     case signalAnswer(MeasureID, Bool)
-    /// The lock expired a session of this node: its claims up to the token are void.
+    /// The lock expired a session of the named node: its claims up to the token are void.
     case gone(NodeID, FencingToken)
-    /// A person has said that this node is gone for good: its claims up to the token are free, those of
-    /// tasks that waited for it, too.
+    /// An operator declared the node gone for good: its claims up to the token are freed, even
+    /// waiting ones.
     case forgotten(NodeID, FencingToken)
-    /// About images.
+    /// A message about images.
     case image(ArraySlice<UInt8>)
     /// A `BlobMessage`; only for peers with `FeatureLevel.files`.
     case blobs(ArraySlice<UInt8>)
@@ -48,11 +48,11 @@ package enum PeerMessage {
     /// A `LimitMessage`; only for peers with `FeatureLevel.release3`.
     case limits(ArraySlice<UInt8>)
 
-    /// A question for another node's log.
+    /// A request to read another node's log.
     package struct LogQuery {
         /// The asker's number for the query.
         package var read: LogReadID
-        /// Whose log it is.
+        /// The container whose log is read.
         package var container: ContainerID
         /// Where to begin.
         package var start: LogStart
@@ -78,7 +78,7 @@ package enum PeerMessage {
         case copyQuery = 9
         case usageQuery = 20
         case usageAnswer = 21
-        // 5 was a signal that nobody answered.
+        // 5 is retired: it was a signal without a reply.
         case signal = 22
         case signalAnswer = 23
         case forgotten = 24
@@ -186,7 +186,7 @@ package enum PeerMessage {
         return writer.bytes
     }
 
-    /// Reads a payload; throws on anything that is not one.
+    /// Decodes a payload; throws if it is malformed.
     package init(decoding payload: [UInt8]) throws(CodecError) {
         var reader = ByteReader(payload)
         guard let kind = Kind(rawValue: try reader.byte()) else { throw .malformed }

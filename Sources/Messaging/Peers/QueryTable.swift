@@ -1,12 +1,12 @@
 package import Model
 
-/// Names one reading of a log; drawn by the core.
+/// Identifies one log read; assigned by the core.
 package typealias LogReadID = Serial<LogChunk>
 
-/// Names one measurement of a container; drawn by the core.
+/// Identifies one usage query or signal; assigned by the core.
 package typealias MeasureID = Serial<UsageSample>
 
-/// Names one command of a call; drawn by the core.
+/// Identifies one command of an exec or attach session; assigned by the core.
 package typealias ExecQueryID = Serial<ExecSessionReply>
 
 /// Numbers all queries of one process.

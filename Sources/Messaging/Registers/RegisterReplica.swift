@@ -14,9 +14,9 @@ package protocol RegisterMap: Sendable {
     var rows: [Row] { get }
 
     static func key(of row: Row) -> Key
-    /// Takes in a row; tells whether that changed anything.
+    /// Merges a row; returns whether the map changed.
     mutating func join(_ row: Row) -> Bool
-    /// What stores a register.
+    /// The disk writes that store a register.
     func writes(of key: Key) -> [DurableWrite]
 }
 
@@ -25,15 +25,15 @@ package struct RegisterTicket: Hashable, Sendable {
     var value: UInt64
 }
 
-/// How registers travel.
+/// Settings for replicating registers.
 package enum RegisterGossip {
-    /// How often a map's fingerprint is told to some peer.
+    /// How often a map's fingerprint is sent to a random peer.
     static let offerInterval: Duration = .seconds(10)
-    /// How many peers hear of a change from its maker at once.
+    /// How many peers the writer pushes a change to.
     static let pushMax = 32
-    /// How many peers hear of a change from each who learns of it.
+    /// How many peers each receiver forwards a change to.
     static let rumourFanout = 3
-    /// How often one peer is sent the whole map.
+    /// The least time between sends of the whole map to one peer.
     static let wholeInterval: Duration = .seconds(5)
     /// How many rows travel in one message.
     package static let rowsMax = 256
@@ -47,16 +47,16 @@ package enum RegisterGossip {
     }
 }
 
-/// Keeps a map of registers on disk, and the same on all nodes.
+/// Stores a map of registers on disk and replicates it to all nodes.
 ///
 /// A change is pushed, and spreads as a rumour. Peers whose fingerprints differ exchange the whole
 /// map. An empty map sends nothing. The owner encodes the messages.
 package struct RegisterReplica<Map: RegisterMap>: Sendable {
-    /// What the owner is to do.
+    /// An action for the replica's owner to perform.
     package enum Output {
         /// Tell a peer the map's fingerprint.
         case offer(to: NodeID)
-        /// Send rows; a peer that is asked for its own answers with all of them.
+        /// Send rows; with `wantsYours`, the peer replies with its whole map.
         case rows([Map.Row], wantsYours: Bool, to: NodeID)
         case persist([DurableWrite], RegisterTicket)
     }
@@ -70,9 +70,9 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
     package private(set) var nextOffer: Instant?
     private var lastSent: [NodeID: Instant] = [:]
     private var lastTicket: UInt64 = 0
-    /// The writes that the disk has not answered.
+    /// The disk writes in flight.
     private var unsaved: [RegisterTicket: (keys: Set<Map.Key>, request: RequestID?)] = [:]
-    /// The registers that the disk has refused.
+    /// The registers whose write failed.
     private var dirty: Set<Map.Key> = []
 
     /// Starts from the rows on disk.
@@ -84,7 +84,7 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
 
     // MARK: Changes
 
-    /// Makes a client's change; `persisted` returns the request.
+    /// Applies a client's change; `persisted` returns `request` when the write ends.
     package mutating func write(
         _ rows: [Map.Row], for request: RequestID, using random: inout SeededGenerator
     ) -> [Output] {
@@ -124,13 +124,14 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
             .flatMap { pages(to: $0, wantsYours: false) }
     }
 
-    /// Plans the next offer, if there is anything to compare; call it after every event.
+    /// Schedules the next fingerprint offer, if there is anything to compare; call after every
+    /// event.
     package mutating func planOffer(at now: Instant, using random: inout SeededGenerator) {
         guard nextOffer == nil, map.count > 0, !peers.isEmpty else { return }
         nextOffer = now + random.duration(upTo: RegisterGossip.offerInterval)
     }
 
-    /// Offers a peer what it may lack, if the time has come.
+    /// Sends the map's fingerprint to a random peer, if that is due.
     package mutating func offerIfDue(at now: Instant, using random: inout SeededGenerator)
         -> [Output]
     {
@@ -147,7 +148,7 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
         return pages(to: peer, wantsYours: wantsYours)
     }
 
-    /// The whole map; only the last page asks for the other's.
+    /// The whole map in pages; only the last one requests the peer's map.
     private func pages(to peer: NodeID, wantsYours: Bool) -> [Output] {
         var (rows, pages) = (map.rows[...], [Output]())
         repeat {
@@ -160,14 +161,14 @@ package struct RegisterReplica<Map: RegisterMap>: Sendable {
 
     // MARK: Disk
 
-    /// The disk has answered a write; returns the request that waits for it.
+    /// Records a write's result; returns the request that waits for it.
     package mutating func persisted(_ ticket: RegisterTicket, isDone: Bool) -> RequestID? {
         guard let write = unsaved.removeValue(forKey: ticket) else { return nil }
         if !isDone { dirty.formUnion(write.keys) }
         return write.request
     }
 
-    /// Writes again what the disk has refused.
+    /// Retries the failed writes.
     package mutating func retryWrites() -> [Output] { save([], for: nil) }
 
     /// Whether the disk has every change of a register.

@@ -1,4 +1,4 @@
-/// What a record of the task table is to an array.
+/// The role of a task table record in an array.
 package indirect enum ArrayRole: Hashable, Sendable {
     /// The array itself, which users see; it never runs.
     case array(ArraySpec)
@@ -16,7 +16,7 @@ package struct ChunkSpec: Hashable, Sendable {
     package var number: Int
     /// The members' indices; not empty.
     package var indices: MemberIndices
-    /// The entries of the whole array, if it has any.
+    /// The per-member input texts of the whole array, if any.
     package var entries: FileTree?
     /// How long each member may run, if the chunk has several; the spec's timeout covers them all.
     package var memberTimeout: Duration?

@@ -15,9 +15,9 @@ package struct ArraySpec: Hashable, Sendable {
 
     /// The sizes that a chunk may have.
     package static let chunkSizes = 1...1_024
-    /// The values of `parallelMax`; stopping an array costs as many closes.
+    /// The range of `parallelMax`; stopping an array costs one close per running chunk.
     package static let parallelLimits = 1...16_384
-    /// The values of `failuresMax`; each failed chunk keeps its record.
+    /// The range of `failuresMax`; each failed chunk keeps its record.
     package static let failureLimits = 1...10_000
     /// The most chunks of one array; every node keeps a short result for each.
     package static let chunkCountMax = 2_000_000
@@ -44,7 +44,7 @@ package struct ArraySpec: Hashable, Sendable {
     }
 }
 
-/// How an array's entries lie in a file tree, so that a node reads only those of one chunk.
+/// The layout of an array's entries in a file tree, which lets a node read only one chunk's.
 ///
 /// Member 1 has the first entry. Each file holds `pageSize` entries, and a NUL byte follows each.
 package enum ArrayEntries {
@@ -62,7 +62,7 @@ package enum ArrayEntries {
         return (file(ofPage: page), position)
     }
 
-    /// The name of a file, counted from 0: seven digits, so that a tree lists the files in order.
+    /// The file name of a page, from 0: seven digits, so that a tree lists the files in order.
     package static func file(ofPage page: Int) -> String {
         String(String(10_000_000 + page).dropFirst())
     }

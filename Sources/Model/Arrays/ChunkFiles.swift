@@ -2,9 +2,9 @@
 package struct OutputPart: Hashable, Sendable {
     /// The tree.
     package var tree: BlobDigest
-    /// The `AttemptOutputs.marks` that go with it.
+    /// The tree's `AttemptOutputs.marks`.
     package var marks: BlobDigest?
-    /// The first member of the chunk that left it; `nil` for a task.
+    /// The first member index of the chunk that wrote the tree; `nil` for a task.
     package var firstIndex: UInt32?
     /// The trees of the chunks that ran this chunk's failed members again.
     ///
@@ -29,7 +29,7 @@ package struct ChunkFiles: Sendable {
     private let indices: MemberIndices
     private let failed: MemberIndices
 
-    /// Describes a chunk, of whose members those in `failed` are not complete.
+    /// Describes a chunk; `failed` lists its incomplete members.
     package init(
         tree: BlobDigest, marks: BlobDigest? = nil, indices: MemberIndices, failed: MemberIndices
     ) {

@@ -1,7 +1,7 @@
-/// Takes apart the log of a chunk with several members, as `magpie-chunk` frames it.
+/// Parses the log of a chunk with several members, as `magpie-chunk` frames it.
 ///
-/// It reads the log piece by piece and holds at most one line. It finds gaps by itself: each line has
-/// a checksum, and each piece of output says how much the member has written before it.
+/// It reads incrementally and buffers at most one line. It detects gaps: each line has a checksum,
+/// and each piece of output has its offset in the member's output.
 package struct ChunkLog: Sendable {
     /// What the log says about a member, which is named by its position in the chunk.
     package enum Event: Hashable, Sendable {
@@ -21,28 +21,28 @@ package struct ChunkLog: Sendable {
     package struct End: Hashable, Sendable {
         /// Why a member ended; the raw values are in the log.
         package enum Cause: UInt8, Sendable {
-            /// It ended by itself, or could not be started.
+            /// The member exited, or could not be started.
             case exited
-            /// It used up its run time.
+            /// The member reached its timeout.
             case timedOut
-            /// It failed after the kernel killed one of its processes for lack of memory.
+            /// The member failed after the OOM killer ended one of its processes.
             case outOfMemory
             /// The chunk was stopped while it ran.
             case stopped
         }
 
-        /// Its exit code, or 128 plus the signal that ended it.
+        /// The exit code, or 128 plus the fatal signal.
         package var exitCode: Int32
-        /// Why it ended.
+        /// Why the member ended.
         package var cause: Cause
-        /// When it started.
+        /// The start time.
         package var started: WallTime
-        /// When it ended.
+        /// The end time.
         package var ended: WallTime
-        /// How much it wrote to both streams.
+        /// The bytes written to stdout and stderr.
         package var outputSizeBytes: UInt64
 
-        /// Whether it ended by itself with exit code 0.
+        /// Whether the member exited with code 0.
         package var isSuccess: Bool { exitCode == 0 && cause == .exited }
     }
 
@@ -53,13 +53,13 @@ package struct ChunkLog: Sendable {
     /// The paths in `/work` of files that one member wrote and a later one overwrote.
     package private(set) var overwritten: [[UInt8]] = []
 
-    /// How many such paths `magpie-chunk` names.
+    /// The most overwritten paths that `magpie-chunk` reports.
     private static let overwrittenMax = 64
 
     private var lines = ChunkLogLines()
     /// How much of each member's output was reported, as read or as missing.
     private var reportedSizes: [UInt64]
-    /// Members below this position ran before the reading began, so they miss nothing.
+    /// Members below this position ran before reading began; their output is not "missing".
     private var firstExpected: Int?
 
     /// Prepares to read a log.

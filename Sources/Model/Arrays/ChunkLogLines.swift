@@ -6,14 +6,14 @@ struct ChunkLogLines: Sendable {
     /// The line so far, without its mark; `nil` between lines.
     private var open: [UInt8]?
 
-    /// More than the longest line that is written; a longer one is dropped.
+    /// The longest line accepted; more than the writer ever emits.
     private static let sizeBytesMax = 32 << 10
     private static let hashDigitCount = 8
     static var mark: UInt8 { 0x1E }
     static var newline: UInt8 { 0x0A }
     /// Stands for a newline of the output.
     static var innerNewline: UInt8 { 0x1F }
-    /// Precedes itself, `mark` or `innerNewline`, with `escapedBit` set in that byte.
+    /// Escapes itself, `mark` or `innerNewline`; the next byte has `escapedBit` set.
     static var escape: UInt8 { 0x1D }
     static var escapedBit: UInt8 { 0x40 }
 

@@ -1,15 +1,15 @@
-/// Which members count as canceled alone, among those that a stopped array has never reached.
+/// The individually canceled members among those that a stopped array never started.
 ///
-/// An array's close waits for no such member, so its cancel can be committed at any time, and can be
-/// known to few nodes. The close therefore names the cancels that count. Any other has come too late,
-/// and its member counts as stopped.
+/// An array's close does not wait for such members, so their cancels can commit at any time and be
+/// known to few nodes. The close therefore lists the cancels that count. Any other is too late, and
+/// its member counts as stopped.
 package struct FinalCancels: Hashable, Sendable {
-    /// The room for `text`; it leaves a reason enough for every message about an array.
+    /// The size limit of `text`; it leaves room in the outcome's reason for any array message.
     package static let sizeBytesMax = 360
 
     /// The first chunk that the array has not reached.
     package let start: Int
-    /// The chunks from there on whose cancels count, in rising order.
+    /// The chunks from `start` on whose cancels count, in rising order.
     package private(set) var chunks: [Range<Int>] = []
     /// The stored form: `start`, then each range's distance from the one before and its length.
     package private(set) var text: String

@@ -1,8 +1,8 @@
-/// The product of some lists of values, of which each member of an array gets one combination.
+/// The Cartesian product of lists of values; each member of an array gets one combination.
 ///
 /// Member 1 has every first value, and the last list varies fastest, as in nested loops.
 package struct Grid: Sendable {
-    /// Why a text describes no grid.
+    /// Why a grid's text is invalid.
     package struct Invalid: Error {
         /// What is wrong, and what to do.
         package let cause: String
@@ -15,13 +15,13 @@ package struct Grid: Sendable {
         var count: Int { if case .range(_, _, let count, _) = self { count } else { 1 } }
     }
 
-    /// The names, in the user's order.
+    /// The parameter names, in the user's order.
     package private(set) var names: [String] = []
     /// How many combinations there are.
     package private(set) var count = 1
     private var lists: [[Item]] = []
 
-    /// The most names.
+    /// The most parameters.
     package static let nameCountMax = 32
     /// The most combinations.
     package static let countMax = 1_000_000
@@ -77,13 +77,13 @@ package struct Grid: Sendable {
         return values.reversed()
     }
 
-    /// The same for people, such as `lr=0.1 seed=3`; `nil` if there are none.
+    /// A member's values as text, such as `lr=0.1 seed=3`; `nil` if there are none.
     package func text(of index: UInt32) -> String? {
         let settings = zip(names, values(of: index)).map { "\($0)=\($1)" }
         return settings.isEmpty ? nil : settings.joined(separator: " ")
     }
 
-    /// Whether a text can name a list.
+    /// Whether a text is a valid parameter name.
     package static func isName(_ text: String) -> Bool {
         text.first.map { $0.isLetter || $0 == "_" } == true
             && text.allSatisfy { $0.isASCII && ($0.isLetter || $0.isNumber || "_.-".contains($0)) }

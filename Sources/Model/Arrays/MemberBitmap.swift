@@ -1,6 +1,6 @@
 /// Some members of one chunk, by their positions in it.
 package struct MemberBitmap: Hashable, Sendable {
-    /// Six members in each; the last is not zero.
+    /// The bitmap, six bits per digit; the last digit is not zero.
     private var digits: [UInt8] = []
 
     private static let digitBits = 6
@@ -18,7 +18,7 @@ package struct MemberBitmap: Hashable, Sendable {
         }
     }
 
-    /// Reads what `text` gave; `nil` for anything else.
+    /// Parses the output of `text`; `nil` if it is malformed.
     init?(text: [UInt8]) {
         digits = text.map { $0 &- Self.zero }
         guard digits.count <= Self.digitsMax, digits.last != 0,

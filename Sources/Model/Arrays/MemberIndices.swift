@@ -1,8 +1,8 @@
-/// The indices of an array's members, in rising order; a million in a row take as little room as one.
+/// The indices of an array's members, in rising order and run-length encoded.
 ///
 /// As a collection it is addressed by position, from 0.
 package struct MemberIndices: Hashable, Sendable {
-    /// Indices at equal distances.
+    /// Evenly spaced indices.
     private struct Run: Hashable, Sendable {
         var first: UInt32
         var step: UInt32
@@ -116,7 +116,7 @@ extension MemberIndices: CustomStringConvertible {
     package var description: String {
         var ranges: [(first: UInt32, last: UInt32, step: UInt32)] = []
         for run in runs {
-            // A pair at a distance reads better as two indices, and the second may begin a range.
+            // Print a run of two with a gap as two indices; the second may begin a range.
             let parts: [(UInt32, UInt32, UInt32)] =
                 run.count == 2 && run.step > 1
                 ? [run.first, run.last].map { ($0, $0, 1) }

@@ -1,10 +1,10 @@
-/// An ended array whose complete members give their files to the outputs of its retry.
+/// An ended array whose complete members' files are included in the outputs of its retry.
 package struct RetriedArray: Hashable, Sendable {
     /// The array.
     package var id: TaskID
-    /// How many members it has.
+    /// The array's member count.
     package var memberCount: Int
-    /// How many of them are complete; a node that finds fewer lacks some of the array's results.
+    /// How many members are complete; a node that finds fewer lacks some of the array's results.
     package var completeCount: Int
 
     /// The most arrays that one retry continues.

@@ -5,7 +5,7 @@
 package struct AttemptOutputs: Hashable, Sendable {
     /// What was kept of `/work`; `nil` when there was nothing to keep.
     package var files: FileTree?
-    /// Names the inputs that were deleted, and those among `files` that are unchanged; `nil` if none are.
+    /// Lists the deleted inputs, and the unchanged ones among `files`; `nil` if there are none.
     package var marks: FileTree?
     /// The attempt's whole log; `nil` when it is empty or could not be stored.
     package var log: FileTree?
@@ -15,13 +15,13 @@ package struct AttemptOutputs: Hashable, Sendable {
     package var failedMembers: MemberBitmap?
     /// Whether there may be output that `log` lacks, because it could not be stored.
     package var isLogUnstored = false
-    /// Whether these come from the attempt's row, because a cancel closed the task without them.
+    /// Whether the outputs come from the attempt's row, as a cancel closed the task without them.
     package var isFromRow = false
-    /// Names the output files that one member of a chunk wrote and a later one overwrote, for people.
+    /// A message listing output files that one chunk member wrote and a later one overwrote.
     package var overwritten: String?
     /// Says which inputs were renamed, replaced or missing when parents' outputs were unpacked.
     package var inputNotice: String?
-    /// At most one of each cause.
+    /// Notes about the outputs, at most one per cause.
     package var remarks: [OutputRemark] = []
     /// The last checkpoint that the attempt took, or else the one that it began with.
     package var checkpoint: Checkpoint?
