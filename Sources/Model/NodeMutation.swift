@@ -1,18 +1,18 @@
-/// Rules of the node that tests break one by one: each must be noticed.
+/// Deliberate bugs in the node; the tests must catch each one.
 package enum NodeMutation: String, MutationSwitch {
-    /// Starts what is made without another look at the lease.
+    /// Starts a created container without checking the lease again.
     case startsUnchecked
     /// Counts tasks at their reservations, whatever they use.
     case ignoresMeasuredUse
     /// Claims as many unmeasured tasks as their small reservations allow.
     case skipsSlowStart
-    /// Takes the kill of a task that gave way to a reservation for that task's own failure.
+    /// Counts the kill of a displaced task as that task's own failure.
     case failsDisplacedTasks
-    /// Takes all devices for free after a restart of the daemon.
+    /// Treats all devices as free after a daemon restart.
     case forgetsInheritedDevices
     /// Reserves no named resources for the containers of an earlier daemon.
     case forgetsInheritedCounts
-    /// Closes an end that an earlier holder reported without that holder's outputs.
+    /// Drops an earlier holder's outputs when closing a task with its reported outcome.
     case closesWithoutOutputs
     /// Drops file trees after their grace period, although a task names them.
     case dropsNamedTrees
@@ -22,7 +22,7 @@ package enum NodeMutation: String, MutationSwitch {
     case skipsRepair
     /// Runs a task's software whether or not the node has the system files that it needs.
     case ignoresSystemFiles
-    /// Asks for a task as soon without its data as with it.
+    /// Asks for a task without the delay for data that the node lacks.
     case ignoresMissingData
     /// Starts from the checkpoint in its own table without asking the members.
     case skipsCheckpointInquiry
@@ -32,7 +32,7 @@ package enum NodeMutation: String, MutationSwitch {
     case skipsFinalCheckpoint
     /// Releases a task without waiting for the copy of its final checkpoint.
     case releasesBeforeCheckpointCopy
-    /// Takes the folder of a killed program for a whole checkpoint.
+    /// Treats the folder of a killed program as a complete checkpoint.
     case trustsKilledPrograms
     /// Starts from an older checkpoint without saying so.
     case hidesCheckpointCaveat
@@ -40,9 +40,9 @@ package enum NodeMutation: String, MutationSwitch {
     case discardsDoubtfulFolders
     /// Merges the folders of ranks without asking whether they have changed since they were read.
     case skipsRoundConfirmation
-    /// Makes a final checkpoint of the ranks that are left.
+    /// Makes a final checkpoint without the lost ranks' files.
     case mergesWithoutLostRanks
-    /// A final round is in doubt if a rank was stopped before its program had started.
+    /// In a final checkpoint round, treats a rank that never started as lost.
     case takesUnstartedRanksAsLost
     /// Lets any task use room that is kept for another.
     case givesKeptRoomAway
@@ -54,11 +54,11 @@ package enum NodeMutation: String, MutationSwitch {
     case preemptsWithoutShares
     /// Preempts by share while an earlier claim of the submitter still waits for its victims.
     case preemptsOnStaleShares
-    /// Lets a chunk start for every closed one, also a stopped or a later one.
+    /// Starts a new chunk for every closed chunk, even a stopped or out-of-order one.
     case countsStoppedChunks
     /// Closes a canceled array without closing its chunks.
     case endsArrayOnFlag
-    /// Takes a chunk that the lock has collected for complete.
+    /// Treats a chunk that the lock has collected as complete.
     case takesCollectedAsComplete
     /// Starts tasks without looking at their parents.
     case ignoresDependencies
@@ -70,9 +70,9 @@ package enum NodeMutation: String, MutationSwitch {
     case importsPartOfOutputs
     /// Evicts outputs although an open task takes them as inputs.
     case evictsNeededOutputs
-    /// Ceases to name a collected chunk's trees before its result page has arrived.
+    /// Unreferences a collected chunk's trees before its result page has arrived.
     case forgetsTreesOfUnpagedChunks
-    /// Goes on claiming tasks while a bulk cancel is on its way to them.
+    /// Keeps claiming tasks that a bulk cancel in progress has selected.
     case skipsCancelHold
     /// Skips a run although an attempt of it has begun.
     case skipsStartedRuns
@@ -96,7 +96,7 @@ package enum NodeMutation: String, MutationSwitch {
     case limitsCountEndedTasks
     /// Accepts submissions beyond a limit of unfinished tasks.
     case ignoresTaskLimit
-    /// Starts a rank as soon as its container exists, in the roster or not.
+    /// Starts a rank as soon as its container exists, even if it is not in the roster.
     case startsOutsideRoster
     /// Reports rank 0's exit without waiting for the other ranks.
     case endsWithRankZero
@@ -106,7 +106,7 @@ package enum NodeMutation: String, MutationSwitch {
     case neverGivesWay
     /// Claims ranks although too few nodes have room.
     case claimsWithoutRoom
-    /// Stops a task for a rank before all other ranks have a node.
+    /// Preempts a task for a rank before all other ranks have a node.
     case preemptsBeforeRoster
     /// Takes work again after a restart, although it was drained.
     case forgetsDrain
@@ -120,7 +120,7 @@ package enum NodeMutation: String, MutationSwitch {
     case drainsWithoutWaiting
     /// Resumes a paused container under any lease, whether or not the session holds its claim.
     case resumesUnclaimed
-    /// Takes a container for frozen while the runner may be about to thaw it.
+    /// Treats a container as frozen while the runner may be about to thaw it.
     case trustsThawingContainers
     /// Gives a paused attempt up as soon as its node's session has expired.
     case hasNoPatience
@@ -132,24 +132,24 @@ package enum NodeMutation: String, MutationSwitch {
     case deletesUnstoredFiles
     /// Deletes a folder whose tree was stored, although no task names that tree.
     case trustsUnnamedTrees
-    /// Deletes a member's folder with the row of its chunk.
+    /// Deletes an array member's kept folder once its chunk is closed and folded.
     case deletesFoldersWithChunks
-    /// Deletes a folder for room without a word in its task.
+    /// Deletes a kept folder to free space without recording that in its task.
     case removesFoldersSilently
-    /// Takes a failure right after a pause for the program's own.
+    /// Blames the program for a failure right after a pause.
     case blamesPausedTasks
-    /// Evicts results that nobody has fetched like those that somebody has.
+    /// Evicts unfetched results as readily as fetched ones.
     case evictsUnfetchedResults
-    /// Removes the last copy of an unfetched result without a word in its task.
+    /// Removes the last copy of an unfetched result without recording that in its task.
     case removesResultsSilently
-    /// Promises a peer to keep a result that it is itself handing over, and drops it all the same.
+    /// Promises a peer to keep a result that it is handing over, then drops the result.
     case dropsPromisedResults
     /// Goes on claiming the members of an array that fail at once on this node, or on one of its GPUs.
     case ignoresQuickFailures
-    /// Backs off from such an array even if it fails everywhere.
+    /// Backs off from a quickly failing array even if it fails on every node.
     case backsOffAlone
     /// Hands out a GPU that other programs have filled.
     case ignoresBusyGPUs
-    /// Claims tasks that need what its machine lacks.
+    /// Claims tasks despite a machine fault that prevents running them.
     case ignoresMachineFaults
 }

@@ -19,7 +19,7 @@ public struct SeededGenerator: RandomNumberGenerator, Equatable, Sendable {
         return mixed ^ (mixed >> 31)
     }
 
-    /// A generator whose sequence is independent of what this one goes on to give.
+    /// A new generator whose sequence is independent of this one's.
     public mutating func split() -> SeededGenerator {
         SeededGenerator(seed: next() ^ 0xD1B5_4A32_D192_ED03)
     }

@@ -1,9 +1,9 @@
-/// Numbers a question, so that its answer finds it; the answer's type keeps the kinds apart.
+/// A number that matches a reply to its request; `Answer` keeps request kinds apart.
 public struct Serial<Answer>: Hashable, Comparable, Sendable {
     /// The number.
     public var value: UInt64
 
-    /// Takes a number.
+    /// Wraps a number.
     @inlinable public init(_ value: UInt64) { self.value = value }
 
     /// Orders by number.

@@ -1,4 +1,4 @@
-/// The version of all programs of this package; nodes tell it to each other.
+/// The version of all programs of this package; nodes advertise it to peers.
 package enum SoftwareVersion {
     /// The version as people write it.
     package static let text = "0.6.0"

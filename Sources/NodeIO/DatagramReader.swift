@@ -1,7 +1,7 @@
 import Model
 import NIOCore
 
-/// Hands over datagrams with their sources.
+/// Delivers received datagrams with their source addresses.
 final class DatagramReader: ChannelInboundHandler {
     typealias InboundIn = AddressedEnvelope<ByteBuffer>
 
@@ -17,6 +17,6 @@ final class DatagramReader: ChannelInboundHandler {
         deliver(Array(envelope.data.readableBytesView), source)
     }
 
-    /// What the network refuses may come back as an error; the socket goes on.
+    /// Ignores errors, such as a rejected datagram, so that the socket stays open.
     func errorCaught(context: ChannelHandlerContext, error: any Error) {}
 }

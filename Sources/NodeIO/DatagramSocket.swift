@@ -3,27 +3,26 @@ import Model
 import NIOCore
 import NIOPosix
 
-/// A socket for datagrams: NIO reads from it, and what is said goes straight to the kernel.
+/// A UDP socket that NIO reads from, while sends go straight to the kernel.
 ///
-/// A datagram that the kernel refuses is lost, as any may be, and nothing else is. NIO would close
-/// the socket for most refusals: when there is no route for a moment, when a firewall forbids it,
-/// or when an address is of another kind or has no port. Nor does anything wait here: what the
-/// kernel's buffer has no room for is lost, too.
+/// A failed send loses only that datagram. NIO would close the socket on most send errors: a
+/// briefly missing route, a firewall rule, or an address of the wrong family or without a port.
+/// Nothing is queued: a datagram that does not fit in the kernel's buffer is dropped too.
 struct DatagramSocket {
     /// Reads from the socket, and closes it.
     private let channel: any NIOCore.Channel
-    /// The channel's own, which is another file's once the channel has closed it.
+    /// The channel's descriptor; its number may be reused once the channel has closed.
     private let descriptor: CInt
     private let isIPv6: Bool
 
-    /// How many bytes the kernel may keep in either direction; the machine's bound may be lower.
+    /// The send and receive buffer size; the system's limit may be lower.
     private static let bufferSizeBytesMax: ChannelOptions.Types.SocketOption.Value = 4 << 20
     /// The longest datagram that is read whole.
     private static let readSizeBytesMax = 2_048
 
-    /// Opens a socket; what arrives is delivered on the event loop.
+    /// Opens a socket; datagrams are delivered on the event loop.
     ///
-    /// - Throws: `IOError` when the address can't be had; nothing stays open.
+    /// - Throws: `IOError` when the address can't be bound; nothing stays open.
     static func open(
         on bind: PeerAddress, loop: any EventLoop,
         deliver: @escaping @Sendable ([UInt8], PeerAddress) -> Void
@@ -45,8 +44,7 @@ struct DatagramSocket {
             channel: channel, descriptor: descriptor, isIPv6: bind.ip.count == 16)
     }
 
-    /// A socket that is bound; on all IPv6 addresses it takes IPv4 too, whatever the machine's
-    /// default is.
+    /// Binds a socket; the IPv6 wildcard also accepts IPv4, whatever the system default.
     private static func bound(to bind: PeerAddress) throws -> CInt {
         let address = try SocketAddress(bind)
         let kind = SOCK_DGRAM.rawValue | SOCK_NONBLOCK.rawValue | SOCK_CLOEXEC.rawValue
@@ -67,7 +65,7 @@ struct DatagramSocket {
         return descriptor
     }
 
-    /// Sends, if the kernel takes it; on the event loop, where the channel can't close meanwhile.
+    /// Sends or drops a datagram; call on the event loop, so the channel can't close meanwhile.
     func send(_ bytes: [UInt8], to peer: PeerAddress) {
         channel.eventLoop.preconditionInEventLoop()
         guard channel.isActive, let target = try? SocketAddress(isIPv6 ? peer.mapped : peer)

@@ -4,9 +4,9 @@ package import Model
 package struct DurableDamage: Hashable, Sendable {
     /// How many rows of each space could not be read; they are removed.
     package var rows: [DurableSpace: Int] = [:]
-    /// The spaces of which the file itself had lost an unknown part.
+    /// The spaces that lost an unknown number of rows to file corruption.
     package var cut: Set<DurableSpace> = []
-    /// Where the damaged file is kept, when a new one was made of what could be read.
+    /// The damaged file's new path, if the database was rebuilt.
     package var keptAs: String?
 
     /// What to do with a data directory from which no node can start.
@@ -17,10 +17,10 @@ package struct DurableDamage: Hashable, Sendable {
     /// No damage.
     package init() {}
 
-    /// Whether everything was there.
+    /// Whether nothing was lost.
     package var isNone: Bool { rows.isEmpty && cut.isEmpty }
 
-    /// Whether something is missing of what a voter of the lock has promised.
+    /// Whether any of the lock's Raft log, Raft state or session was lost.
     package var concernsLock: Bool {
         [DurableSpace.raftLog, .raftState, .session].contains {
             rows[$0] != nil || cut.contains($0)

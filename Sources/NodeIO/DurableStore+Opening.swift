@@ -3,15 +3,15 @@ import GRDB
 import Glibc
 package import Model
 
-/// Opening a database that may be damaged: what can be read is kept, what can't is named.
+/// Opens a possibly damaged database: keeps the readable rows, and reports what was lost.
 extension DurableStore {
     /// Opens or makes the database, and reads all of it.
     ///
-    /// Rows with a wrong checksum are removed. Of a file that SQLite finds damaged, a new one is made
-    /// with the rows that can be read; the old one is kept beside it.
+    /// Rows with a wrong checksum are removed. A file that SQLite finds corrupt is rebuilt from its
+    /// readable rows, and the old file is kept beside it.
     ///
-    /// - Throws: `StartFailure` when the file can't be used, or what says which cluster the node
-    ///   belongs to is damaged; then nothing was changed.
+    /// - Throws: `StartFailure` when the file can't be used, or the node's cluster identity is
+    ///   damaged; then nothing was changed.
     package static func recover(
         path: String, done: @escaping Done
     ) throws -> (store: DurableStore, image: DurableImage, damage: DurableDamage) {
@@ -41,7 +41,7 @@ extension DurableStore {
         return try rebuild(path, closing: opened, failure, done: done)
     }
 
-    /// Whether SQLite says that the file is not what it has written.
+    /// Whether an error means that SQLite found the file corrupt.
     static func isDamage(_ error: any Error) -> Bool {
         (error as? StartFailure)?.isDamage ?? isDamageCode(error)
     }
@@ -60,9 +60,9 @@ extension DurableStore {
 
     // MARK: Reading
 
-    /// All rows that are what was written, and what is missing.
+    /// Returns all intact rows, and a report of the damage.
     ///
-    /// A damaged row of the table stays as one without a value, so that the table knows of it.
+    /// A damaged task table row is returned with an empty value, so that the table notices.
     func salvage() throws -> (DurableImage, DurableDamage) {
         var image = DurableImage()
         var damage = DurableDamage()
@@ -76,7 +76,7 @@ extension DurableStore {
         return (image, damage)
     }
 
-    /// Sorts behind all keys of the table, and stands for rows of which nothing is left.
+    /// A placeholder key for rows that were lost entirely; sorts after all task table keys.
     private static let lostKey = [UInt8](repeating: 255, count: 64)
 
     private static func isTable(_ space: DurableSpace) -> Bool {
@@ -125,8 +125,8 @@ extension DurableStore {
 
     /// Removes rows that can't be read, so that they are not found again.
     ///
-    /// Those of the lock stay until the node has written down that it has no vote any more: a crash
-    /// before that must not make it forget what it has lost.
+    /// The lock's rows stay until the node has recorded that it is no longer a voter, so that a
+    /// crash before then does not hide the loss.
     private func remove(_ damage: DurableDamage) throws {
         guard !damage.rows.isEmpty else { return }
         try database.write { database in
@@ -154,13 +154,13 @@ extension DurableStore {
     /// Where a new database is made before it takes the damaged one's place.
     static func newPath(of path: String) -> String { "\(path).new" }
 
-    /// The database's own file, and those that SQLite keeps beside it.
+    /// The file name suffixes of the database and of SQLite's side files.
     private static let suffixes = ["", "-wal", "-shm"]
 
-    /// Makes a new database of what can be read of a damaged one, which is kept beside it.
+    /// Rebuilds a damaged database from its readable rows, and keeps the old file beside it.
     ///
-    /// Whenever this is interrupted, the next start finds the damaged one as it was, and does it all
-    /// again, or the new one, which is whole then (`replace`).
+    /// After an interruption, the next start either finds the damaged file unchanged and starts
+    /// over, or finds the complete new file (`replace`).
     private static func rebuild(
         _ path: String, closing damaged: DurableStore?, _ failure: (any Error)?,
         done: @escaping Done
@@ -184,10 +184,10 @@ extension DurableStore {
         return (store, image, damage)
     }
 
-    /// Writes what could be read of a damaged database into a new one, whole and on disk.
+    /// Durably writes a damaged database's readable rows into a new database.
     ///
-    /// What is missing of the table and of the lock is marked by rows that can't be read, like those
-    /// that were lost: whoever opens it knows.
+    /// Losses in the task table and the lock are marked by rows with a wrong checksum, so that the
+    /// next open detects them.
     static func write(_ image: DurableImage, _ damage: DurableDamage, to path: String) throws {
         // An earlier start may have been interrupted here.
         for suffix in suffixes { unlink(path + suffix) }
@@ -210,15 +210,15 @@ extension DurableStore {
                     ])
             }
         }
-        // From SQLite's log into the file itself, which alone is renamed.
+        // Checkpoint the WAL into the main file, because only that file is renamed.
         _ = try store.database.writeWithoutTransaction { try $0.checkpoint(.truncate) }
         try store.database.close()
     }
 
-    /// Puts the new database in the place of the damaged one, which is kept beside it.
+    /// Replaces the damaged database with the new one, and keeps the old file beside it.
     ///
-    /// The damaged file goes first: from then on the new one counts, and a start that finds things so
-    /// goes on here.
+    /// The damaged file is renamed first. From then on the new one counts, and an interrupted
+    /// replacement resumes here at the next start.
     private static func replace(_ path: String) throws -> String {
         let manager = FileManager.default
         var number = 1
@@ -230,7 +230,7 @@ extension DurableStore {
             .map { (path + $0, kept + $0) } + [(newPath(of: path), path)]
         let folder = URL(fileURLWithPath: path).deletingLastPathComponent().path
         for (old, new) in moves {
-            // Each name is on disk before the next one changes.
+            // Each rename is fsynced before the next.
             guard isSynced(folder), rename(old, new) == 0, isSynced(folder) else {
                 let cause = String(cString: strerror(errno))
                 throw StartFailure(
@@ -240,7 +240,7 @@ extension DurableStore {
         return kept
     }
 
-    /// Whether the names of all files in a directory are on disk; `errno` says why they are not.
+    /// Fsyncs a directory; on failure returns `false` and sets `errno`.
     package static func isSynced(_ folder: String) -> Bool {
         let descriptor = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { return false }

@@ -6,34 +6,34 @@ package import Model
 
 /// The node's durable state: an ordered map per space, in one SQLite database.
 ///
-/// One connection, write-ahead log, every commit synchronised. Which writes go together, and what a
-/// failed one takes with it, is decided by `WriteQueue`, as in the simulator.
+/// It uses one connection and a write-ahead log, and fsyncs every commit. `WriteQueue` decides
+/// batching and failure handling, as in the simulator.
 package final class DurableStore: @unchecked Sendable {
     let database: DatabaseQueue
-    /// Whether there was no file when it was opened.
+    /// Whether the database file did not exist before it was opened.
     let isNew: Bool
     private let queue = DispatchQueue(label: "magpie.store")
     private let lock = NSLock()
-    /// What is to be written; guarded by the lock.
+    /// The pending writes; guarded by `lock`.
     private var writes = WriteQueue()
     private var isScheduled = false
-    /// Whether a commit is to come that nobody waits for.
+    /// Whether a delayed commit of membership writes is scheduled.
     private var isPlanned = false
     private let done: Done
-    /// Guarded by the lock.
+    /// Guarded by `lock`.
     private var commitTimes = DurationHistogram(bounds: DurationHistogram.shortBounds)
 
     /// How long each transaction took to reach the disk.
     package var syncTimes: DurationHistogram { lock.withLock { commitTimes } }
 
-    /// Told in order which writes are on disk, or why they are not.
+    /// Called in order with the result of each batch of writes.
     package typealias Done = @Sendable (WriteQueue.Answer) -> Void
 
     /// Opens or makes the database.
     ///
-    /// `done` is told in order which writes are on disk, or failed together.
+    /// `done` is called in order with the result of each batch of writes.
     ///
-    /// - Throws: `StartFailure` when the file is no database of ours, or can't be written.
+    /// - Throws: `StartFailure` when the file is not a valid database, or can't be written.
     package init(path: String, done: @escaping Done) throws {
         self.done = done
         var configuration = Configuration()
@@ -41,18 +41,18 @@ package final class DurableStore: @unchecked Sendable {
         let isNew = stat(path, &status) != 0 && errno == ENOENT
         self.isNew = isNew
         configuration.prepareDatabase { database in
-            // Of an empty file, one write that is there whole or not at all: it needs no journal, which
-            // would be a file more, and more waits for the disk.
+            // Initializing an empty file is one atomic write, so skip the journal file and its
+            // extra fsyncs.
             if isNew { try database.execute(sql: "PRAGMA journal_mode = MEMORY") }
             try database.execute(sql: "PRAGMA synchronous = NORMAL")
             try database.execute(sql: "PRAGMA journal_mode = WAL")
         }
-        // Tasks' environments are in it: for the owner's eyes, whatever the directory permits.
+        // The database holds tasks' environments: make it private, whatever the directory's mode.
         close(open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600))
         do {
             database = try DatabaseQueue(path: path, configuration: configuration)
             try database.writeWithoutTransaction { database in
-                // The first rows take the table with them to the disk.
+                // No fsync is needed: the first row commit also makes the table durable.
                 try database.execute(sql: "PRAGMA synchronous = OFF")
                 try database.execute(
                     sql: """
@@ -89,13 +89,13 @@ package final class DurableStore: @unchecked Sendable {
         return failure
     }
 
-    /// How long news of members may wait for more of it.
+    /// How long membership writes are delayed, to batch them.
     private static let newsWait: DispatchTimeInterval = .milliseconds(250)
 
-    /// Takes a write in; returns at once.
+    /// Queues a write, and returns at once.
     ///
-    /// News of members wait a little, unless something else comes: nobody waits for them, others have
-    /// them too, and in a cluster that forms each commit would have but one or two.
+    /// Membership writes are delayed until `newsWait` or another write: nothing waits for them,
+    /// peers have the same data, and a forming cluster would otherwise commit one or two at a time.
     package func submit(_ changes: [DurableWrite], _ ticket: PersistTicket) {
         let isNews = !changes.isEmpty && changes.allSatisfy { $0.space == .membership }
         guard isNews else { return enqueue { $0.submit(changes, ticket) } }
@@ -107,7 +107,7 @@ package final class DurableStore: @unchecked Sendable {
         if starts { queue.asyncAfter(deadline: .now() + DurableStore.newsWait) { self.commit() } }
     }
 
-    /// Tries writes again: those that are asked for from now on know of this failure.
+    /// Allows writes submitted from now on; call it once the core knows of this failure.
     package func resume(after failure: WriteQueue.Failure) {
         enqueue { $0.resume(after: failure) }
     }
@@ -121,7 +121,7 @@ package final class DurableStore: @unchecked Sendable {
         if starts { queue.async { [self] in commit() } }
     }
 
-    /// Waits until everything that was taken in is on disk or has failed.
+    /// Waits until every submitted write is on disk or has failed.
     package func flush() {
         queue.sync { commit() }
     }
@@ -148,7 +148,7 @@ package final class DurableStore: @unchecked Sendable {
         }
     }
 
-    /// Performs writes in one transaction; says why that failed.
+    /// Performs writes in one transaction; returns the error text, or `nil` on success.
     private func attempt(_ batch: [WriteQueue.Write]) -> String? {
         do {
             try database.write { database in
@@ -187,7 +187,7 @@ package final class DurableStore: @unchecked Sendable {
         }
     }
 
-    /// FNV-1a over key and value: notices rotten disks, not malice.
+    /// FNV-1a over key and value: detects disk corruption, not tampering.
     static func checksum(_ key: [UInt8], _ value: [UInt8]) -> Int64 {
         Int64(bitPattern: value.fnv1a(after: CollectionOfOne(0xFF).fnv1a(after: key.fnv1a())))
     }

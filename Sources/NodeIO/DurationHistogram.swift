@@ -7,11 +7,11 @@ package struct DurationHistogram: Sendable {
     /// All durations together, in seconds.
     package private(set) var sum = 0.0
 
-    /// Bounds for what takes one disk write or network round trip.
+    /// Bucket bounds for one disk write or network round trip.
     package static let shortBounds = [
         0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
     ]
-    /// Bounds for what takes from an instant to a week.
+    /// Bucket bounds for durations from 10 ms to a week.
     package static let longBounds = [
         0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1_800, 3_600,
         10_800, 21_600, 86_400, 604_800,

@@ -2,7 +2,7 @@ package import Model
 package import NIOCore
 
 extension PeerAddress {
-    /// The address of a socket; `nil` for one that is no IP socket.
+    /// Converts a socket address; `nil` if it is not an IP address.
     package init?(_ socket: SocketAddress) {
         guard let port = socket.port else { return nil }
         let ip: [UInt8]
@@ -15,8 +15,8 @@ extension PeerAddress {
         self.init(ip: PeerAddress.unmapped(ip), port: UInt16(port))
     }
 
-    /// What counts as one source: an IPv4 address, or a network of IPv6, of which whoever has one
-    /// address has all; without its port.
+    /// The rate-limiting key, without a port: an IPv4 address, or an IPv6 /64, since one owner has
+    /// all its addresses.
     ///
     /// Source: RFC 6177, section 2 (sites get /64 at least).
     package var source: PeerAddress {
@@ -24,12 +24,12 @@ extension PeerAddress {
         return PeerAddress(ip: Array(ip.prefix(8)) + Array(repeating: 0, count: 8), port: 0)
     }
 
-    /// What an IPv4 address is preceded by where a socket for both kinds shows or takes it.
+    /// The prefix of an IPv4-mapped IPv6 address, as dual-stack sockets use it.
     ///
     /// Source: RFC 4291, section 2.5.5.2.
     private static let mappedPrefix: [UInt8] = Array(repeating: 0, count: 10) + [0xFF, 0xFF]
 
-    /// The address for a socket of IPv6.
+    /// The address for an IPv6 socket; an IPv4 address is mapped.
     var mapped: PeerAddress {
         ip.count == 16 ? self : PeerAddress(ip: PeerAddress.mappedPrefix + ip, port: port)
     }

@@ -1,8 +1,8 @@
 /// Why a node does not start: subject, operation, cause and remedy.
 package struct StartFailure: Error {
-    /// The whole sentence.
+    /// The full error message.
     package var message: String
-    /// Whether a file is not what was written.
+    /// Whether the cause is a corrupt file.
     var isDamage = false
 
     /// Makes a failure.

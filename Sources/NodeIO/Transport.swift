@@ -4,11 +4,10 @@ package import Model
 package import NIOCore
 import NIOPosix
 
-/// Datagrams and frames between nodes; everything happens on one event loop.
+/// Carries datagrams and frames between nodes; everything happens on one event loop.
 ///
-/// Streams are TLS 1.3, and both ends have proven their node's key before a frame travels. Who has
-/// something to say opens one, unless the other end has; what frames say is believed by the core, or
-/// not, by their own signatures.
+/// Streams are TLS 1.3, and both ends prove their node key before any frame is sent. A sender opens
+/// a stream unless its peer already has. The core verifies each frame by its own signature.
 package final class Transport: @unchecked Sendable {
     private let loop: any EventLoop
     private let limits: StreamLimits
@@ -30,13 +29,13 @@ package final class Transport: @unchecked Sendable {
         self.limits = limits
     }
 
-    /// Where the node really listens.
+    /// The address that the node is bound to.
     package private(set) var address = PeerAddress(ip: [0, 0, 0, 0], port: 0)
 
-    /// Where others find the node, when that is not where it listens; set on the event loop.
+    /// The address that peers use, if it differs from `address`; set on the event loop.
     package var advertised: PeerAddress?
 
-    /// How many connections others have open, and how many of them have proven nothing yet.
+    /// How many incoming connections are open, and how many are still in their handshake.
     package var incomingCounts: (all: Int, handshakes: Int) {
         (listener?.count ?? 0, listener?.handshakeCount ?? 0)
     }
@@ -64,12 +63,12 @@ package final class Transport: @unchecked Sendable {
         return client
     }
 
-    /// Has a handler answer the members that forward connections to tasks; after `serveBlobs`.
+    /// Sets the handler for members' port-forward requests; call after `serveBlobs`.
     package func serveForwards(with handler: @escaping ForwardHandler) {
         blobs?.server.serveForwards(with: handler)
     }
 
-    /// Has a member connect to one of its tasks; the link lives on `loop`, and is the caller's to close.
+    /// Asks a member to connect to one of its tasks; the caller must close the link, on `loop`.
     ///
     /// - Throws: `ForwardReply` if the member refuses, and `BlobTransferError`.
     package func forward(
@@ -81,7 +80,7 @@ package final class Transport: @unchecked Sendable {
 
     /// Opens both sockets on one port; the hooks are called on the event loop.
     ///
-    /// - Throws: `StartFailure` when the address can't be had; nothing stays open.
+    /// - Throws: `StartFailure` when the address can't be bound; nothing stays open.
     package func open(_ bind: PeerAddress, hooks: TransportHooks) async throws {
         self.hooks = hooks
         let listener = StreamListener(limits: limits, hooks: hooks, blobs: blobs?.server)
@@ -122,18 +121,18 @@ package final class Transport: @unchecked Sendable {
         return try await bootstrap.bind(to: SocketAddress(bind)).get()
     }
 
-    /// Off, a socket on all IPv6 addresses takes IPv4 too, whatever the machine's default is.
+    /// `IPV6_V6ONLY`; when off, a wildcard socket also accepts IPv4, whatever the system default.
     private static let takesIPv6Alone = ChannelOptions.Types.SocketOption(
         level: .ipv6, name: .ipv6_v6only)
-    /// After how many milliseconds without a confirmation of what was sent a connection ends.
+    /// How many milliseconds sent data may stay unacknowledged before the connection ends.
     static let lossLimit = ChannelOptions.Types.SocketOption(
         level: .tcp, name: NIOBSDSocket.Option(rawValue: TCP_USER_TIMEOUT))
 
     // MARK: Sending
 
-    /// Sends; on the event loop.
+    /// Sends a datagram or a frame; call on the event loop.
     ///
-    /// The node must answer at the address of a stream; when it is `.none`, anybody may.
+    /// A stream's peer must authenticate as `node`; with `.none`, any node may answer.
     package func send(
         _ bytes: [UInt8], to peer: PeerAddress, of node: NodeID, via channel: Model.Channel
     ) {
@@ -146,9 +145,9 @@ package final class Transport: @unchecked Sendable {
     }
 
     private func connection(to destination: PeerConnection.Destination) -> PeerConnection? {
-        // One that is dead ends `lossTime` after something was said on it.
+        // A dead connection closes by itself `lossTime` after a send.
         if let peer = peers[destination] { return peer }
-        // Who was called as anybody may have been the right one: a newcomer's host.
+        // A connection opened to any node may have reached this one, as with a joiner's sponsor.
         let anybody = PeerConnection.Destination(address: destination.address, node: .none)
         if let peer = peers[anybody], peer.reaches(destination.node) { return peer }
         guard let hooks else { return nil }
@@ -163,13 +162,13 @@ package final class Transport: @unchecked Sendable {
         return peer
     }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// Goes on under another key; on the event loop.
+    /// Switches to a new key; call on the event loop.
     ///
-    /// Connections that this node has opened say what they have yet to say, and end: frames of the
-    /// new key travel on new ones. What others have opened stays, for it carries their keys, but this
-    /// node says nothing more on it.
+    /// Outgoing connections flush their queues and close, so the new key's frames use new ones.
+    /// Incoming connections stay open, since they carry the peers' keys, but this node no longer
+    /// sends on them.
     package func replaceIdentity(_ identity: StreamIdentity) {
         self.identity = identity
         let retired = peers.values

@@ -2,7 +2,7 @@ import Glibc
 
 /// Why something could not be done on this machine: subject, operation and cause, for people.
 package struct SystemError: Error, Sendable, CustomStringConvertible {
-    /// The whole sentence.
+    /// The full error message.
     package var description: String
     /// The `errno`; 0 if no system call has failed.
     package let code: Int32
@@ -13,9 +13,9 @@ package struct SystemError: Error, Sendable, CustomStringConvertible {
         self.code = code
     }
 
-    /// The cause alone, for a sentence of the caller's.
+    /// The cause alone, for use in the caller's own message.
     package var cause: String { code == 0 ? description : errorText(code) }
 }
 
-/// The system's words for an error number, by default that of the last system call.
+/// The `strerror` text of an error number, by default the current `errno`.
 package func errorText(_ code: Int32 = errno) -> String { String(cString: strerror(code)) }

@@ -2,7 +2,7 @@ package import Model
 
 /// Elections: pre-vote, vote, and who may win. Source: paper §5.2, §5.4.1; thesis §9.6.
 extension RaftEngine {
-    /// Asks whether an election could be won, without disturbing anybody by a new term.
+    /// Starts a pre-vote: asks whether an election could be won, without raising the term.
     mutating func campaignBeforeVote(at now: Instant, emit: (RaftEffect) -> Void) {
         becomeFollower(leader: nil, at: now, emit: emit)
         guard term < RaftEngine.termMax else { return }
@@ -19,8 +19,8 @@ extension RaftEngine {
 
     /// Whether this node may ask for votes.
     ///
-    /// Beside the voters, one that the newest members do not name any more: until that change is
-    /// committed, perhaps nobody else has all entries (thesis §4.2.2).
+    /// Voters may, and so may a voter whose removal is not committed yet, since it may be the only
+    /// node with all entries (thesis §4.2.2).
     package var mayCampaign: Bool {
         if members.isVoter(id) { return true }
         guard membersIndex > max(commitIndex, hardState.leftAtIndex),
@@ -29,15 +29,15 @@ extension RaftEngine {
         return log.members(at: membersIndex - 1).isVoter(id)
     }
 
-    /// Whether a node has a part in this log: by its newest members, or by those before while the
-    /// change is not committed.
+    /// Whether a node is in the newest membership, or in the previous one while the change is not
+    /// committed.
     package func names(_ node: NodeID) -> Bool {
         members.everyone.contains(node)
             || !areMembersCommitted
                 && log.members(at: membersIndex - 1).everyone.contains(node)
     }
 
-    /// Takes note, once, that the change is committed by which this node ceased to vote.
+    /// Records, once, that this node's removal from the voters is committed.
     mutating func settleDeparture() {
         guard areMembersCommitted, hardState.leftAtIndex < membersIndex, !members.isVoter(id),
             membersIndex > log.snapshot.index
@@ -46,7 +46,7 @@ extension RaftEngine {
         storage.write.hardState = hardState
     }
 
-    /// Begins a new term, votes for itself, and asks the others.
+    /// Begins a new term, votes for itself, and requests the other votes.
     ///
     /// Its own vote counts once it is on disk: else a sole voter could lead the same term twice.
     mutating func campaign(isTransfer: Bool, at now: Instant, emit: (RaftEffect) -> Void) {
@@ -110,7 +110,7 @@ extension RaftEngine {
         emit: (RaftEffect) -> Void
     ) {
         guard role == .preCandidate else { return }
-        // A grant names the term that was asked for: one of an earlier term names an older one.
+        // A grant carries the requested term, so ignore grants from an earlier pre-vote.
         guard
             granted == term + 1 || !isGranted || configuration.mutation.isOn(.countsStalePreVotes)
         else { return }
@@ -134,7 +134,7 @@ extension RaftEngine {
         }
     }
 
-    /// Steps back without changing the term.
+    /// Becomes a follower without changing the term.
     mutating func becomeFollower(
         leader: NodeID?, at now: Instant, emit: (RaftEffect) -> Void
     ) {
@@ -146,7 +146,7 @@ extension RaftEngine {
         setLeader(leader, emit: emit)
     }
 
-    /// A newer term was seen: everything known about the old one is void.
+    /// Moves to a newer term as a follower, clearing the vote and the leader.
     mutating func enter(term newer: UInt64, at now: Instant, emit: (RaftEffect) -> Void) {
         hardState.term = newer
         hardState.vote = nil
@@ -160,14 +160,14 @@ extension RaftEngine {
         emit(.leaderChanged(newer, term: term))
     }
 
-    /// Whether a leader was heard so lately that a candidate must be a troublemaker (thesis
-    /// §4.2.3); a leader believes in itself as long as a majority answers it.
+    /// Whether this node leads, or heard from a leader so recently that a candidate would be
+    /// disruptive (thesis §4.2.3); a leader stays one while a majority answers it.
     func isLeaderBelievedIn(at now: Instant) -> Bool {
         if configuration.mutation.isOn(.disturbsLeaders) { return false }
         return role == .leader || leader != nil && now < leaderHeardUntil
     }
 
-    /// Whether those for which `holds` is true are a majority, of both sides while joint.
+    /// Whether the voters for which `holds` is true are a majority, in both sets while joint.
     func hasQuorum(where holds: (NodeID) -> Bool) -> Bool {
         if configuration.mutation.isOn(.countsJointAsOne) {
             return RaftMembers(voters: members.voters + members.outgoingVoters)

@@ -2,7 +2,7 @@ import Model
 
 /// What a leader's messages do to a follower's log. Source: paper §5.3, §7.
 extension RaftEngine {
-    /// Believes in the sender as the leader of this term.
+    /// Accepts the sender as the leader of this term.
     mutating func follow(
         _ sender: NodeID, quiescentFor quiescence: Duration = .zero, at now: Instant,
         emit: (RaftEffect) -> Void
@@ -41,8 +41,8 @@ extension RaftEngine {
         guard join(entries, behind: previousIndex, emit: emit) else { return }
         var matched = max(lastNew, log.snapshot.index)
         if configuration.mutation.isOn(.answersLastIndex) { matched = max(lastBefore, matched) }
-        // A heartbeat must not wait for the disk: the leader would step down, and every lease would
-        // end. An entry of this term on the disk shows that the term itself is there.
+        // A heartbeat reply must not wait for the disk: the leader would step down, and every lease
+        // would end. A durable entry of this term proves that the term is durable too.
         if entries.isEmpty, log.term(at: persistedIndex) == term {
             let stored = min(matched, persistedIndex)
             send(.appendReply(matchIndex: stored, round: round), to: sender, emit: emit)
@@ -53,7 +53,7 @@ extension RaftEngine {
         advanceCommit(to: isUnchecked ? commit : min(commit, matched), emit: emit)
     }
 
-    /// Says how far the log agrees, once that much is on disk.
+    /// Replies with the match index, once the log is durable up to it.
     private mutating func acknowledge(
         _ matched: UInt64, round: UInt64, to sender: NodeID, emit: (RaftEffect) -> Void
     ) {
@@ -62,7 +62,7 @@ extension RaftEngine {
         storage.sendWhenDurable(reply, to: sender)
     }
 
-    /// Whether the terms of entries are ones that a leader of this term can have in its log.
+    /// Whether the entries' terms never decrease, and do not exceed the current term.
     private func areInOrder(_ entries: [RaftEntry], after previousTerm: UInt64) -> Bool {
         var last = previousTerm
         for entry in entries {
@@ -72,7 +72,7 @@ extension RaftEngine {
         return last <= term
     }
 
-    /// Puts entries into the log; returns `false` for ones that contradict what is committed.
+    /// Adds entries to the log; returns `false` if one conflicts with a committed entry.
     private mutating func join(
         _ entries: [RaftEntry], behind previousIndex: UInt64, emit: (RaftEffect) -> Void
     ) -> Bool {

@@ -5,7 +5,7 @@ import Model
 /// None compares terms in the log with the current term, or this log with a peer's: a disk that was
 /// rolled back, or a peer that lies, can break those.
 extension RaftEngine {
-    /// What the state after an event is compared with.
+    /// The state from before an event, which the invariant checks compare against.
     typealias Marks = (hardState: RaftHardState, commitIndex: UInt64, lastIndex: UInt64, role: Role)
 
     var marks: Marks { (hardState, commitIndex, lastIndex, role) }

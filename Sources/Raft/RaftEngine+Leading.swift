@@ -2,7 +2,7 @@ package import Model
 
 /// Leading: heartbeats, check-quorum, proposals, reads and handing over.
 extension RaftEngine {
-    /// Won: begins the term with an entry of its own (paper §8).
+    /// Becomes leader, and begins the term with a no-op entry (paper §8).
     mutating func lead(at now: Instant, emit: (RaftEffect) -> Void) {
         role = .leader
         grants = []
@@ -18,7 +18,7 @@ extension RaftEngine {
         heartbeat(at: now, emit: emit)
     }
 
-    /// Whatever waited for this leader is told that it leads no more.
+    /// Clears the leader state, and drops all pending reads.
     mutating func endLeading(emit: (RaftEffect) -> Void) {
         guard let leading else { return }
         self.leading = nil
@@ -27,7 +27,7 @@ extension RaftEngine {
         for context in leading.earlyReads { emit(.readDropped(context: context)) }
     }
 
-    /// Shows everybody that the leader lives; steps down when no majority answers any more.
+    /// Sends heartbeats; steps down when a majority no longer answers.
     mutating func heartbeat(at now: Instant, emit: (RaftEffect) -> Void) {
         heartbeatDeadline = now + configuration.heartbeatInterval
         if let leading, leading.quorumDeadline <= now {
@@ -47,7 +47,7 @@ extension RaftEngine {
         beginRound(at: now, emit: emit)
     }
 
-    /// Begins a round: what is confirmed in it was asked for before it.
+    /// Begins a heartbeat round, which confirms only the reads requested before it.
     mutating func beginRound(at now: Instant, emit: (RaftEffect) -> Void) {
         leading?.round += 1
         leading?.roundBegan = now
@@ -97,13 +97,13 @@ extension RaftEngine {
         }
     }
 
-    /// One change at a time, each on committed ground, and none before this term has committed.
+    /// Whether the previous membership change and an entry of this term are both committed.
     private var mayChangeMembers: Bool {
         if configuration.mutation.isOn(.overlapsChanges) { return true }
         return !members.isJoint && membersIndex <= commitIndex && hasCommittedInTerm
     }
 
-    /// Takes the next step of a change, once the last one is committed.
+    /// Takes the next step of a membership change, once the last step is committed.
     mutating func advanceChange(emit: (RaftEffect) -> Void) {
         guard role == .leader, membersIndex <= commitIndex, hasCommittedInTerm else { return }
         if members.isJoint {
@@ -141,7 +141,7 @@ extension RaftEngine {
 
     // MARK: Reads (thesis §6.4)
 
-    /// Reads that have time gather for the next heartbeat, or for a round of their own.
+    /// Queues a read; with `patience` it may wait to share a later heartbeat round.
     mutating func readIndex(
         context: UInt64, within patience: Duration = .zero, at now: Instant,
         emit: (RaftEffect) -> Void
@@ -161,9 +161,9 @@ extension RaftEngine {
         self.leading?.reads.append(
             RaftLeading.Read(context: context, index: commitIndex, round: round))
         if isOld { return confirmReads(at: now, emit: emit) }
-        // A round that waits for its answers carries no later reads: they gather for the next.
+        // A round in flight cannot confirm later reads, so they wait for the next.
         let isUnderWay = leading.reads.first.map { $0.round <= leading.round } ?? false
-        // Before they fill all places, they go.
+        // Stop batching before the read queue fills up.
         let mayGather = patience > .zero && leading.reads.count < configuration.readsMax / 2
         if isUnderWay || mayGather, !hasQuorum(where: { $0 == id }) {
             let wait = max(patience, configuration.heartbeatInterval)
@@ -173,7 +173,7 @@ extension RaftEngine {
         }
     }
 
-    /// Answers the reads whose round a majority has confirmed, and begins one for the others.
+    /// Answers the reads whose round a majority has confirmed, and begins a round for the rest.
     mutating func confirmReads(at now: Instant, emit: (RaftEffect) -> Void) {
         guard leading?.reads.isEmpty == false, role == .leader, let leading else { return }
         var confirmed = 0
@@ -193,7 +193,7 @@ extension RaftEngine {
         }
     }
 
-    /// The first entry of this term is committed: reads that came before it may begin.
+    /// Starts the reads that waited for this term's first entry to commit.
     mutating func releaseEarlyReads(at now: Instant, emit: (RaftEffect) -> Void) {
         guard let contexts = leading?.earlyReads, !contexts.isEmpty, hasCommittedInTerm else {
             return
@@ -218,7 +218,7 @@ extension RaftEngine {
         finishTransfer(emit: emit)
     }
 
-    /// Tells the target to campaign once it has everything.
+    /// Tells the transfer target to campaign once it has the whole log.
     mutating func finishTransfer(emit: (RaftEffect) -> Void) {
         guard let target = leading?.transferTarget,
             leading?.progress[target]?.matchIndex == log.lastIndex

@@ -1,16 +1,16 @@
 import Model
 
-/// Rest: a leader with nothing to do speaks rarely, and says so; whoever misses it is answered.
+/// Quiescence: an idle leader announces a longer heartbeat interval, and answers if asked.
 ///
-/// Safety does not hang on it. Votes and reads need the same majorities as ever; how long a follower
-/// believes in a silent leader decides only how soon it campaigns, and whom it helps.
+/// Safety does not depend on it. Votes and reads need the usual majorities; how long a follower
+/// trusts a silent leader affects only when it campaigns or grants votes.
 extension RaftEngine {
     // MARK: The leader
 
-    /// Whether nothing is under way, and all members that answer have all there is.
+    /// Whether nothing is in flight, and all responsive members have the whole log.
     ///
-    /// Who has missed a heartbeat gets the next one in the form that versions without rest know, and
-    /// over a stream (`LockNode`).
+    /// A member that missed a heartbeat gets the next one over a stream (`LockNode`), in the format
+    /// of versions without quiescence.
     var isSettled: Bool {
         guard let leading, hasCommittedInTerm, commitIndex == log.lastIndex, !members.isJoint,
             leading.change == nil, leading.transferTarget == nil
@@ -22,7 +22,7 @@ extension RaftEngine {
         }
     }
 
-    /// Whether a majority has answered the last round, and all others but those that never do.
+    /// Whether a majority, and every member that is not silent, has answered the last round.
     private var isRoundAnswered: Bool {
         guard let leading else { return false }
         func hasAnswered(_ peer: NodeID) -> Bool {
@@ -34,8 +34,8 @@ extension RaftEngine {
             }
     }
 
-    /// Puts the next heartbeat off for as long as everybody knows that it may take, and has it come
-    /// soon again when there is something to do.
+    /// Delays the next heartbeat by the announced quiescence interval, or brings it forward when
+    /// there is work.
     mutating func scheduleHeartbeat(at now: Instant) {
         guard role == .leader, let leading, configuration.quiescenceInterval > .zero else { return }
         if leading.quiescence > .zero, isSettled, isRoundAnswered {
@@ -48,14 +48,14 @@ extension RaftEngine {
 
     // MARK: Doubts
 
-    /// Waits for the leader no longer than for a busy one, and asks it for a sign of life; the other
-    /// voters hear of it, so that they do the same, and can elect another one in time.
+    /// Cuts the wait for a quiescent leader to the normal timeout, and asks it for a heartbeat; the
+    /// other voters are notified to do the same, so that they can elect a new leader in time.
     mutating func doubtLeader(at now: Instant, emit: (RaftEffect) -> Void) {
         guard expectLeaderSoon(at: now) else { return }
         for peer in voterPeers { send(.leaderMissed, to: peer, emit: emit) }
     }
 
-    /// A voter misses the leader.
+    /// Handles a voter's report that it has not heard from the leader.
     mutating func leaderMissed(
         by voter: NodeID, at now: Instant, emit: (RaftEffect) -> Void
     ) {
@@ -63,7 +63,7 @@ extension RaftEngine {
             return
         }
         if role == .leader {
-            // A busy one is heard soon enough.
+            // A leader that is not quiescent sends a heartbeat soon anyway.
             guard let due = heartbeatDeadline, due > now + configuration.heartbeatInterval else {
                 return
             }
@@ -73,7 +73,7 @@ extension RaftEngine {
         }
     }
 
-    /// Ends the patience with a leader that rests; returns whether there was any.
+    /// Cuts the wait for a quiescent leader to the normal timeout; returns whether it was longer.
     private mutating func expectLeaderSoon(at now: Instant) -> Bool {
         let soon = now + configuration.electionTimeout
         guard role == .follower, leader != nil, leaderHeardUntil > soon else { return false }

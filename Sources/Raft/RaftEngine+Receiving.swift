@@ -5,7 +5,7 @@ extension RaftEngine {
     mutating func receive(
         _ message: RaftMessage, from sender: NodeID, at now: Instant, emit: (RaftEffect) -> Void
     ) {
-        // Past the last term nobody could ever campaign again.
+        // After a term above `termMax`, no node could ever campaign again.
         guard sender != id, message.term <= RaftEngine.termMax else { return }
         switch message.content {
         case .preVoteRequest(let lastIndex, let lastTerm):
@@ -14,7 +14,7 @@ extension RaftEngine {
                 at: now, emit: emit)
             return
         case .preVoteReply(let isGranted) where isGranted:
-            // Carries the term that would begin, which nobody has entered yet.
+            // A granted pre-vote carries the proposed term, which no node has entered yet.
             countPreVote(
                 term: message.term, isGranted: true, from: sender, at: now, emit: emit)
             return
@@ -77,7 +77,7 @@ extension RaftEngine {
         }
     }
 
-    /// A leader or candidate of the past learns of the newer term by an answer that carries it.
+    /// Replies to a stale leader or candidate, so that it learns the newer term.
     private func answerStale(
         _ message: RaftMessage, from sender: NodeID, emit: (RaftEffect) -> Void
     ) {
@@ -97,7 +97,7 @@ extension RaftEngine {
         }
     }
 
-    /// A write is on disk: what hung on it may be sent, and own entries count.
+    /// Handles a durable write: sends the messages that waited for it, and tries to commit.
     mutating func persisted(
         _ ticket: RaftTicket, at now: Instant, emit: (RaftEffect) -> Void
     ) {

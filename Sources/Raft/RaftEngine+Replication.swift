@@ -1,10 +1,10 @@
 package import Model
 
-/// What a leader sends, what comes back, and what is committed. Source: paper §5.3, §7.
+/// The leader's log replication and commits. Source: paper §5.3, §7.
 ///
-/// What is under way is not sent again because time has passed: a slow link would carry nothing but
-/// copies. A heartbeat names what went before it, and comes after it where order is kept; its answer
-/// tells what has arrived.
+/// Entries in flight are not resent on a timer, since a slow link would carry only duplicates.
+/// Instead, a heartbeat names the last entry sent and follows it on an ordered channel, so the
+/// reply shows what has arrived.
 extension RaftEngine {
     /// Sends new entries to everybody whose window has room.
     mutating func replicate(emit: (RaftEffect) -> Void) {
@@ -40,7 +40,7 @@ extension RaftEngine {
             hasRoom
             ? log.batch(from: progress.nextIndex, countMax: configuration.batchCountMax) : []
         guard isHeartbeat || !entries.isEmpty else { return }
-        // Who gets something expects more of it.
+        // A follower that receives entries expects prompt heartbeats, so end quiescence.
         if !entries.isEmpty { leading?.quiescence = .zero }
         send(
             .append(
@@ -55,7 +55,7 @@ extension RaftEngine {
         leading?.progress[peer] = progress
     }
 
-    /// Asks a member that lacks the whole log whether it is there, and what it has got.
+    /// Probes a member that needs a snapshot, to learn whether it is up and what it has.
     private func sendHeartbeat(to peer: NodeID, round: UInt64, emit: (RaftEffect) -> Void) {
         send(
             .append(
@@ -63,7 +63,7 @@ extension RaftEngine {
                 commit: commitIndex, round: round), to: peer, emit: emit)
     }
 
-    /// Sends the part of the snapshot that begins there; the next one waits for its answer.
+    /// Sends the snapshot part at `offset`; the next part waits for its reply.
     private mutating func sendPart(
         from offset: UInt64, to peer: NodeID, emit: (RaftEffect) -> Void
     ) {
@@ -80,7 +80,7 @@ extension RaftEngine {
                 chunk: Array(snapshot.payload[begin..<end]), round: round), to: peer, emit: emit)
     }
 
-    // MARK: The leader hears
+    // MARK: Replies to the leader
 
     /// Whether a message only answers a heartbeat, while its sender has yet to store entries.
     ///
@@ -101,14 +101,14 @@ extension RaftEngine {
         else { return }
         take(round, into: &progress)
         progress.inflight.removeAll { $0 <= matchIndex }
-        // Entries that were sent on a guess are lost if this answers a later heartbeat.
+        // Entries sent while probing were lost if this reply is to a later heartbeat.
         if progress.isProbing { progress.inflight = [] }
         progress.isProbing = false
         progress.snapshot = nil
         progress.matchIndex = max(progress.matchIndex, matchIndex)
         progress.nextIndex = max(progress.nextIndex, progress.matchIndex + 1)
         leading?.progress[peer] = progress
-        // Half of the answers come when a majority has answered already.
+        // Skip counting for entries that are already committed, as in half of all replies.
         if matchIndex > commitIndex { commitByCounting(at: now, emit: emit) }
         guard role == .leader else { return }
         sendAppend(to: peer, isHeartbeat: false, emit: emit)
@@ -130,8 +130,9 @@ extension RaftEngine {
             progress.isProbing = true
             progress.inflight = []
         } else if hintIndex < progress.matchIndex, previousIndex == progress.matchIndex {
-            // It denies what it has confirmed: its disk is an older one. (Or this is old news: then
-            // it confirms again.) What is committed stays so; who must not vote is the lock's matter.
+            // The follower denies entries that it acknowledged: its disk was rolled back, or the
+            // reply is stale and it will acknowledge again. Commits stand; the lock decides who may
+            // vote.
             progress.matchIndex = 0
             progress.nextIndex = hintIndex + 1
             progress.isProbing = true
@@ -158,7 +159,7 @@ extension RaftEngine {
             receivedBytes != sent.sentBytes,
             receivedBytes < UInt64(log.snapshot.payload.count)
         else { return }
-        // Less than before: it has begun anew.
+        // Fewer bytes than before: the receiver has restarted the transfer.
         if configuration.mutation.isOn(.forgetsRestartedReceivers), receivedBytes < sent.sentBytes {
             return
         }
@@ -197,7 +198,7 @@ extension RaftEngine {
     private mutating func afterCommit(at now: Instant, emit: (RaftEffect) -> Void) {
         releaseEarlyReads(at: now, emit: emit)
         advanceChange(emit: emit)
-        // A leader that its own change removed hands over by stepping back (paper §6).
+        // A leader steps down once its own removal is committed (paper §6).
         if !members.isVoter(id), !members.isJoint, membersIndex <= commitIndex {
             replicate(emit: emit)
             becomeFollower(leader: nil, at: now, emit: emit)
@@ -209,6 +210,6 @@ extension RaftEngine {
 }
 
 extension UInt64 {
-    /// One more, or the same at the end of the range.
+    /// The value plus one, saturating at `max`.
     var saturatingSuccessor: UInt64 { self == .max ? self : self + 1 }
 }

@@ -10,9 +10,9 @@ package import Model
 ///
 /// 1. Perform writes in order, each whole, and answer each ticket only once its write is on disk.
 ///    A write that fails is tried again before any later one.
-/// 2. Start again from what was written, and from nothing else: who lost its disk is a new member
-///    under a new name.
-/// 3. Send messages in any order, to whom they are addressed; each may be lost or doubled.
+/// 2. Restart only from what was written: a member that lost its disk must rejoin as a new member,
+///    under a new ID.
+/// 3. Send messages to their addressees, in any order; each may be lost or duplicated.
 /// 4. Pass on the time with every event, from a clock that does not go back.
 package struct RaftEngine: Sendable {
     /// What a member is doing.
@@ -44,16 +44,16 @@ package struct RaftEngine: Sendable {
 
     var hardState: RaftHardState
     var log: RaftLog
-    /// Where the members in force stand in the log.
+    /// The log index of the entry that set `members`.
     var membersIndex: UInt64
     var random: SeededGenerator
     var storage = RaftStorageQueue()
 
-    /// The last term in which this member saw an entry committed, or else the one that it began in.
+    /// The last term in which this member saw an entry committed, or else its term at startup.
     private var workingTerm: UInt64
     var electionDeadline: Instant
     var heartbeatDeadline: Instant?
-    /// Until then a live leader is believed in, and votes are refused (thesis §4.2.3).
+    /// Until this time the leader counts as alive, and votes are refused (thesis §4.2.3).
     var leaderHeardUntil: Instant = .zero
 
     var grants: Set<NodeID> = []
@@ -65,23 +65,23 @@ package struct RaftEngine: Sendable {
     package var term: UInt64 { hardState.term }
     /// The last entry in the log.
     package var lastIndex: UInt64 { log.lastIndex }
-    /// The last entry in the log, as candidates are compared by it.
+    /// The last entry's term and index, by which candidates' logs are compared.
     package var logEnd: RaftLogEnd { RaftLogEnd(term: log.lastTerm, index: log.lastIndex) }
-    /// Whether the members in force are committed, so that nobody can fall back behind them.
+    /// Whether the current membership is committed, so that it cannot be rolled back.
     package var areMembersCommitted: Bool { membersIndex <= commitIndex }
     /// The first entry that is not compacted away.
     package var firstIndex: UInt64 { log.firstIndex }
 
-    /// The last term of all: nobody campaigns in it, and messages of later ones are not taken.
+    /// The highest term: no node campaigns from it, and messages with higher terms are dropped.
     package static let termMax = UInt64.max / 2
 
-    /// The last entry of which this node knows that it is on its disk.
+    /// The last entry that is known to be on this node's disk.
     var persistedIndex: UInt64 { min(log.lastIndex, storage.firstUnwrittenIndex - 1) }
 
-    /// Begins, or goes on from what is on disk.
+    /// Starts from the state on disk.
     ///
-    /// With an empty disk the member is passive: it
-    /// answers, but never campaigns until a leader has added it, or `bootstrap` was sent.
+    /// With an empty disk the member is passive: it answers, but never campaigns until a leader has
+    /// added it, or `bootstrap` was sent.
     package init(
         id: NodeID, configuration: RaftConfiguration, restored: RaftImage, seed: UInt64,
         at now: Instant
@@ -157,7 +157,7 @@ package struct RaftEngine: Sendable {
         if voters == [id] { campaign(isTransfer: false, at: now, emit: emit) }
     }
 
-    /// Lets the application's state stand for the entries up to `index`.
+    /// Replaces the entries up to `index` with a snapshot of the application's state.
     private mutating func compact(upTo index: UInt64, payload: [UInt8]) {
         guard index > log.snapshot.index, index <= appliedIndex, let term = log.term(at: index),
             payload.count <= RaftSnapshot.payloadSizeBytesMax
@@ -173,9 +173,10 @@ package struct RaftEngine: Sendable {
         emit(.send(RaftMessage(term: term, content), to: peer))
     }
 
-    /// The election timeout; it doubles with each term that has got nowhere.
+    /// The election timeout; it doubles with each term that commits nothing.
     ///
-    /// An election takes two writes to disk, one after the other, and slow disks would never finish one.
+    /// An election takes two disk writes in sequence, so slow disks would otherwise never finish
+    /// one.
     var patience: Duration {
         let failures = min(max(term - min(workingTerm, term), 1) - 1, Self.doublingsMax)
         return configuration.electionTimeout * (1 << Int(failures))
@@ -183,13 +184,13 @@ package struct RaftEngine: Sendable {
 
     private static let doublingsMax: UInt64 = 3
 
-    /// Waits for a leader from now on, or from the end of its rest on.
+    /// Restarts the election timer, extended by the leader's announced quiescence.
     mutating func resetElectionTimer(at now: Instant, after quiescence: Duration = .zero) {
         let timeout = patience
         electionDeadline = now + quiescence + timeout + random.duration(upTo: timeout)
     }
 
-    /// Appends to the own log, and takes note when the entry changes the members.
+    /// Appends to this member's log, and applies a membership change at once.
     mutating func append(_ entry: RaftEntry, emit: (RaftEffect) -> Void) {
         log.append(entry)
         storage.write.entries.append((log.lastIndex, entry))

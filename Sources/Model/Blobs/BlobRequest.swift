@@ -1,10 +1,10 @@
-/// What a node asks on a blob connection; each request is answered in order by a `BlobReply`.
+/// A request on a blob connection; each is answered in order by a `BlobReply`.
 package struct BlobRequest: Hashable, Sendable {
     /// What the peer is to do.
     package enum Operation: UInt8, Sendable {
         /// Send the blob from the offset to its end.
         case read = 1
-        /// Hash the blob and remove it if it is damaged: it has arrived with wrong content.
+        /// Hash the blob and remove it if damaged; the requester received wrong content.
         case verify = 2
     }
 
@@ -18,7 +18,7 @@ package struct BlobRequest: Hashable, Sendable {
 
     /// What the peer is to do.
     package var operation: Operation
-    /// What `root` is.
+    /// Whether `root` is an image or a file tree.
     package var kind: Kind
     /// The manifest of the image or tree.
     package var root: BlobDigest
@@ -70,7 +70,7 @@ extension BlobRequest: WireCodable {
 package struct BlobReply: Hashable, Sendable {
     /// How the request went.
     package enum Status: UInt8, Sendable {
-        /// It was carried out.
+        /// The request succeeded.
         case done = 1
         /// The peer does not have the blob.
         case missing = 2
@@ -100,7 +100,7 @@ extension BlobReply: WireCodable {
         writer.fixed64(followingBytes)
     }
 
-    /// Reads all properties; only a request that was carried out is followed by bytes.
+    /// Reads all properties; only the status `done` may be followed by bytes.
     package init(from reader: inout ByteReader) throws(CodecError) {
         guard let status = Status(rawValue: try reader.byte()) else { throw .malformed }
         self.status = status

@@ -35,7 +35,7 @@ extension FileTree: WireCodable {
 }
 
 extension BlobDigest {
-    /// The name by which nodes ask each other for a damaged copy of this tree; it is its own inverse.
+    /// The alias used to ask peers for a damaged copy of this tree: the digest with bits inverted.
     ///
     /// A node of an earlier release answers as for any tree that it lacks.
     package var damagedName: BlobDigest { BlobDigest(bytes.map { ~$0 }) ?? self }

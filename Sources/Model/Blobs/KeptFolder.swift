@@ -1,12 +1,12 @@
-/// The `/work` of an ended attempt, which stays on its node until the core says that it may go.
+/// The `/work` of an ended attempt, kept on its node until the core allows its removal.
 package struct KeptFolder: Hashable, Sendable {
     /// The attempt.
     package var id: ContainerID
     /// The size of its new and changed files, without their holes.
     package var sizeBytes: UInt64
-    /// How many files and links those are.
+    /// The number of new and changed files and links.
     package var entryCount: UInt64
-    /// The tree that they were stored as, if they were.
+    /// The tree that holds the new and changed files; `nil` if they were not stored.
     package var storedAs: BlobDigest?
 
     /// Describes a folder.

@@ -1,23 +1,23 @@
-/// Something that made an attempt's results differ from those of a local run; it changes no exit code.
+/// A warning that an attempt's results differ from a local run's; the exit code is unaffected.
 package struct OutputRemark: Hashable, Sendable {
     /// The causes; the raw values are part of the API.
     package enum Cause: String, Hashable, Sendable, CaseIterable {
         /// The kernel killed a process for lack of memory, and the program did not fail.
         case memoryKill = "memory_kill"
-        /// A process that the program had left behind was killed at work, or while it wrote a file.
+        /// A leftover background process was killed while busy, or while writing a file.
         case killedWriter = "killed_writer"
         /// There are new files outside `/work`.
         case strayFiles = "stray_files"
-        /// No file that it made or changed matches `--download`.
+        /// No new or changed file matches `--download`.
         case noResult = "no_result"
-        /// It deleted files that were sent.
+        /// The task deleted some of its input files.
         case deletedInputs = "deleted_inputs"
         /// The node lacks the locale of the submitter's shell.
         case missingLocale = "missing_locale"
         /// The kernel refused to start a process or thread, because of the task's limit.
         case processLimit = "process_limit"
 
-        /// How it is stored.
+        /// The cause's stored one-letter code.
         var letter: Character {
             switch self {
             case .memoryKill: "m"
@@ -33,7 +33,7 @@ package struct OutputRemark: Hashable, Sendable {
 
     /// The cause.
     package let cause: Cause
-    /// The paths or names, for people; empty if there are none, or there was no room for them.
+    /// The paths or names, for display; empty if there are none, or they did not fit.
     package let detail: String
 
     /// Describes a remark.

@@ -1,15 +1,15 @@
-/// A distribution's own Python, which its other releases do not have.
+/// A Linux distribution's Python, whose version its other releases lack.
 package struct SystemPython {
     private let version: Substring
 
-    /// `nil` unless the path is such an interpreter, or its library.
+    /// Returns `nil` unless the path is a system Python's interpreter or library.
     package init?(path: String) {
         let starts = ["/usr/bin/python", "/usr/lib/python", "/usr/lib64/python"]
         guard let start = starts.first(where: { path.hasPrefix($0 + "3.") }) else { return nil }
         version = path.dropFirst(start.count).prefix { $0.isNumber || $0 == "." }
     }
 
-    /// How to copy the active environment to one that brings its Python along.
+    /// Advice on copying the active environment to one that includes its own Python.
     package var remedy: String {
         "use an environment that brings its own Python (with uv: uv venv --managed-python -p \(version) "
             + ".venv-uv && uv pip freeze | uv pip install -p .venv-uv -r - && . .venv-uv/bin/activate)"

@@ -6,10 +6,10 @@ package struct TaskFiles: Hashable, Sendable {
     package var downloads: [String]
     /// The name in `/work` of a program that was sent only because the command names it.
     ///
-    /// If the container has the command without it, the task runs as if it had no files. Otherwise
-    /// this program runs in its place.
+    /// If the container already has the command, the task runs as if it had no files. Otherwise
+    /// this program runs instead.
     package var fallbackProgram: String?
-    /// Outputs of other tasks that are unpacked with the inputs; a later one takes a name first.
+    /// Other tasks' outputs, unpacked with the inputs; the later one wins a name conflict.
     ///
     /// The node that runs the task finds them from its dependencies. They are never encoded.
     package var imports: [ImportedFiles] = []
@@ -29,13 +29,13 @@ package struct TaskFiles: Hashable, Sendable {
     }
 }
 
-/// What a parent with `--delete` has deleted; its dependents get no upload of that from before it.
+/// Files that a parent with `--delete` deleted; its dependents get no older upload of them.
 package struct ImportedDeletions: Hashable, Sendable {
-    /// The `AttemptOutputs.marks` of all its chunks or ranks, also of those that left no files.
+    /// The `AttemptOutputs.marks` of all the parent's chunks or ranks, even those without files.
     package var marks: Set<BlobDigest> = []
-    /// Its `TaskFiles.downloads`, which bound the deletions if there are any.
+    /// The parent's `TaskFiles.downloads`; if not empty, only matching deletions apply.
     package let patterns: [String]
-    /// Whether the parent has submitted the task, whose uploads are then the parent's own files.
+    /// Whether the parent submitted the task, so that the uploads are the parent's own files.
     package var isSubmitter = false
 
     /// Begins without marks.
@@ -46,9 +46,9 @@ package struct ImportedDeletions: Hashable, Sendable {
 package struct ImportedFiles: Hashable, Sendable {
     /// The parent.
     package var parent: TaskID
-    /// Its outputs; an array has one part for each chunk that left files, in order of the chunks.
+    /// The parent's outputs; for an array, one part per chunk that left files, in chunk order.
     ///
-    /// The chunks of the arrays that it is a retry of come first.
+    /// For a retried array, the earlier arrays' chunks come first.
     package var parts: [OutputPart]
     /// The file or folder to take, which keeps its path; empty for everything.
     package var path: String
@@ -68,12 +68,12 @@ package struct ImportedFiles: Hashable, Sendable {
         self.path = path
     }
 
-    /// The trees of all marks, each once.
+    /// The distinct trees that list the parent's deleted and unchanged inputs.
     package var marks: [BlobDigest] {
         Set(parts.compactMap(\.marks)).union(deletions?.marks ?? []).sorted()
     }
 
-    /// The trees of all parts with their marks, and that of the checkpoint.
+    /// The trees of all parts, of their marks, and of the checkpoint.
     package var trees: [BlobDigest] {
         parts.map(\.tree) + marks
             + (checkpoint.map { [$0.tree] } ?? [])

@@ -36,7 +36,7 @@ package struct TaskSoftware: Hashable, Sendable {
     package var searchPath: [String] = []
     /// The machine that the programs were built for, as `uname -m` prints it; `nil` for any.
     package var architecture: String?
-    /// Absolute paths that the container must have of its own, such as a base interpreter in `/usr`.
+    /// Absolute paths that the container itself must provide, such as a Python in `/usr`.
     package var systemFiles: [String] = []
 
     /// The most entries of each list.

@@ -1,4 +1,4 @@
-/// A few of a large tree's blobs, by which a node tells how much of it other trees have brought.
+/// A sample of a large tree's blobs, used to estimate how much of the tree a node already has.
 ///
 /// Each sample is a blob drawn in proportion to its size. The draw depends on the blob's digest, so
 /// trees that share most of their bytes share most of their samples.
@@ -14,7 +14,7 @@ package struct TreeSketch: Hashable, Sendable {
     package static let sampleCount = 8
     /// The most sketches of one task: its folders, its inputs and its entries.
     package static let countMax = TaskSoftware.countMax + 2
-    /// A smaller tree has no sketch, and no say in where a task runs.
+    /// A smaller tree has no sketch, and does not affect task placement.
     package static let sizeBytesMin: UInt64 = 16 << 20
 
     /// Describes a tree by its samples.

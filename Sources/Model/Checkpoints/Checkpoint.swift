@@ -1,6 +1,6 @@
 /// One stored state of a task's checkpoint folder.
 package struct Checkpoint: Hashable, Sendable {
-    /// The attempt that took it.
+    /// The token of the attempt that took the checkpoint.
     package var token: FencingToken
     /// Rises within an attempt, with gaps.
     package var sequence: UInt64
@@ -54,13 +54,13 @@ extension Checkpoint: WireCodable {
     }
 }
 
-/// Where an attempt of a task with checkpoints began.
+/// The checkpoint that an attempt started from.
 package struct CheckpointStart: Hashable, Sendable {
-    /// Why the attempt may have begun behind the task's progress.
+    /// Why the attempt may not have started from the newest checkpoint.
     package enum Caveat: String, Hashable, Sendable, CaseIterable {
         /// No node could supply the newest checkpoint.
         case newestLost = "lost"
-        /// A node that may have recorded a newer one did not answer.
+        /// A node that may have recorded a newer checkpoint did not answer.
         case unconfirmed
 
         /// The wording for users.
@@ -72,7 +72,7 @@ package struct CheckpointStart: Hashable, Sendable {
         }
     }
 
-    /// The time of the checkpoint that was put in place; `nil` when there was none.
+    /// The time of the restored checkpoint; `nil` when there was none.
     package var time: WallTime?
     /// `nil` when no newer checkpoint was recorded.
     package var caveat: Caveat?
@@ -84,9 +84,9 @@ package struct CheckpointStart: Hashable, Sendable {
     }
 }
 
-/// The checkpoint of a parent, which stands for its folders among that parent's outputs.
+/// A parent's checkpoint, which replaces the same folders in that parent's outputs.
 package struct ImportedCheckpoint: Hashable, Sendable {
-    /// The folders that are taken from it, relative to `/work`; none lies in another.
+    /// The folders to import, relative to `/work`; none is inside another.
     package var folders: [String]
     /// The checkpoint's tree.
     package var tree: BlobDigest

@@ -6,15 +6,15 @@ package struct CheckpointRemark: Hashable, Sendable {
         case ranksDiffer = "ranks_differ"
         /// A rank ran under an older release, so its files are missing.
         case rankZeroOnly = "rank_zero_only"
-        /// A folder lacks other ranks' files, which they overwrote before a round had read them.
+        /// A folder lacks other ranks' files, which were overwritten before they could be read.
         case folderIncomplete = "folder_incomplete"
-        /// A desk was stored with its named folders as they were in the checkpoint before.
+        /// Live sync stored `/work`, but reused the previous copy of the `--checkpoint` folders.
         case folderKept = "folder_kept"
     }
 
     /// The cause.
     package let cause: Cause
-    /// The path, the nodes or the reason; for people.
+    /// The path, the nodes or the reason, for display.
     package let detail: String
 
     /// Describes a remark.

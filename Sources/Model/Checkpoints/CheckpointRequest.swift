@@ -1,24 +1,24 @@
 /// Asks the runner to store a container's checkpoint folder.
 package struct CheckpointRequest: Hashable, Sendable {
-    /// When a checkpoint is taken, which decides how it is known to be whole.
+    /// When a checkpoint is taken, which decides how its consistency is checked.
     package enum Occasion: Hashable, Sendable {
         /// The program runs: wait up to about an interval for a quiet moment.
         case periodic
         /// The program has exited with 0: take the folder as it is.
         case exited
-        /// It has exited with 1 to 127, which may hide a killed process.
+        /// The program exited with 1 to 127, which may hide a killed process.
         case failed
         /// A signal ended the program: take the folder only if it has been quiet since before the stop.
         case killed
     }
 
-    /// What is asked; a task on several nodes takes each checkpoint in a round of steps.
+    /// The step to perform; a multi-node task takes each checkpoint in a round of steps.
     package enum Step: Hashable, Sendable {
         /// Store the folder as a checkpoint.
         case whole
-        /// Store the folder as a rank's part; without a round, for the rank's row.
+        /// Store the folder as one rank's part; if `round` is `nil`, for the rank's attempt row.
         case read(round: UInt64?)
-        /// Answer `unchanged` if the folder has not changed since it gave the `previous` part.
+        /// Answer `unchanged` if the folder has not changed since the `previous` part was read.
         case confirm(round: UInt64)
         /// Apply the changes in these parts to the `previous` checkpoint; only on rank 0.
         case merge(round: UInt64, Parts)
@@ -41,13 +41,13 @@ package struct CheckpointRequest: Hashable, Sendable {
         }
     }
 
-    /// What is asked.
+    /// The step to perform.
     package var step = Step.whole
     /// The folder and the interval.
     package var spec: CheckpointSpec
     /// The task's files.
     package var files: TaskFiles
-    /// Why it is taken now.
+    /// Why the checkpoint is taken now.
     package var occasion: Occasion
     /// The tree that the attempt last stored, or began with; `nil` when there is none or it is unknown.
     package var previous: BlobDigest?
@@ -62,13 +62,13 @@ package struct CheckpointRequest: Hashable, Sendable {
     }
 }
 
-/// What came of a `CheckpointRequest`.
+/// The result of a `CheckpointRequest`.
 package enum CheckpointResult: Hashable, Sendable {
     /// The folder is in the blob store; the tree may be the previous one.
     case stored(FileTree)
-    /// The same, and its user should know something about it.
+    /// The folder is in the blob store, with a warning for the user.
     case storedWithRemark(FileTree, CheckpointRemark)
-    /// The folder is in the blob store, but may hold half a save.
+    /// The folder is in the blob store, but may hold a half-written save.
     case setAside(FileTree, CheckpointFailure)
     /// The folder is as in the previous tree.
     case unchanged
@@ -94,7 +94,7 @@ package struct CheckpointFailure: Error, Hashable, Sendable {
         case tooLarge = "too_large"
         /// The node's disk or blob store is full.
         case noSpace = "no_space"
-        /// Reading or storing it failed otherwise.
+        /// Reading or storing the folder failed for another reason.
         case failed
         /// No second node took a copy.
         case notCopied = "not_copied"
@@ -104,10 +104,10 @@ package struct CheckpointFailure: Error, Hashable, Sendable {
 
     /// The cause.
     package let cause: Cause
-    /// More about it for people, such as a file's name; may be empty.
+    /// Details for display, such as a file's name; may be empty.
     package let detail: String
 
-    /// How much of a detail is kept.
+    /// Longer details are cut to this size.
     package static let detailSizeBytesMax = 256
 
     /// Describes a failure.

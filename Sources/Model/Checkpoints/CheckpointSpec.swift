@@ -16,22 +16,22 @@ package struct CheckpointSpec: Hashable, Sendable {
 
     /// The folders that the user named, relative to `/work`; see `hasValidFolders`.
     package var folders: [String]
-    /// Whether somebody works in the task, so that the rest of `/work` is stored too, file by file.
+    /// Whether live sync is on, so that the rest of `/work` is stored too, file by file.
     package var hasLiveSync = false
-    /// How often it is stored if it has changed; within `intervals`.
+    /// How often changed folders are stored; within `intervals`.
     package var interval: Duration
-    /// What a retry starts from until it has a checkpoint of its own.
+    /// The checkpoint that a retry starts from until it has its own.
     ///
-    /// In the spec that a container is created from, it is the checkpoint to put in place.
+    /// In the spec that a container is created from, it is the checkpoint to restore.
     package var start: Checkpoint?
-    /// The same for the members of a retried array, in rising order.
+    /// The starting checkpoints of a retried array's members, in index order.
     package var memberStarts: [MemberStart] = []
 
     /// The folder that stands for all of `/work`, which is stored as changes to the inputs.
     package static let wholeWork = "."
     /// How many folders a task may name.
     package static let foldersMax = 16
-    /// The interval of a task that names none.
+    /// The default interval.
     package static let intervalDefault: Duration = .seconds(300)
     /// The intervals that a task may have.
     package static let intervals: ClosedRange<Duration> = .seconds(1) ... .seconds(7 * 86_400)
@@ -74,7 +74,7 @@ package struct CheckpointSpec: Hashable, Sendable {
     /// Whether all of `/work` is stored.
     package var coversWork: Bool { hasLiveSync || folders.contains(Self.wholeWork) }
 
-    /// Whether it is one folder below `/work`, which is all that release 0.3.0 knows.
+    /// Whether only one folder below `/work` is stored, which is all that release 0.3.0 supports.
     package var isSingleFolder: Bool { folders.count == 1 && !coversWork }
 
     /// The first folder that is stored, or `wholeWork` if all of it is.
@@ -85,7 +85,7 @@ package struct CheckpointSpec: Hashable, Sendable {
         (start.map { [$0.tree] } ?? []) + memberStarts.map(\.checkpoint.tree)
     }
 
-    /// These settings of an array, for one of its members.
+    /// Returns an array's settings as they apply to one member.
     package func ofMember(_ index: UInt32) -> CheckpointSpec {
         var spec = self
         spec.memberStarts = []
@@ -95,7 +95,7 @@ package struct CheckpointSpec: Hashable, Sendable {
 }
 
 extension CheckpointSpec: WireCodable {
-    /// Writes all properties; an empty text in the place of the single folder announces a list.
+    /// Writes all properties; an empty string instead of the single folder means a list follows.
     package func encode(into writer: inout ByteWriter) {
         writer.string(isSingleFolder ? folder : "")
         if !isSingleFolder {
@@ -134,7 +134,7 @@ extension CheckpointSpec: WireCodable {
 }
 
 extension FieldFormat<CheckpointSpec?> {
-    /// The content of the field for a single folder, or of the one for all else.
+    /// The format of the single-folder field, or of the field for all other specs.
     static func checkpoint(isSingleFolder: Bool) -> Self {
         Self(
             write: { $0?.encode(into: &$1) },

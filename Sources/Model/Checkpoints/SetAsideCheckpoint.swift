@@ -1,10 +1,10 @@
-/// A stored state of a checkpoint folder that only a user's choice starts an attempt from.
+/// A stored checkpoint that an attempt starts from only if the user chooses it.
 package struct SetAsideCheckpoint: Hashable, Sendable {
-    /// Why no attempt starts from it; the raw values are stored.
+    /// Why the checkpoint is not restored automatically; the raw values are stored.
     package enum Cause: UInt8, Hashable, Sendable, CaseIterable {
         /// The program was cut short, and may have been writing.
         case interrupted = 1
-        /// It was whole, but a later attempt could not fetch it and went on without it.
+        /// The checkpoint was complete, but a later attempt could not fetch it and ran without it.
         case unfetched = 2
     }
 
@@ -13,7 +13,7 @@ package struct SetAsideCheckpoint: Hashable, Sendable {
     /// Why it was set aside.
     package var cause: Cause
 
-    /// How many a task keeps: those of its latest attempts.
+    /// How many set-aside checkpoints a task keeps, from its latest attempts.
     package static let countMax = 4
 
     /// Describes a folder that was set aside.

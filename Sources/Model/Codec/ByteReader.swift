@@ -2,7 +2,7 @@
 public enum CodecError: Error, Equatable, Sendable {
     /// The bytes ended too early.
     case truncated
-    /// A count or an integer exceeds what this place allows.
+    /// A count or an integer exceeds its field's limit.
     case outOfBounds
     /// The bytes are no valid encoding (of a Boolean, of text, of an enumeration, …).
     case malformed
@@ -131,7 +131,7 @@ public struct ByteReader: Sendable {
         return value
     }
 
-    /// Reads a counted run of bytes, at most `bound` of them.
+    /// Reads at most `bound` length-prefixed bytes.
     @inlinable
     public mutating func blob(max bound: Int) throws(CodecError) -> ArraySlice<UInt8> {
         let count = try varint(max: UInt64(bound))
@@ -188,8 +188,8 @@ public struct ByteReader: Sendable {
         return unknown.bytes
     }
 
-    /// Reads what a newer version wrote behind the fields that this one knows, to be kept and
-    /// written again; at most `bound` bytes.
+    /// Reads up to `bound` trailing bytes that a newer version added, so that they can be kept and
+    /// written again.
     @inlinable
     public mutating func tail(max bound: Int) throws(CodecError) -> [UInt8] {
         guard remaining <= bound else { throw .outOfBounds }

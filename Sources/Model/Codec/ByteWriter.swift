@@ -95,10 +95,10 @@ public struct ByteWriter: Sendable {
         counted(write)
     }
 
-    /// Writes what `write` writes as a blob: its size first.
+    /// Writes the output of `write`, prefixed by its size.
     @inlinable
     public mutating func counted(_ write: (inout ByteWriter) -> Void) {
-        // Most contents are short: room for a size of one byte, which moves over for a longer one.
+        // Most contents are short: reserve one byte for the size, and insert more if needed.
         written.append(0)
         let start = written.count
         write(&self)
@@ -110,7 +110,7 @@ public struct ByteWriter: Sendable {
     /// Makes room for a size of more than one byte, and writes it.
     @usableFromInline
     mutating func insertSize(_ sizeBytes: Int, before start: Int) {
-        // The size is written behind the content; then both change places.
+        // Append the size after the content, then swap the two.
         let end = written.count
         varint(UInt64(sizeBytes))
         let taken = written.count - end

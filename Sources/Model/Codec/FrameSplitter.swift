@@ -1,10 +1,10 @@
 /// Cuts a stream of bytes into frames: four bytes of size, big-endian, then the frame.
 ///
-/// Holds less than one frame and what came with its last bytes.
+/// Buffers at most a partial frame plus the latest input.
 package struct FrameSplitter: Sendable {
-    /// A size that no frame has; where the next one begins can't be known any more.
+    /// An invalid frame size, after which the next frame cannot be located.
     package enum Failure: Error, Equatable, Sendable {
-        /// No bytes at all, or more than may come.
+        /// The size is zero or above the limit.
         case wrongSize(UInt32)
     }
 
@@ -17,12 +17,12 @@ package struct FrameSplitter: Sendable {
     /// Begins at the first byte of a stream.
     package init() {}
 
-    /// How many bytes wait for the rest of their frame.
+    /// How many bytes are buffered.
     package var heldSizeBytes: Int { bytes.count - position }
 
-    /// Takes in what came next.
+    /// Buffers received bytes.
     package mutating func append(_ part: some Sequence<UInt8>) {
-        // Only ever the beginning of one frame is moved.
+        // This moves at most one partial frame.
         bytes.removeFirst(position)
         position = 0
         bytes.append(contentsOf: part)

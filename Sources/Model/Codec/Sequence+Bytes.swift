@@ -4,9 +4,9 @@ extension Sequence<UInt8> {
         map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined()
     }
 
-    /// The 64-bit FNV-1a hash, which tells accidents apart and is no defence against malice.
+    /// The 64-bit FNV-1a hash, which detects accidental changes but is not cryptographic.
     ///
-    /// Pass the hash of earlier bytes to go on from there. Stored data depends on the result.
+    /// Pass the hash of earlier bytes to continue it. Stored data depends on the result.
     @inlinable
     public func fnv1a(after hash: UInt64 = 0xCBF2_9CE4_8422_2325) -> UInt64 {
         reduce(hash) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }

@@ -19,10 +19,10 @@ private struct TaggedFrames {
 }
 
 extension ByteWriter {
-    /// Writes two lists of tagged fields as one; in either the tags rise, and none is in both.
+    /// Merges two lists of tagged fields in tag order; each is sorted, and no tag is in both.
     ///
-    /// Fields that were not known when they were read may belong between those that were. Behind them
-    /// they would make the whole unreadable, also to whoever keeps it on his disk.
+    /// Unknown fields may belong between known ones. Appending them instead would make the record
+    /// unreadable, also on any node that stores it.
     package mutating func fields(_ known: [UInt8], and unknown: [UInt8]) {
         guard !unknown.isEmpty else { return raw(known) }
         var known = TaggedFrames(known)

@@ -44,7 +44,7 @@ public struct Wide128: Hashable, Comparable, Sendable {
     /// Thirty-two lower-case hexadecimal digits.
     public var hexadecimal: String { hexadecimal(dashesBefore: []) }
 
-    /// The same with a dash before the digits at these positions, which are in rising order.
+    /// The hexadecimal digits, with a dash before each of these ascending positions.
     func hexadecimal(dashesBefore positions: [Int]) -> String {
         String(unsafeUninitializedCapacity: 32 + positions.count) { text in
             var dashes = 0

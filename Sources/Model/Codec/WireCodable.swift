@@ -2,7 +2,7 @@
 public protocol WireCodable {
     /// Writes the value.
     func encode(into writer: inout ByteWriter)
-    /// Reads a value and leaves the reader behind it.
+    /// Reads a value and advances the reader past it.
     init(from reader: inout ByteReader) throws(CodecError)
 }
 

@@ -1,6 +1,6 @@
-/// The words in which released versions store a cause; they act on them, so none may change.
+/// The text that released versions store for a cause; they parse it, so it must not change.
 ///
-/// This folder has the only code that looks into a message (`Docs/Internals/Decisions/0069`).
+/// Only this folder's code parses messages (`Docs/Internals/Decisions/0069`).
 extension OutcomeReason.Cause {
     private static let preemption = "preempted for "
 
@@ -19,7 +19,7 @@ extension OutcomeReason.Cause {
         }
     }
 
-    /// Finds the cause in a stored text, or in a reason as the API gives it; `nil` if it is only for people.
+    /// Parses a stored text or an API reason; `nil` if it is free text with no typed cause.
     package init?(text: String) {
         guard let cause = Self.withDetail(text) ?? Self.preempted(text) ?? Self.skipped(text) else {
             return nil
@@ -46,7 +46,7 @@ extension OutcomeReason.Cause {
         }
     }
 
-    /// A node starts the later runs unless it finds a skip byte for byte.
+    /// Parses a skip; only an exact match stops a node from starting the later runs.
     private static func skipped(_ text: String) -> Self? {
         guard
             let skip = OutcomeReason.Skip.allCases.first(where: {
@@ -71,20 +71,20 @@ extension OutcomeReason.Skip {
     }
 }
 
-/// What a released version says only in the words of an error.
+/// Errors that a released version identifies only by their message text.
 package enum ReleasedError: Sendable {
     /// The runner's or the runtime's reason for exit code 127, as opposed to a program's own exit.
     case programMissing
-    /// The task takes no input, or takes none any more.
+    /// The task has no standard input, or it is closed.
     case noInput
     /// The API has no such route.
     case unknownPath
     /// The API does not know a field of a task's description.
     case unknownField(String)
-    /// It knows none of the fields that describe the submitter's folder and shell.
+    /// The API knows none of the fields for the submitter's folder and shell.
     case unknownLocalField
 
-    /// Whether a message says this.
+    /// Whether `message` reports this error.
     package func isSaid(by message: String) -> Bool {
         switch self {
         case .programMissing: message.contains("not found")
@@ -96,28 +96,28 @@ package enum ReleasedError: Sendable {
     }
 }
 
-/// A fact that an attempt's stored reason has beside its cause; nodes and clients act on these words.
+/// A fact in an attempt's stored reason besides its cause; nodes and clients match this text.
 package enum AttemptFact: String, Sendable {
     /// The attempt ended before this rank's program could start.
     case rankUnstarted = "stopped with the other ranks, before its program had started"
-    /// Its standard input ended with its daemon.
+    /// The task's standard input was closed by a daemon restart.
     case inputClosed = "the task's input was closed when the daemon on its node restarted"
     /// This rank was paused when it ended, or shortly before.
     case rankPaused = "it had been paused"
-    /// It ran without the limits that are listed next.
+    /// The attempt ran without the limits listed after this text.
     case limitsUnenforced = "limits not enforced on this node"
 
-    /// Whether a reason says this.
+    /// Whether `reason` contains this fact.
     package func isSaid(by reason: String) -> Bool { reason.contains(rawValue) }
 
-    /// Takes the remark that says this out of a reason.
+    /// Splits this fact's remark off a reason.
     package func separated(from reason: String, exitCode: Int32?) -> (
         cause: String, remark: String?
     ) {
         var parts = reason.split(separator: "; ").map(String.init)
         guard let index = parts.firstIndex(where: isSaid) else { return (reason, nil) }
         let remark = parts.remove(at: index)
-        // A node spells the exit code out only to put something before a remark.
+        // A node writes "exited with code" only as a prefix for a remark.
         if parts == ["exited with code \(exitCode ?? 0)"] { parts = [] }
         return (parts.joined(separator: "; "), remark)
     }

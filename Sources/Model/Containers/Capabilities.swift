@@ -1,6 +1,6 @@
 /// The capabilities of Linux: which there are, and which a task has.
 package enum Capabilities {
-    /// All of them, by rising number.
+    /// All capability names, by rising number.
     package static let names: [String] = [
         "CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "KILL", "SETGID",
         "SETUID", "SETPCAP", "LINUX_IMMUTABLE", "NET_BIND_SERVICE", "NET_BROADCAST", "NET_ADMIN",
@@ -11,17 +11,17 @@ package enum Capabilities {
         "PERFMON", "BPF", "CHECKPOINT_RESTORE",
     ].map { "CAP_" + $0 }
 
-    /// What a task has that asks for nothing: podman's eleven.
+    /// A task's default capabilities: podman's eleven.
     package static let usual: Set<String> = [
         "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER", "CAP_FSETID", "CAP_KILL",
         "CAP_NET_BIND_SERVICE", "CAP_SETFCAP", "CAP_SETGID", "CAP_SETPCAP", "CAP_SETUID",
         "CAP_SYS_CHROOT",
     ]
 
-    /// The word for all of them.
+    /// The keyword for all capabilities.
     package static let all = "ALL"
 
-    /// The full name of what a person wrote: `net_raw`, `CAP_NET_RAW` or `all`; `nil` for what is none.
+    /// Normalizes a name such as `net_raw`, `CAP_NET_RAW` or `all`; `nil` if it is unknown.
     package static func name(_ text: some StringProtocol) -> String? {
         let upper = text.uppercased()
         if upper == all { return all }
@@ -38,7 +38,7 @@ package enum Capabilities {
         return kept.union(options.capabilitiesAdded.filter(names.contains))
     }
 
-    /// Those of a task that are more than usual and that the operator did not allow, sorted.
+    /// The task's non-default capabilities that the operator did not allow, sorted.
     package static func forbidden(
         _ options: ContainerOptions, allowed: [String]
     ) -> [String] {

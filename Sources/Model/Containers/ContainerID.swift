@@ -11,7 +11,7 @@ public struct ContainerID: Hashable, Comparable, Sendable, CustomStringConvertib
         self.token = token
     }
 
-    /// Reads what `description` gave; `nil` for anything else.
+    /// Parses the format of `description`; `nil` for anything else.
     public init?(_ text: some StringProtocol) {
         let parts = text.split(separator: ".", omittingEmptySubsequences: false)
         guard parts.count == 3, let task = TaskID(parts[0]), let generation = UInt32(parts[1]),

@@ -10,20 +10,20 @@ package enum ContainerCommand: Hashable, Sendable {
     /// Ask the program to end, by the task's own stop signal, else by that of its image, else by
     /// SIGTERM; ignored when it has ended.
     case stop(Int32?)
-    /// Keep beside the container why the node is about to end it, for the next daemon that finds it;
-    /// what can't be kept holds up no end. Comes before the signal.
+    /// Record why the node is about to end the container, for a restarted daemon; a failed write
+    /// does not delay the end. Comes before the signal.
     case noteEnd(EndCause)
     /// End every process of the container with SIGKILL, a created one's too. Answered by
     /// `exited`, or `failed` when it never ran.
     case kill
-    /// Freeze a running container that pauses. Answered by `frozen`, unless it has ended.
+    /// Freeze a running, pausable container. Answered by `frozen`, unless it has ended.
     case pause
-    /// Thaw it, if the guard's deadline is far enough away. Answered by `resumed` or `refused`.
+    /// Thaw the container if the guard's deadline allows. Answered by `resumed` or `refused`.
     case resume
-    /// Keep its exec sessions open: their clients are silent because of an outage.
+    /// Keep the container's exec sessions open: an outage has cut off their clients.
     case holdSessions
-    /// Remove what an ended program wrote into its root file system; how it ended can still be told
-    /// after a restart. Repeating it is harmless.
+    /// Remove what an ended program wrote into its root file system; its exit status still survives
+    /// a restart. Idempotent.
     case removeLayer
     /// Remove what is left of an ended container, except its log; its `/work` becomes a `KeptFolder`.
     /// Repeating it is harmless.
@@ -42,9 +42,9 @@ package enum EndCause: Hashable, Sendable {
     case handedBack
     /// The node is being drained: the task goes back into the queue.
     case drained
-    /// The node is being drained, and the program was never started: this is no attempt.
+    /// The node is being drained, and the program never started: not counted as an attempt.
     case withdrawn
-    /// The lease ended, or the claim turned out to be another's: it is not ours any more.
+    /// The lease ended, or another node turned out to hold the claim.
     case forfeited
     /// The memory that tasks without `--memory` share ran out, and this task used most: it fails.
     case outOfMemory
@@ -54,13 +54,13 @@ package enum EndCause: Hashable, Sendable {
     case filledDisk
     /// The node had nearly run out of process IDs, and this task had most processes: it fails.
     case tooManyProcesses
-    /// The task is preemptible, and this one comes before it: it goes back into the queue, and uses no attempt.
+    /// The given task preempts this one, which is requeued without using an attempt.
     case preempted(for: TaskID)
-    /// It is a rank, and rank 0 ends the attempt.
+    /// The container is a rank, and rank 0 is ending the attempt.
     case ranksEnded
-    /// It is a rank whose rank 0 no longer holds the task.
+    /// The container is a rank whose rank 0 no longer holds the task.
     case orphaned
-    /// It is rank 0, and gives up its ranks before any has started: this is no attempt.
+    /// Rank 0 gives up before any rank has started: not counted as an attempt.
     case abandoned
 
     /// The causes without a detail, by the names under which they are stored.
@@ -73,7 +73,7 @@ package enum EndCause: Hashable, Sendable {
     ]
     private static let preemptedName = "preempted "
 
-    /// Reads what `text` gives.
+    /// Parses the format of `text`.
     package init?(text: String) {
         let task =
             text.hasPrefix(Self.preemptedName)
@@ -85,7 +85,7 @@ package enum EndCause: Hashable, Sendable {
         self = cause
     }
 
-    /// How it is kept beside a container.
+    /// The form in which the cause is stored beside a container.
     package var text: String {
         preemptor.map { "\(Self.preemptedName)\($0)" } ?? Self.names.first { $0.value == self }?.key
             ?? ""
@@ -97,46 +97,46 @@ package enum EndCause: Hashable, Sendable {
     }
 }
 
-/// What the container runtime tells about one container.
+/// What the container runtime reports about one container.
 package enum ContainerEvent: Hashable, Sendable {
     /// The container is made and waits for `start`.
     case created
     /// The program runs.
     case started
-    /// Something that a person should know about it, such as limits that don't hold here.
+    /// A notice for the user, such as limits that this node does not enforce.
     case noted(String)
-    /// What its processes have used up; comes before its end, when that much is known.
+    /// The container's total resource usage, if known; precedes the end event.
     case used(ResourceUsage)
-    /// When its program ended, by this machine's clock; comes before its end, when that is known. A
-    /// daemon that was away or frozen hears of the end much later.
+    /// When the program ended, by this machine's clock, if known; precedes the end event. A daemon
+    /// that was down or frozen gets the end event much later.
     case stopped(at: WallTime)
-    /// The runner killed it to protect the other tasks, which could not wait for the core; comes
-    /// before its end.
+    /// The runner killed the container to protect other tasks, without waiting for the core;
+    /// precedes the end event.
     case killed(because: EndCause)
-    /// Its program had exited by itself when the stop came, which ended only the wait for the processes
-    /// that it left behind; comes before its end.
+    /// The program had already exited, so the stop ended only the wait for its leftover processes;
+    /// precedes the end event.
     case exitedBeforeStop
-    /// It was frozen or thawed.
+    /// The container was frozen or thawed.
     case pause(PauseNews)
     /// The program has ended, and no process of the container is left.
     case exited(ExitStatus)
     /// The container could not be made or started, and nothing of it runs.
     case failed(ContainerFailure)
-    /// The exit status is lost, and no process of the container is left: its monitor or guard died, or
-    /// the node could not make it, whatever it asked for. Says which, in words for a person.
+    /// The exit status is lost, and no process is left: the container's monitor or guard died, or a
+    /// node fault prevented its creation. The text says which, for display.
     case vanished(String)
     /// The container was not made because the node has no room for it right now. Neither the task
     /// nor the node is at fault. Carries the reason.
     case declined(String)
 }
 
-/// What the container runtime tells about a container that pauses.
+/// What the container runtime reports about a pausable container.
 package enum PauseNews: Hashable, Sendable {
-    /// It has run nothing since then; repeated after each new deadline of the guard.
+    /// The container has been frozen since this time; repeated after each new guard deadline.
     case frozen(since: Instant)
-    /// It runs again, or may.
+    /// The container runs again, or may be running.
     case resumed
-    /// It stays frozen, although it was to resume.
+    /// The container stays frozen despite a resume command.
     case refused
 
     /// How long before its deadline the guard freezes containers; `Sources/Guard` has it too.
@@ -158,20 +158,19 @@ package struct ContainerFailure: Error, Hashable, Sendable {
     }
 }
 
-/// A container of an earlier life of the daemon, found when the daemon starts.
+/// A container left by an earlier daemon process, found at startup.
 package struct AdoptedContainer: Hashable, Sendable {
     /// Which attempt it runs.
     package var id: ContainerID
-    /// What it is found doing: `created`, `started`, `exited`, `failed` or `vanished`.
+    /// The state found: `created`, `started`, `exited`, `failed` or `vanished`.
     package var state: ContainerEvent
-    /// For how long its program has been there, whatever clocks were set to, when it runs and that is
-    /// known.
+    /// How long the running program has existed, regardless of clock changes, if known.
     package var age: Duration?
-    /// What its processes have used up, when they have ended and that much is known.
+    /// The total resource usage, if the container has ended and it is known.
     package var usage: ResourceUsage?
     /// When its program ended, by this machine's clock, when that is known.
     package var ended: WallTime?
-    /// Why an earlier daemon was about to end it, if one was.
+    /// Why an earlier daemon was about to end the container, if it was.
     package var endCause: EndCause?
     /// The devices that it was created with.
     package var devices: [Device] = []

@@ -1,4 +1,4 @@
-/// How a task's process is set up and how far it is shut in, beyond what every task has.
+/// Optional process and isolation settings for a task's container.
 ///
 /// Each of these changes what the task means: a node that does not know one of them must not run
 /// it. See `TaskSpec.fieldsNotUnderstood`.
@@ -17,27 +17,27 @@ package struct ContainerOptions: Hashable, Sendable {
     package var tmpfs: [TmpfsMount] = []
     /// Whether the task can't write to its root file system.
     package var isRootReadOnly = false
-    /// Capabilities that the task goes without: `CAP_…` names, or `ALL` alone.
+    /// Capabilities to drop: `CAP_…` names, or `ALL` alone.
     package var capabilitiesDropped: [String] = []
-    /// Capabilities that the task has on top: `CAP_…` names, or `ALL` alone.
+    /// Capabilities to add: `CAP_…` names, or `ALL` alone.
     package var capabilitiesAdded: [String] = []
-    /// Limits of the process's own.
+    /// Per-process resource limits.
     package var ulimits: [Ulimit] = []
     /// The size of `/dev/shm` in bytes; `nil` for 64 MiB.
     package var shmSizeBytes: UInt64?
     /// How many bytes the task may write to its root file system; `nil` for no limit.
     package var diskBytes: UInt64?
-    /// Whether the task runs where a limit can't be enforced; it is said then.
+    /// Whether the task runs, with a notice, where a limit can't be enforced.
     package var isBestEffort = false
 
-    /// Whether the program reads what its client sends; else it finds nothing to read.
+    /// Whether standard input comes from the client; otherwise it is empty.
     package var hasInput = false
-    /// The size of the program's terminal, at which its client sits; `nil` when it has none.
+    /// The size of the program's terminal; `nil` when it has none.
     package var terminal: TerminalSize?
 
-    /// Whether its users are its own: root in the container is nobody outside of it.
+    /// Whether the task has a private user namespace, whose root is unprivileged outside.
     package var hasUserNamespace = false
-    /// Whether it has the client, and a socket through which it acts as its submitter.
+    /// Whether the container gets the client, and an API socket to act as its submitter.
     package var hasClient = false
 
     /// The wire tag and format of each property; see `SpecField` for how to choose a tag.
@@ -66,7 +66,7 @@ package struct ContainerOptions: Hashable, Sendable {
 
     /// How many mounts, capabilities or limits a task may ask for, of each.
     package static let listCountMax = 64
-    /// The longest user, host name or path among them, in bytes.
+    /// The longest user, host name or path in the options, in bytes.
     package static let textSizeBytesMax = 4_096
     /// The longest host name that the kernel takes, in bytes.
     package static let hostnameSizeBytesMax = 64
@@ -76,8 +76,7 @@ package struct ContainerOptions: Hashable, Sendable {
     /// Makes options that ask for nothing.
     package init() {}
 
-    /// Whether a file system may be mounted there: absolute, without `..`, and not where the kernel
-    /// shows itself.
+    /// Whether `path` is a valid mount point: absolute, without `..`, outside `/proc` and `/sys`.
     package static func isMountTarget(_ path: String) -> Bool {
         let parts = path.split(separator: "/")
         guard path.hasPrefix("/"), let first = parts.first else { return false }
@@ -87,11 +86,11 @@ package struct ContainerOptions: Hashable, Sendable {
 
 /// Which network a task has.
 package enum NetworkMode: UInt8, Hashable, Sendable {
-    /// Its own, with loopback alone.
+    /// A private network with only loopback.
     case none = 0
-    /// The node's, where its operator allows it.
+    /// The node's network, if its operator allows it.
     case host = 1
-    /// Its own, with connections out and DNS, where the operator allows it.
+    /// A private network with outbound connections and DNS, if the operator allows it.
     case outbound = 2
 }
 
@@ -109,16 +108,16 @@ package struct TmpfsMount: Hashable, Sendable {
     }
 }
 
-/// A limit of a process's own, as `setrlimit` takes it.
+/// A per-process resource limit, as `setrlimit` takes it.
 package struct Ulimit: Hashable, Sendable {
     /// What is limited.
     package var kind: Kind
-    /// What holds unless the process asks for more; `UInt64.max` for no limit.
+    /// The soft limit; `UInt64.max` for none.
     package var soft: UInt64
-    /// What the process may ask for; `UInt64.max` for no limit.
+    /// The hard limit; `UInt64.max` for none.
     package var hard: UInt64
 
-    /// What can be limited, by the numbers of Linux.
+    /// The limitable resources, with their Linux numbers.
     package enum Kind: UInt8, Hashable, Sendable, CaseIterable {
         case cpu = 0
         case fsize = 1
@@ -140,7 +139,7 @@ package struct Ulimit: Hashable, Sendable {
         /// The name on command lines, such as `nofile`.
         package var name: String { "\(self)" }
 
-        /// Finds what a name means; `nil` when it means nothing.
+        /// Looks a resource up by name; `nil` if it is unknown.
         package init?(name: some StringProtocol) {
             let found = Kind.allCases.first { $0.name == name }
             guard let found else { return nil }

@@ -11,7 +11,7 @@ package struct Device: Hashable, Comparable, Sendable {
         self.name = name
     }
 
-    /// Its name on the node, such as `0`; of a UUID only the start.
+    /// The device's name on the node, such as `0`; a UUID is truncated.
     package var shortName: String { String((name.split(separator: "=").last ?? "").prefix(12)) }
 
     /// Orders by resource, then by name.

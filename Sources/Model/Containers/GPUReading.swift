@@ -1,4 +1,4 @@
-/// One GPU of a node, as its driver has just described it; a figure that it does not give is `nil`.
+/// One GPU's latest readings from its driver; unreported values are `nil`.
 package struct GPUReading: Hashable, Sendable {
     /// The GPU.
     package var device: Device
@@ -6,20 +6,20 @@ package struct GPUReading: Hashable, Sendable {
     package var model: String
     /// Its memory, and how much of that is in use, in bytes.
     package var memoryBytes, usedBytes: UInt64?
-    /// The share of the time in which it computes, from 0 to 100.
+    /// The GPU's utilization, from 0 to 100.
     package var percent: UInt64?
-    /// The compute processes that are no tasks, for people.
+    /// The GPU's compute processes that belong to no task, for display.
     package var outsiders = ""
-    /// Whether those use so much of it that no task gets it.
+    /// Whether outside processes use so much of the GPU that no task gets it.
     package var isBusy = false
-    /// The task or chunk that has it.
+    /// The task or chunk that has the GPU.
     package var holder: TaskID?
 
     /// The most readings of one node.
     package static let countMax = 256
-    /// The longest of the texts, in bytes.
+    /// The longest encoded string, in bytes.
     private static let textSizeBytesMax = 256
-    /// A figure from this on is refused, so that sums do not overflow.
+    /// Readings of this size or more are rejected, so that sums do not overflow.
     private static let figureMax: UInt64 = 1 << 52
 
     /// Describes a GPU without figures.
@@ -56,13 +56,13 @@ extension GPUReading: WireCodable {
     }
 }
 
-/// Which GPUs an attempt has, and what it has made of them.
+/// An attempt's GPUs, and how much it used them.
 package struct GPUUsage: Hashable, Sendable {
-    /// The `shortName` of each.
+    /// The `shortName` of each GPU.
     package var names: [String]
-    /// Their mean use, from 0 to 100; `nil` without a reading.
+    /// The mean utilization, from 0 to 100; `nil` without a reading.
     package var meanPercent: UInt64?
-    /// The most memory that was in use on them together, in MiB.
+    /// The peak memory use of all the GPUs together, in MiB.
     package var peakMebibytes: UInt64?
 
     /// Describes GPUs that were not measured.
@@ -76,7 +76,7 @@ package struct GPUUsage: Hashable, Sendable {
         (meanPercent, peakMebibytes) = (UInt64(parts[1]), UInt64(parts[2]))
     }
 
-    /// How an `OutcomeReason` stores it.
+    /// The usage as an `OutcomeReason` stores it.
     var field: String {
         ([names.joined(separator: ",")]
             + [meanPercent, peakMebibytes].map { $0.map(String.init) ?? "" }).joined(separator: " ")
@@ -88,7 +88,7 @@ package enum GPULabel {
     /// What precedes the model.
     package static let prefix = "gpu="
 
-    /// Whether labels meet a constraint on the model, in which case, `-` and `_` do not count.
+    /// Whether a label meets a GPU model constraint, ignoring case, `-` and `_`.
     package static func matches(_ constraint: String, _ labels: [String]) -> Bool {
         func plain(_ label: String) -> String {
             label.lowercased().filter { $0 != "-" && $0 != "_" }

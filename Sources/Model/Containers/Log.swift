@@ -1,6 +1,6 @@
 /// A place in a container's log.
 package struct LogCursor: Hashable, Comparable, Sendable {
-    /// Counts the log's segments (it is rotated) from 0.
+    /// The segment's number in the rotated log, from 0.
     package var segment: UInt32
     /// The offset in bytes within the segment's file.
     package var offset: UInt64
@@ -20,21 +20,21 @@ package struct LogCursor: Hashable, Comparable, Sendable {
     }
 }
 
-/// Where a reading of a log begins.
+/// Where a log read starts.
 package enum LogStart: Hashable, Sendable {
-    /// At a place that an earlier reading gave, or at the beginning.
+    /// At a cursor from an earlier read, or at the beginning.
     case at(LogCursor)
-    /// So many lines before the end, counted in one stream, or in both.
+    /// This many lines before the end, counted in one stream, or in both if `nil`.
     case lastLines(UInt32, of: LogStream?)
     /// At this place, or at most `LogStart.newestSizeBytes` before the end when that is later.
     case newest(after: LogCursor)
 
     /// How much of a log's end `newest` reads, in bytes of the log's file.
     package static let newestSizeBytes: UInt64 = 64 << 10
-    /// The most lines that `lastLines` counts back; the log's own bound comes first in practice.
+    /// The most lines that `lastLines` counts back; in practice the log's size limit is hit first.
     package static let linesMax: UInt32 = 10_000_000
 
-    /// Where to begin when nothing can be read; `lastLines` has no place of its own.
+    /// The cursor to use when nothing can be read; the beginning for `lastLines`.
     package var fallback: LogCursor {
         switch self {
         case .at(let cursor), .newest(let cursor): cursor
@@ -53,13 +53,13 @@ package enum LogStream: UInt8, Sendable {
 
 /// A run of output bytes of one stream.
 package struct LogEntry: Hashable, Sendable {
-    /// Where the program wrote them.
+    /// The stream that the program wrote to.
     package var stream: LogStream
-    /// When they were read from the program.
+    /// When the bytes were read from the program.
     package var time: WallTime
     /// The bytes as written, the line's end included when there was one.
     package var bytes: [UInt8]
-    /// The offset in the log's segment that comes after it.
+    /// The offset in the log segment just past this entry.
     package var endOffset: UInt64
 
     /// Makes an entry.
@@ -77,24 +77,24 @@ package struct LogChunk: Hashable, Sendable {
     package var entries: [LogEntry]
     /// Where the excerpt begins.
     ///
-    /// Later than where it was asked to: what lay between is gone, for it
-    /// was rotated away, or was never copied.
+    /// If this is after the requested position, the output in between was rotated away or never
+    /// copied.
     package var begin: LogCursor
     /// Where to go on reading.
     package var next: LogCursor
     /// Whether the program has ended and all its output was read.
     package var isEnd: Bool
-    /// Whether it comes from the copy that another node keeps of the end of the output.
+    /// Whether the chunk comes from another node's copy of the log's tail.
     package var isCopy = false
-    /// Whether it ends before the output does, as far as is known.
+    /// Whether the output may continue beyond the available log.
     ///
-    /// Found by the node that answers a client, and never sent to others.
+    /// Set by the node that answers a client, and never sent to peers.
     package var isCut = false
 
     /// The most bytes that the entries of one chunk hold together.
     package static let sizeBytesMax = 256 << 10
 
-    /// Makes a chunk; without a beginning, nothing is missing before it.
+    /// Makes a chunk; a `nil` `begin` means that no earlier output is missing.
     package init(
         entries: [LogEntry], begin: LogCursor? = nil, next: LogCursor, isEnd: Bool,
         isCopy: Bool = false
@@ -127,7 +127,7 @@ extension LogCursor: WireCodable {
 }
 
 extension LogStart: WireCodable {
-    /// Writes which start it is, and its numbers.
+    /// Writes the case, then its values.
     package func encode(into writer: inout ByteWriter) {
         switch self {
         case .at(let cursor):
@@ -143,7 +143,7 @@ extension LogStart: WireCodable {
         }
     }
 
-    /// Reads which start it is, and its numbers.
+    /// Reads the case, then its values.
     package init(from reader: inout ByteReader) throws(CodecError) {
         switch try reader.byte() {
         case 1: self = .at(try LogCursor(from: &reader))
@@ -160,7 +160,7 @@ extension LogStart: WireCodable {
 }
 
 extension LogChunk: WireCodable {
-    /// Writes entries, both cursors and what is to be known about them.
+    /// Writes the entries, both cursors and the flags.
     package func encode(into writer: inout ByteWriter) {
         writer.list(entries) { writer, entry in
             writer.byte(entry.stream.rawValue)
@@ -174,7 +174,7 @@ extension LogChunk: WireCodable {
         writer.bool(isCopy)
     }
 
-    /// Reads entries, both cursors and what is to be known about them.
+    /// Reads the entries, both cursors and the flags.
     package init(from reader: inout ByteReader) throws(CodecError) {
         var left = LogChunk.sizeBytesMax
         let entries = try reader.list(max: LogChunk.sizeBytesMax) { (reader) throws(CodecError) in

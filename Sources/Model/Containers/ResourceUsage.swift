@@ -1,12 +1,12 @@
-/// What the processes of a task have used up.
+/// The total resource usage of a task's processes.
 package struct ResourceUsage: Hashable, Sendable {
-    /// Time on processors, in microseconds.
+    /// CPU time, in microseconds.
     package var cpuMicroseconds: UInt64
-    /// The most memory that they had at a time, without cache, in bytes; 0 if that is unknown.
+    /// Peak memory use without cache, in bytes; 0 if unknown.
     package var memoryPeakBytes: UInt64
-    /// Bytes that they read from disks.
+    /// Bytes read from disk.
     package var readBytes: UInt64
-    /// Bytes that they wrote to disks.
+    /// Bytes written to disk.
     package var writtenBytes: UInt64
 
     /// Makes a report.
@@ -39,9 +39,9 @@ extension ResourceUsage: WireCodable {
 
 /// What the processes of a task use at this moment.
 package struct UsageSample: Hashable, Sendable {
-    /// What they have used so far.
+    /// The total usage so far.
     package var usage: ResourceUsage
-    /// The memory that they have now, without cache, in bytes.
+    /// Current memory use without cache, in bytes.
     package var memoryBytes: UInt64
     /// How many processes and threads there are.
     package var processCount: UInt32

@@ -14,7 +14,7 @@ package enum SignalName {
         "IOT": 6, "CLD": 17, "POLL": 29, "RTMIN": firstRealTime, "RTMAX": numberMax,
     ]
 
-    /// The number of `SIGTERM`, `term`, `15` or `RTMIN+3`; `nil` for what is no signal.
+    /// Parses a signal such as `SIGTERM`, `term`, `15` or `RTMIN+3`; `nil` if invalid.
     package static func number(_ text: some StringProtocol) -> Int32? {
         if let number = Int32(text) { return (1...numberMax).contains(number) ? number : nil }
         var name = text.uppercased()

@@ -1,14 +1,14 @@
-/// Where a container has the client: in `/dev`, which hides no file of an image.
+/// The client's paths in a container; they are in `/dev`, so they hide no image file.
 package enum TaskClient {
     /// The node's `client`; the commands are links to it.
     package static let program = "/dev/.magpie-program"
-    /// The folder with everything else.
+    /// The folder with the client's commands and socket.
     package static let folder = "/dev/.magpie-client"
     /// The folder with the command `client`.
     package static let commands = "\(folder)/bin"
     /// The folder with `slurmNames`.
     package static let slurmCommands = "\(folder)/slurm"
-    /// Exists if the task may use the API, also while no daemon listens.
+    /// A folder that exists if the task may use the API, even while no daemon listens.
     package static let socketFolder = "\(folder)/api"
     /// The task's own socket.
     package static let socket = "\(socketFolder)/socket"
@@ -16,7 +16,7 @@ package enum TaskClient {
     package static let supervisorName = "slurmstepd"
     /// The command of a Slurm job; stored specs have this path.
     package static let supervisor = "\(slurmCommands)/\(supervisorName)"
-    /// The names under which the client is a part of Slurm.
+    /// The Slurm command names that the client implements.
     package static let slurmNames = [
         "sbatch", "srun", "salloc", "squeue", "sacct", "scancel", "sinfo", "scontrol", "sacctmgr",
         "sshare", supervisorName, "slurm-rsh",
@@ -24,9 +24,9 @@ package enum TaskClient {
 }
 
 extension TaskSpec {
-    /// Whether its program is the client, as the supervisor of a Slurm job.
+    /// Whether the task's program is the client, as a Slurm job's supervisor.
     package var isSupervisedJob: Bool { command.first == TaskClient.supervisor }
 
-    /// Whether its container has the client's program; a job needs that even without a socket.
+    /// Whether the container gets the client binary; a job needs it even without a socket.
     package var needsClientProgram: Bool { options.hasClient || isSupervisedJob }
 }

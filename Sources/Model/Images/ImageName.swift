@@ -1,4 +1,4 @@
-/// What people call an image: `NAME`, `NAME:TAG` or `NAME@DIGEST`, by docker's grammar.
+/// An image reference in docker's grammar: `NAME`, `NAME:TAG` or `NAME@DIGEST`.
 ///
 /// A name without a tag has the tag `latest`; nothing else is added, and case matters.
 /// `NAME@sha256:HEX` is stored and sent as the tag `_sha256-HEX`, which every version can read.
@@ -7,7 +7,7 @@
 package struct ImageName: Hashable, Comparable, Sendable, LosslessStringConvertible {
     /// The name without its tag, with the registry's host if there is one.
     package let repository: String
-    /// What comes after the last colon; `latest` when nothing was said.
+    /// The part after the last colon; `latest` by default.
     package let tag: String
 
     /// The most characters that a name may have without its tag.
@@ -74,9 +74,9 @@ package struct ImageName: Hashable, Comparable, Sendable, LosslessStringConverti
         return parts.allSatisfy(isPathComponent)
     }
 
-    /// A host name, an address in brackets, or either with a port.
+    /// Whether `text` is a host name or a bracketed address, with an optional port.
     ///
-    /// Only what has a dot or a colon, or is `localhost`, is meant as one: `team/tool` has no host.
+    /// It must have a dot or a colon, or be `localhost`: `team/tool` has no host.
     private static func isDomain(_ text: Substring) -> Bool {
         guard text.contains(".") || text.contains(":") || text == "localhost" else { return false }
         var host = text

@@ -1,9 +1,8 @@
 /// What a node's image store has of an image.
 package enum ImageStock: Hashable, Sendable {
-    /// Everything: containers can be made from it.
+    /// All parts are present, so containers can be created.
     case complete
-    /// These parts are missing; once they are there, others may turn out to be (a manifest names
-    /// the rest).
+    /// These parts are missing; a fetched manifest may reveal more missing parts.
     case lacks([ImagePart])
 }
 
@@ -11,12 +10,12 @@ package enum ImageStock: Hashable, Sendable {
 package struct ImagePart: Hashable, Sendable {
     /// The hash of the whole part.
     package var digest: ImageDigest
-    /// How long it may be at most, in bytes.
+    /// The part's maximum size, in bytes.
     package var sizeBytesMax: UInt64
-    /// How much of it is here, from its beginning on, in bytes.
+    /// How many leading bytes this node already has.
     package var presentBytes: UInt64
 
-    /// How long a manifest, the one part whose size nobody has told, may be.
+    /// The maximum size of a manifest, the only part whose size is not known in advance.
     package static let manifestSizeBytesMax: UInt64 = 4 << 20
 
     /// Makes a description.
@@ -29,7 +28,7 @@ package struct ImagePart: Hashable, Sendable {
 
 /// An excerpt of an image's part.
 package struct ImageChunk: Hashable, Sendable {
-    /// Where in the part it begins, in bytes.
+    /// The chunk's byte offset in the part.
     package var offset: UInt64
     /// The bytes.
     package var bytes: [UInt8]
@@ -48,7 +47,7 @@ package struct ImageChunk: Hashable, Sendable {
 }
 
 extension ImageChunk: WireCodable {
-    /// Writes place, size of the whole, and bytes.
+    /// Writes the offset, the total size and the bytes.
     package func encode(into writer: inout ByteWriter) {
         writer.varint(offset)
         writer.varint(totalBytes)

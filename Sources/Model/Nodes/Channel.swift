@@ -2,8 +2,8 @@
 package enum Channel: UInt8, Sendable {
     /// One UDP datagram of at most `datagramSizeBytesMax` bytes: fast, may be lost or repeated.
     case datagram = 1
-    /// One frame on a TCP connection, at most `frameSizeBytesMax` bytes: ordered as long as the
-    /// connection lives; frames under way are lost with it, so senders still repeat.
+    /// One frame on a TCP connection, at most `frameSizeBytesMax` bytes: ordered within a
+    /// connection; a disconnect loses frames in flight, so senders still retry.
     case stream = 2
 
     /// The largest datagram, in bytes; fits an Ethernet frame with room for tunnels.

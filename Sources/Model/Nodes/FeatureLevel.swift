@@ -1,4 +1,4 @@
-/// What a node's software can do, as it tells its peers.
+/// The set of features that a node's software advertises to its peers.
 ///
 /// A feature is refused until every member has its level, because an older node would close or
 /// collect records that it does not understand.

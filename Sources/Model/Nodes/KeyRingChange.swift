@@ -1,33 +1,33 @@
-/// A change of the ring of keys on which the lock has agreed: who may speak in the cluster.
+/// A key-ring change committed by the lock: an eviction or a key rotation.
 ///
-/// It stands for good, and all amendments have one order, that of their marks.
+/// Changes are permanent, and totally ordered by `mark`.
 package struct KeyRingChange: Hashable, Sendable {
     /// What is changed.
     package enum Kind: Hashable, Sendable {
-        /// Nodes are shut out for good.
+        /// Nodes are evicted permanently.
         case eviction(Eviction)
-        /// A node has another key from now on.
+        /// A node's key is rotated.
         case rotation(RotationStatement)
     }
 
-    /// The lock's generation, and the index of the entry that agreed.
+    /// The lock's generation, and the log index that committed the change.
     package var mark: FencingToken
     /// What is changed.
     package var kind: Kind
 
-    /// Makes an amendment.
+    /// Makes a key-ring change.
     package init(mark: FencingToken, kind: Kind) {
         self.mark = mark
         self.kind = kind
     }
 
-    /// A number that stands for this amendment; a set of them has the sum without carry.
+    /// A hash of this change; a set of changes has the XOR of their hashes.
     package var fingerprint: UInt64 {
         var mixer = SeededGenerator(seed: mark.index ^ UInt64(mark.generation) << 40)
         return mixer.next()
     }
 
-    /// The nodes that it shuts out.
+    /// The nodes that this change evicts.
     package var evicted: [NodeID] {
         switch kind {
         case .eviction(let eviction): eviction.nodes
@@ -35,7 +35,7 @@ package struct KeyRingChange: Hashable, Sendable {
         }
     }
 
-    /// The node whose key it renews, if it does.
+    /// The node whose key this change rotates, if any.
     package var renewed: NodeID? {
         switch kind {
         case .eviction: nil
@@ -44,24 +44,24 @@ package struct KeyRingChange: Hashable, Sendable {
     }
 }
 
-/// Nodes are shut out for good: whatever bears their keys is dropped, and whom they let in is let in
-/// no longer, but for those who are named.
+/// A permanent removal of nodes: anything signed with their keys is dropped, and admissions that
+/// they sponsored become invalid, except for `spared`.
 package struct Eviction: Hashable, Sendable {
-    /// Who is shut out, sorted; the one that was named by a person, and with a cascade those whom it
-    /// had let in.
+    /// The evicted nodes, sorted: the one that the operator named and, with a cascade, the nodes
+    /// that it sponsored.
     package var nodes: [NodeID]
-    /// Who stays though one of `nodes` has let it in, sorted: all others of whom that is said come
-    /// too late.
+    /// The nodes that stay although one of `nodes` sponsored them, sorted; any other admission by
+    /// an evicted node is rejected.
     package var spared: [NodeID]
-    /// The member at which a person has asked for it.
+    /// The member on which the eviction was requested.
     package var author: NodeID
-    /// When, by that member's clock; for display only.
+    /// When it was requested, by the author's clock; for display only.
     package var time: WallTime
 
     /// The most nodes that one eviction names.
     package static let nodesMax = 4_096
 
-    /// Makes an eviction; the lists are sorted here, and name each node once.
+    /// Makes an eviction; sorts and deduplicates the lists.
     package init(nodes: [NodeID], spared: [NodeID], author: NodeID, time: WallTime) {
         self.nodes = Set(nodes).sorted()
         self.spared = Set(spared).sorted()
@@ -69,7 +69,7 @@ package struct Eviction: Hashable, Sendable {
         self.time = time
     }
 
-    /// How many nodes it names.
+    /// How many nodes are evicted or spared.
     package var count: Int { nodes.count + spared.count }
 }
 

@@ -18,7 +18,7 @@ public struct NodeID: Hashable, Comparable, Sendable, CustomStringConvertible {
     public static func < (left: NodeID, right: NodeID) -> Bool { left.value < right.value }
 }
 
-/// One life of a node's process: 64 random bits drawn at each start and never loaded.
+/// Identifies one run of a daemon: 64 random bits drawn at each start, never loaded.
 public struct BootID: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The random bits.
     public var value: UInt64

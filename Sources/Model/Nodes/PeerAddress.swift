@@ -1,6 +1,6 @@
 /// Where a node listens for gossip: an IP address and a port, the same for UDP and TCP.
 ///
-/// Names are resolved by the surroundings; the core sees addresses only.
+/// The driver resolves names; the core sees addresses only.
 public struct PeerAddress: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// Four bytes of an IPv4 address or sixteen of an IPv6 address, in network order.
     public var ip: [UInt8]

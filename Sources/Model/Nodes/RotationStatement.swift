@@ -1,15 +1,15 @@
-/// A node has another key from now on, and stays the node that it is.
+/// A signed statement that a node has a new key; its node ID stays the same.
 ///
-/// What the retired key has signed of others stands as far as it is named: whom it has let in. All
-/// else that it signs is worth nothing, whenever it was signed.
+/// Admissions signed by the retired key stay valid only for the nodes in `spared`. Every other
+/// signature by that key is invalid, whenever it was made.
 package struct RotationStatement: Hashable, Sendable {
     /// The node; its identity is the hash of its first key, and never changes.
     package var node: NodeID
-    /// Counts the node's successions from 1.
+    /// Counts the node's key rotations from 1.
     package var serial: UInt32
     /// The public half of the new key.
     package var newKey: [UInt8]
-    /// Whom the retired key has let in, sorted.
+    /// The nodes that the retired key admitted, sorted.
     package var spared: [NodeID]
     /// The retired key's signature of `statement`.
     package var signature: [UInt8] = []
@@ -18,10 +18,10 @@ package struct RotationStatement: Hashable, Sendable {
     package static let keySizeBytes = 32
     /// The size of a signature, in bytes.
     package static let signatureSizeBytes = 64
-    /// The most nodes that one succession names.
+    /// The most nodes in `spared`.
     package static let sparedMax = Eviction.nodesMax
 
-    /// Makes a succession that is not signed yet; the list is sorted here, and names each node once.
+    /// Makes an unsigned statement; sorts and deduplicates `spared`.
     package init(node: NodeID, serial: UInt32, newKey: [UInt8], spared: [NodeID]) {
         self.node = node
         self.serial = serial
@@ -53,7 +53,7 @@ extension RotationStatement: WireCodable {
         writer.raw(signature)
     }
 
-    /// Reads all fields; refuses a list that is not sorted, and a count of 0.
+    /// Reads all fields; refuses an unsorted list, and a `serial` of 0.
     package init(from reader: inout ByteReader) throws(CodecError) {
         let node = try NodeID(from: &reader)
         let serial = try reader.varint32()

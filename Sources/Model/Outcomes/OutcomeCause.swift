@@ -1,9 +1,9 @@
 extension OutcomeReason {
-    /// The causes that code acts on; a text in one is a detail for people.
+    /// The causes that code acts on; their strings are details for display.
     package indirect enum Cause: Hashable, Sendable {
         /// The attempt ran for longer than this limit.
         case timedOut(String)
-        /// Memory ran out, and the node has this to add.
+        /// Memory ran out; the string has the node's details.
         case outOfMemory(String)
         /// No node could supply the task's inputs.
         case inputsMissing(String)
@@ -11,9 +11,9 @@ extension OutcomeReason {
         case imageMissing(digest: String, String)
         /// A member of an array was canceled alone, before it started.
         case memberCanceled(String)
-        /// The program was stopped for another task or an array; the count includes this time.
+        /// The program was preempted for another task or array; `count` includes this time.
         case preempted(for: TaskID, count: UInt32, note: String = "")
-        /// A run of a schedule is skipped, with so many runs after it.
+        /// A scheduled run is skipped, along with the next `laterRuns` runs.
         case skipped(Skip, laterRuns: UInt64)
 
         /// The cause of an attempt that ran for longer than a spec allows.
@@ -21,7 +21,7 @@ extension OutcomeReason {
             self = .timedOut("\(spec.timeout?.seconds ?? 0) s")
         }
 
-        /// The wording for users; released clients find causes in it, so all but an image's are as stored.
+        /// The text for users; released clients parse it, so only `imageMissing` is reworded.
         package var message: String {
             guard case .imageMissing(let image, let detail) = self else { return text }
             return "could not fetch image \(image): \(detail)"
@@ -30,11 +30,11 @@ extension OutcomeReason {
 
     /// Why runs of a schedule are skipped.
     package enum Skip: String, CaseIterable, Sendable {
-        /// They were due while the schedule was paused.
+        /// The runs were due while the schedule was paused.
         case paused
         /// An earlier run had not ended.
         case overlap
-        /// A later run became due before they could start.
+        /// A later run became due before the run could start.
         case missed
         /// The schedule's deadline passed before the run could start.
         case deadline

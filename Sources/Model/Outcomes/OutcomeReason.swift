@@ -1,8 +1,8 @@
-/// Why a task or an attempt ended so, and what it has left in the blob store.
+/// Why a task or an attempt ended, and what it left in the blob store.
 ///
-/// The bytes are a text, then fields that each start with a NUL byte and a letter; a new fact is a new
-/// field. The cause is found once, when the value is made. Equality, joins and fingerprints use the bytes,
-/// which keeps what a newer version wrote.
+/// The bytes are a text, then fields that each start with a NUL byte and a letter; a new fact is a
+/// new field. The cause is parsed once, when the value is made. Equality, joins and fingerprints
+/// use the bytes, which keeps what a newer version wrote.
 public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolation {
     /// The longest reason that a record carries.
     package static let sizeBytesMax = 512
@@ -26,7 +26,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         let head = bytes.prefix { $0 != 0 }
         let found = head.isEmpty ? nil : Cause(text: String(decoding: head, as: UTF8.self))
         self.bytes = bytes
-        // Released nodes take a skip with fields for none.
+        // Released nodes do not recognize a skip that has fields.
         if case .skipped = found, head.count < bytes.count { cause = nil } else { cause = found }
     }
 
@@ -37,8 +37,8 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
 
     /// Makes a reason; its text is shortened to make room for the outputs.
     ///
-    /// NUL bytes in the text are replaced, so text from a task cannot pose as outputs. The remarks
-    /// for people get the room that is left.
+    /// NUL bytes in the text are replaced, so text from a task cannot pose as outputs. Remarks get
+    /// the space that is left.
     package init(
         _ text: String, outputs: AttemptOutputs = AttemptOutputs(), start: CheckpointStart? = nil,
         rankZero: FencingToken? = nil, cancels: FinalCancels? = nil, gpus: GPUUsage? = nil
@@ -79,13 +79,13 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
     /// Whether there is neither a text nor a field.
     package var isEmpty: Bool { bytes.isEmpty }
 
-    /// Whether anything is said beyond the fields.
+    /// Whether the reason has text besides its fields.
     package var hasText: Bool { bytes.first ?? 0 != 0 }
 
     /// The text as it is stored, to make another reason from; users get `message`.
     package var text: String { String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self) }
 
-    /// What the attempt has left; fields of a newer version, and malformed ones, are skipped.
+    /// The attempt's outputs; fields of a newer version, and malformed ones, are skipped.
     package var outputs: AttemptOutputs {
         var outputs = AttemptOutputs()
         for field in fields {
@@ -108,7 +108,8 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         return outputs
     }
 
-    /// Where the attempt began; only in the row of a task with checkpoints, once its program has started.
+    /// The checkpoint that the attempt started from; only in the row of a started attempt with
+    /// checkpoints.
     package var start: CheckpointStart? {
         guard let field = fields.last(where: { $0.first == UInt8(ascii: "b") }) else { return nil }
         let parts = String(decoding: field.dropFirst(), as: UTF8.self)
@@ -118,9 +119,9 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
             caveat: parts.dropFirst().first.flatMap { .init(rawValue: String($0)) })
     }
 
-    /// The claim of rank 0 that a rank's row serves.
+    /// In a rank's row, the token of the rank 0 claim that it ran under.
     ///
-    /// The end of the task itself has it if all its ranks have reported their ends for that claim.
+    /// The task's own outcome has the token if all ranks reported their ends for that claim.
     package var rankZero: FencingToken? {
         guard let field = fields.last(where: { $0.first == UInt8(ascii: "z") }) else { return nil }
         let parts = String(decoding: field.dropFirst(), as: UTF8.self).split(separator: ":")
@@ -129,7 +130,8 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         return FencingToken(generation: generation, index: index)
     }
 
-    /// The members' cancels that count; only in the close of a stopped array, from `FeatureLevel.release4`.
+    /// The array members' cancels that count; only in a stopped array's close, since
+    /// `FeatureLevel.release4`.
     package var cancels: FinalCancels? {
         fields.last { $0.first == UInt8(ascii: "k") }
             .flatMap { FinalCancels(text: String(decoding: $0.dropFirst(), as: UTF8.self)) }
@@ -142,7 +144,7 @@ public struct OutcomeReason: Hashable, Sendable, ExpressibleByStringInterpolatio
         }
     }
 
-    /// The reason for a row that is lost, which keeps where that attempt began and whom it served.
+    /// The reason for a lost attempt, which keeps this reason's `start` and `rankZero`.
     package func lost(_ text: String) -> OutcomeReason {
         OutcomeReason(text, start: start, rankZero: rankZero)
     }
@@ -210,7 +212,7 @@ extension OutcomeReason: WireCodable {
 }
 
 extension String {
-    /// The longest start that fits in so many bytes of UTF-8, cut between two characters.
+    /// The longest prefix that fits in `limit` bytes of UTF-8, cut between characters.
     package func cut(toBytes limit: Int) -> String {
         guard utf8.count > limit else { return self }
         var kept = prefix(limit)

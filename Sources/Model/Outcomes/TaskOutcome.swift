@@ -2,24 +2,24 @@
 public struct TaskOutcome: Hashable, Sendable {
     /// The four ways to end.
     public enum Kind: UInt8, Sendable, Comparable, CaseIterable {
-        /// Its node was lost and its policy forbids another attempt.
+        /// The task's node was lost, and its restart policy forbids another attempt.
         case lost = 1
-        /// A user canceled it.
+        /// A user canceled the task.
         case canceled = 2
-        /// It ended with a code other than zero, by a signal, or could not be started.
+        /// The task exited nonzero, was killed by a signal, or could not be started.
         case failed = 3
-        /// It ended with exit code zero.
+        /// The task exited with code zero.
         case complete = 4
 
         /// Orders by raw value.
         public static func < (left: Kind, right: Kind) -> Bool { left.rawValue < right.rawValue }
     }
 
-    /// How it ended.
+    /// How the task ended.
     public var kind: Kind
-    /// What became of the process, when one ran.
+    /// The exit status, if a process ran.
     public var exit: ExitStatus?
-    /// Why, and what it has left.
+    /// Why the task ended, and its outputs.
     public var reason: OutcomeReason
 
     /// Makes an outcome.
@@ -30,7 +30,7 @@ public struct TaskOutcome: Hashable, Sendable {
     }
 }
 
-/// What a process left behind when it ended.
+/// How a process ended.
 public struct ExitStatus: Hashable, Sendable {
     /// The exit code as a shell shows it: 0…255, 128 + signal for a killed process.
     public var code: Int32

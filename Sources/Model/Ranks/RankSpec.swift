@@ -2,11 +2,11 @@
 ///
 /// Rank 0 is the task itself. Each other rank has a record of its own, which users do not see as a task.
 package struct RankSpec: Hashable, Sendable {
-    /// What a rank other than 0 belongs to.
+    /// Identifies a rank other than 0, and its task.
     package struct Part: Hashable, Sendable {
         /// The task.
         package var task: TaskID
-        /// Its birth, which tells a collected task from one that has not arrived.
+        /// The task's birth dot, to distinguish a collected task from one not yet received.
         package var birth: BirthDot
         /// The rank, from 1.
         package var number: Int
@@ -23,7 +23,7 @@ package struct RankSpec: Hashable, Sendable {
     package var count: Int
     /// Whether the command runs on rank 0 alone, and starts processes in the others.
     package var hasLauncher: Bool
-    /// `nil` for rank 0.
+    /// This rank's task and number; `nil` for rank 0.
     package var part: Part?
     /// Where all ranks run; only in the spec that a container is created from, and never encoded.
     package var roster: Roster?
@@ -53,7 +53,7 @@ enum BoxedRankSpec: Hashable, Sendable {
 }
 
 extension TaskSpec {
-    /// Which rank of how many this is; `nil` for a task without `--nodes`.
+    /// This record's rank and the rank count; `nil` for a task without `--nodes`.
     package var ranks: RankSpec? {
         get { boxedRanks?.value }
         set { boxedRanks = newValue.map(BoxedRankSpec.some) }
@@ -76,7 +76,7 @@ extension RankSpec: WireCodable {
         part?.birth.encode(into: &writer)
     }
 
-    /// Reads them, within their bounds.
+    /// Reads all properties but the roster, within their bounds.
     package init(from reader: inout ByteReader) throws(CodecError) {
         count = Int(try reader.varint(max: UInt64(Self.counts.upperBound)))
         guard Self.counts.contains(count) else { throw .outOfBounds }

@@ -17,13 +17,13 @@ package struct Roster: Hashable, Sendable {
 
     /// Where one rank runs.
     package struct Entry: Hashable, Sendable {
-        /// The rank's claim; no other may start.
+        /// The rank's claim; no other claim on the rank may start.
         package var token: FencingToken
-        /// The node that holds it.
+        /// The node that holds the claim.
         package var node: NodeID
-        /// That node's name, which need not be unique or a valid host name.
+        /// The node's name, which need not be unique or a valid host name.
         package var name: String
-        /// That node's gossip address.
+        /// The node's gossip address.
         package var address: PeerAddress
 
         /// Describes a rank's place.
@@ -47,18 +47,18 @@ package struct Roster: Hashable, Sendable {
     package var checkpoint: Checkpoint?
     /// The variables that rank 0's node has added to the task's, such as a run's due time.
     package var environment: [String] = []
-    /// How many gatherings have run out of time since the task last started.
+    /// How many gatherings have timed out since the task last started.
     package var overdueCount: UInt8 = 0
 
     /// The largest encoding of a roster.
     package static let sizeBytesMax = RankSpec.counts.upperBound * 128 + (8 << 10)
 
-    /// The roster of an attempt that begins to gather.
+    /// Makes a roster in the `gathering` stage.
     package init(token: FencingToken) {
         self.token = token
     }
 
-    /// Whether this roster replaces another; the bytes only make the order total.
+    /// Whether this roster replaces `other`: by token, then stage, then bytes as a tie-break.
     package func supersedes(_ other: Roster?) -> Bool {
         guard let other else { return true }
         guard (token, stage) == (other.token, other.stage) else {

@@ -1,13 +1,13 @@
-/// A whole line of a crontab, which people paste where only its times belong.
+/// A whole crontab line, which users may paste where only the time fields belong.
 package struct CrontabLine: Sendable {
     /// The five fields, or the nickname.
     package let times: String
-    /// What follows them, as it was written.
+    /// The text after the time fields, as it was written.
     package let command: String
 
     private static let weekdays = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"]
 
-    /// Splits a line; `nil` unless times are followed by something that is no further field.
+    /// Splits a line; `nil` unless the time fields are followed by a command.
     package init?(_ text: String) {
         let words = text.split(whereSeparator: \.isWhitespace)
         let count = words.first?.first == "@" ? 1 : 5

@@ -1,8 +1,8 @@
-/// The local time for which a schedule has a run.
+/// The local time at which a scheduled run is due.
 package struct DueTime: Hashable, Sendable {
-    /// What clocks show then.
+    /// The local date and time.
     package var minute: LocalMinute
-    /// Whether they show it for the second time, because they were put back.
+    /// Whether this is the minute's second occurrence, after clocks were put back.
     package var isRepeat: Bool
 
     /// Makes a due time.

@@ -1,4 +1,4 @@
-/// What a record of the task table is to a schedule.
+/// A task record's role in a schedule.
 package indirect enum ScheduleRole: Hashable, Sendable {
     /// The schedule itself; it never runs.
     case schedule(ScheduleSpec)
@@ -6,7 +6,7 @@ package indirect enum ScheduleRole: Hashable, Sendable {
     case run(schedule: TaskID, number: UInt64, due: LocalMinute)
     /// A run that a user has asked for.
     case manualRun(schedule: TaskID)
-    /// The run for a match that clocks show for the second time; needs `FeatureLevel.release3`.
+    /// The run for a local time that repeats after a clock change; needs `FeatureLevel.release3`.
     case repeatedRun(schedule: TaskID, due: LocalMinute)
 }
 
@@ -35,7 +35,7 @@ extension TaskSpec {
         }
     }
 
-    /// The spec with the variable that tells a run when it was due; the user's own setting wins.
+    /// Adds `MAGPIE_DUE_TIME` to a run's environment; the user's own setting wins.
     package func withDueTime(_ time: WallTime) -> TaskSpec {
         guard owningSchedule != nil else { return self }
         var spec = self

@@ -4,9 +4,9 @@
 package struct ScheduleSpec: Hashable, Sendable {
     /// What happens to a run that is due while an earlier one has not ended.
     package enum Overlap: UInt8, Sendable, CaseIterable {
-        /// It does not start until all earlier runs are closed.
+        /// The run does not start until all earlier runs are closed.
         case forbid = 1
-        /// It starts beside them.
+        /// The run starts alongside the earlier runs.
         case allow = 2
     }
 
@@ -20,7 +20,7 @@ package struct ScheduleSpec: Hashable, Sendable {
     package var deadline: Duration?
     /// Run 1 is the first match after this local time; the node sets it at submission.
     package var start = LocalMinute(0)
-    /// From this instant on, a match that clocks show twice runs twice; `nil` if it runs once.
+    /// From this time on, a match that a clock change repeats runs twice; `nil` for once.
     ///
     /// The node sets it at submission. It needs `FeatureLevel.release3`.
     package var repeatsAfter: WallTime?
@@ -29,7 +29,7 @@ package struct ScheduleSpec: Hashable, Sendable {
     package static let cronSizeBytesMax = 1_024
     /// The longest name of a time zone, in bytes.
     package static let zoneSizeBytesMax = 64
-    /// Says in the byte of `overlap` that `repeatsAfter` follows; earlier releases refuse the byte.
+    /// A bit in the `overlap` byte that means `repeatsAfter` follows; earlier releases reject it.
     private static let repeatsFlag: UInt8 = 0x80
 
     /// Describes a schedule.

@@ -1,20 +1,20 @@
-/// Output of a call's program that its client has not confirmed yet.
+/// Output of an exec session's program that the client has not acknowledged yet.
 package struct ExecOutputBuffer: Sendable {
-    /// The place of the first byte that is still here.
+    /// The stream offset of the first buffered byte.
     package private(set) var begin: UInt64 = 0
-    /// The place behind the last one.
+    /// The stream offset just past the last buffered byte.
     package private(set) var end: UInt64 = 0
     private var runs: [ExecSessionOutput] = []
 
-    /// How many bytes wait for the client; the program waits with the next ones.
+    /// The buffer's capacity; the program blocks when it is full.
     package static let sizeBytesMax = 256 << 10
-    /// How many runs of bytes wait: a program that changes streams with each byte waits sooner.
+    /// The most buffered runs of bytes; a program that alternates streams blocks sooner.
     package static let runsMax = 4_096
 
     /// Makes an empty buffer.
     package init() {}
 
-    /// How many bytes more it takes.
+    /// How many more bytes fit.
     package var room: Int {
         runs.count < ExecOutputBuffer.runsMax
             ? ExecOutputBuffer.sizeBytesMax - Int(end - begin) : 0
@@ -32,9 +32,9 @@ package struct ExecOutputBuffer: Sendable {
         }
     }
 
-    /// What follows a place, at most a chunk; forgets what lies before the place.
+    /// Returns up to one chunk from the offset `place`, and discards the bytes before it.
     ///
-    /// - Returns: `nil` for a place that was forgotten, or that no output has reached.
+    /// - Returns: `nil` if the offset was already discarded, or is past the end.
     package mutating func read(
         from place: UInt64
     ) -> (runs: [ExecSessionOutput], next: UInt64)? {
@@ -63,34 +63,34 @@ package struct ExecOutputBuffer: Sendable {
     }
 }
 
-/// Input of a call's client that its program has not read yet.
+/// Input from an exec or attach session's client that the program has not read yet.
 package struct ExecInputBuffer: Sendable {
-    /// Up to where input was taken.
+    /// The stream offset up to which input was accepted.
     package private(set) var taken: UInt64 = 0
     /// Whether no more input will come.
     package private(set) var isEnded = false
-    /// Whether it ended before its client said so.
+    /// Whether input ended without the client's end-of-input.
     package private(set) var isAbandoned = false
-    /// What was taken and is still here.
+    /// The accepted input that is still buffered.
     package private(set) var waiting: [UInt8] = []
 
-    /// How many bytes wait for the program; the client waits with the next ones.
+    /// The buffer's capacity; the client blocks when it is full.
     package static let sizeBytesMax = 64 << 10
 
     /// Makes an empty buffer.
     package init() {}
 
-    /// Whether it takes more.
+    /// Whether more input fits.
     package var hasRoom: Bool { waiting.count < ExecInputBuffer.sizeBytesMax }
 
-    /// Takes input that begins at a place, as far as there is room; passes over what it has had.
+    /// Accepts as much input at the offset `place` as fits, skipping bytes already received.
     ///
-    /// - Returns: `false` when input before that place is missing, or it had ended earlier.
+    /// - Returns: `false` if earlier input is missing, or input has already ended.
     package mutating func take(_ bytes: [UInt8], at place: UInt64, isEnd: Bool) -> Bool {
         let (behind, overflows) = place.addingReportingOverflow(UInt64(bytes.count))
         guard place <= taken, !overflows else { return false }
         guard behind > taken else {
-            // Had before, but perhaps not its end.
+            // These bytes are duplicates, but the end flag may be new.
             if isEnd, behind == taken { isEnded = true }
             return true
         }
@@ -103,10 +103,10 @@ package struct ExecInputBuffer: Sendable {
         return true
     }
 
-    /// Forgets the first bytes: the program has them.
+    /// Discards the first `count` bytes, which the program has received.
     package mutating func passed(_ count: Int) { waiting.removeFirst(min(count, waiting.count)) }
 
-    /// Nobody is there any more who could send some.
+    /// Ends the input because the client is gone.
     package mutating func abandon() {
         if !isEnded { isAbandoned = true }
         isEnded = true

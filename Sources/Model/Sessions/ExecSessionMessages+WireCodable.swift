@@ -27,7 +27,7 @@ extension TerminalSize: WireCodable {
 }
 
 extension ExecProgram: WireCodable {
-    /// Whether it is within the bounds that a reader keeps.
+    /// Whether the program is within the decoder's limits.
     package var isReadable: Bool {
         let texts = command + environment + [workingDirectory, user].compactMap { $0 }
         return command.count <= ExecProgram.listCountMax
@@ -36,7 +36,7 @@ extension ExecProgram: WireCodable {
             && texts.reduce(0) { $0 + $1.utf8.count } <= ExecProgram.sizeBytesMax
     }
 
-    /// Writes all of it; what is absent as an empty text.
+    /// Writes all properties; a `nil` string is written as empty.
     package func encode(into writer: inout ByteWriter) {
         writer.list(command) { $0.string($1) }
         writer.list(environment) { $0.string($1) }
@@ -68,7 +68,7 @@ extension ExecProgram: WireCodable {
 }
 
 extension ExecSessionCommand: WireCodable {
-    /// Writes which command it is, and what belongs to it.
+    /// Writes the case, then its values.
     package func encode(into writer: inout ByteWriter) {
         switch self {
         case .open(.program(let program)):
@@ -117,7 +117,7 @@ extension ExecSessionReply: WireCodable {
     /// The longest reason for a refusal or a failure, in bytes.
     private static let textSizeBytesMax = 16 << 10
 
-    /// Writes which answer it is, and what belongs to it.
+    /// Writes the case, then its values.
     package func encode(into writer: inout ByteWriter) {
         switch self {
         case .opened(let place):
@@ -173,7 +173,8 @@ extension ExecSessionReply: WireCodable {
             guard let refusal = ExecSessionRefusal(rawValue: try reader.byte()), refusal != .noInput
             else { throw .malformed }
             let text = try reader.string(max: ExecSessionReply.textSizeBytesMax)
-            // Released nodes have no byte for `noInput`: it is a `gone` that has this word.
+            // Released nodes have no byte for `noInput`: it is sent as `gone` with "input" in the
+            // text.
             self = .refused(
                 refusal == .gone && ReleasedError.noInput.isSaid(by: text) ? .noInput : refusal,
                 text)

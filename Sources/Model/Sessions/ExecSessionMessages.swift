@@ -1,8 +1,9 @@
-/// Names a call: a client's connection to a program in a task, by way of the node that it asks.
+/// Identifies an exec or attach session: a client's connection to a program in a task, through a
+/// node.
 package struct ExecSessionKey: Hashable, Comparable, Sendable {
-    /// The node that asks for its client.
+    /// The node that relays the client's requests.
     package var caller: NodeID
-    /// Drawn by that node, different for each of its calls.
+    /// Chosen by the caller node, unique among its sessions.
     package var number: UInt64
 
     /// Makes a key.
@@ -17,9 +18,9 @@ package struct ExecSessionKey: Hashable, Comparable, Sendable {
     }
 }
 
-/// What is at the other end of a call.
+/// What a session connects to.
 package enum ExecSessionTarget: Hashable, Sendable {
-    /// Another program, started in the task's container and ended with the call.
+    /// A new program, started in the task's container and ended with the session.
     case program(ExecProgram)
     /// The task's own input and terminal; its output is in its log.
     case input
@@ -31,18 +32,18 @@ package struct ExecProgram: Hashable, Sendable {
     package var command: [String]
     /// `KEY=VALUE` settings on top of the task's own.
     package var environment: [String] = []
-    /// Where it starts; `nil` for where the task did.
+    /// Where the program starts; `nil` for the task's working directory.
     package var workingDirectory: String?
     /// `USER[:GROUP]`; `nil` for the task's own.
     package var user: String?
-    /// Whether it reads what the client sends; else it finds nothing to read.
+    /// Whether standard input comes from the client; otherwise it is empty.
     package var hasInput = false
-    /// The size of its terminal; `nil` when it has none.
+    /// The size of the program's terminal; `nil` when it has none.
     package var terminal: TerminalSize?
 
-    /// How large its description may be on the wire, in bytes.
+    /// The largest encoding, in bytes.
     package static let sizeBytesMax = 128 << 10
-    /// How many arguments or settings it may have, of each.
+    /// The most arguments, and the most environment settings.
     package static let listCountMax = 1_024
     /// The longest argument, in bytes.
     package static let textSizeBytesMax = 64 << 10
@@ -67,62 +68,62 @@ package struct TerminalSize: Hashable, Sendable {
     }
 }
 
-/// What a node asks of the node that runs the task.
+/// A session request to the node that runs the task.
 ///
-/// Each may be repeated: input and output carry their places, so that a repetition changes nothing.
+/// Each is idempotent, because input and output carry their offsets.
 package enum ExecSessionCommand: Hashable, Sendable {
-    /// Begin the call. Answered by `opened`.
+    /// Open the session. Answered by `opened`.
     case open(ExecSessionTarget)
-    /// Hand over output from this place on, in bytes; what lies before it may be forgotten. Waits for
-    /// output up to the given time. Answered by `output`.
+    /// Return output from this byte offset; earlier output may be discarded. Waits for output up to
+    /// the given time. Answered by `output`.
     case read(from: UInt64, waitAtMost: Duration)
-    /// Take in input that begins at this place, in bytes; nothing follows it when it is the end.
-    /// Waits a while for room. Answered by `taken`.
+    /// Accept input at this byte offset; `isEnd` closes the input. Waits a while for buffer space.
+    /// Answered by `taken`.
     case write([UInt8], at: UInt64, isEnd: Bool)
     /// The client's terminal has this size now. Answered by `done`.
     case resize(TerminalSize)
-    /// The client is gone: end the program, if it is the call's own. Answered by `done`.
+    /// The client is gone: end the program, if the session started it. Answered by `done`.
     case close
 
     /// The most input that one command carries, and the most output that one answer does, in bytes.
     package static let chunkSizeBytesMax = 64 << 10
     /// The longest wait for output.
     package static let readWaitMax: Duration = .seconds(10)
-    /// How long input waits for room.
+    /// How long a write waits for buffer space.
     package static let writeWaitMax: Duration = .seconds(5)
-    /// How long nobody may ask for anything before a call ends by itself.
+    /// A session's idle timeout.
     package static let silenceMax: Duration = .seconds(20)
 }
 
-/// What came of a call's command.
+/// The reply to an `ExecSessionCommand`.
 package enum ExecSessionReply: Hashable, Sendable {
-    /// The call has begun, or went on; input is taken from this place on.
+    /// The session was opened or resumed; input continues at this offset.
     case opened(inputAt: UInt64)
-    /// Output, and the place where it ends; the program's end once all output was handed over.
+    /// Output and its end offset; `end` is set once the program's last output is delivered.
     case output([ExecSessionOutput], next: UInt64, end: ExecSessionEnd?)
-    /// Input up to this place was taken; the rest is to be sent again.
+    /// Input up to this offset was accepted; the rest must be sent again.
     case taken(upTo: UInt64)
     /// Done.
     case done
-    /// Can't be done, and why, in words for a person.
+    /// The command was refused; the string explains why, for display.
     case refused(ExecSessionRefusal, String)
 }
 
-/// Why a call's command was refused.
+/// Why a session command was refused.
 package enum ExecSessionRefusal: UInt8, Hashable, Sendable {
-    /// The task does not run here, or the call has ended.
+    /// The task does not run here, or the session has ended.
     case gone = 1
-    /// There are as many calls as the node takes.
+    /// The node has reached its session limit.
     case overloaded = 2
     /// The command makes no sense.
     case invalid = 3
-    /// The task takes no input, or takes none any more.
+    /// The task has no standard input, or it is closed.
     case noInput
 }
 
-/// A run of output bytes of a call's program.
+/// Consecutive output bytes from one stream of an exec session's program.
 package struct ExecSessionOutput: Hashable, Sendable {
-    /// Where the program wrote them; with a terminal always the standard output.
+    /// The stream that was written to; always standard output with a terminal.
     package var stream: LogStream
     /// The bytes.
     package var bytes: [UInt8]
@@ -134,10 +135,10 @@ package struct ExecSessionOutput: Hashable, Sendable {
     }
 }
 
-/// How a call's program came to its end.
+/// How an exec session's program ended.
 package enum ExecSessionEnd: Hashable, Sendable {
-    /// It has ended with this code: 128 + signal when one ended it.
+    /// The program exited with this code; 128 + signal if it was killed.
     case exited(Int32)
-    /// It could not be started: 125 our error, 126 it can't be executed, 127 there is none.
+    /// The program could not start: 125 our error, 126 not executable, 127 not found.
     case failed(ContainerFailure)
 }

@@ -56,7 +56,7 @@ package enum ForwardReply: UInt8, Error, Sendable {
     case notRunning = 2
     /// No program of the task listens on the port.
     case notListening = 3
-    /// The task has as many forwarded connections as it may, or its node has.
+    /// The task or its node has reached its limit of forwarded connections.
     case tooMany = 4
     /// The task accepts no connection in time, or the node could not make a socket.
     case failed = 5

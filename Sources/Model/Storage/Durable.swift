@@ -8,7 +8,7 @@ package enum DurableWrite: Hashable, Sendable {
     case deleteRange(DurableSpace, from: [UInt8], to: [UInt8]?)
 }
 
-/// The parts of a node's durable store; the numbers stand on disk and never change their meaning.
+/// The parts of a node's durable store; the numbers are stored and never change their meaning.
 package enum DurableSpace: UInt8, CaseIterable, Comparable, Sendable {
     /// Key material and genesis record.
     case identity = 1
@@ -24,9 +24,9 @@ package enum DurableSpace: UInt8, CaseIterable, Comparable, Sendable {
     case raftState = 6
     /// The node's session, its lease and its tokens.
     case session = 7
-    /// What the names of images stand for, by name.
+    /// The image that each name refers to, by name.
     case images = 8
-    /// For how long the node has run in all its lives.
+    /// The node's total running time, across restarts.
     case runningTime = 9
     /// The limits of submitters, by kind and name.
     case limits = 10

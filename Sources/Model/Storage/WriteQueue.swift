@@ -1,44 +1,44 @@
-/// In which order writes reach the disk, which go together, and what comes of them when one fails.
+/// Orders and batches disk writes, and handles their failures.
 ///
-/// Both interpreters of the core use it: the daemon's store and the simulator's disk perform what it
-/// says and decide nothing. Writes that arrive while others are under way go together next (group
-/// commit). From a failed one on everything fails, until whoever asks for writes has been told and
-/// says so (`resume`): a later write never stands on disk without the earlier ones.
+/// Both drivers use it: the daemon's store and the simulator's disk perform its steps and decide
+/// nothing. Writes that arrive while others are in flight form the next batch (group commit). After
+/// a failure all writes fail until the core has been notified (`resume`), so a later write is never
+/// on disk without the earlier ones.
 package struct WriteQueue: Sendable {
     /// One write, all or nothing, and the ticket that names it.
     package struct Write: Sendable {
         /// What is written.
         package var changes: [DurableWrite]
-        /// Its name.
+        /// The write's ID.
         package var ticket: PersistTicket
     }
 
-    /// Why writes fail, and which failure of this queue it is.
+    /// A write failure: its reason, and its sequence number in this queue.
     package struct Failure: Error, Hashable, Sendable, CustomStringConvertible {
         fileprivate var number: UInt64
         /// The reason, in words.
         package var description: String
     }
 
-    /// What came of some writes; to be told with `deliver`.
+    /// The result of a batch of writes; report it with `deliver`.
     package struct Answer: Sendable {
         /// The writes, in order.
         package var tickets: [PersistTicket]
-        /// Why they are not on disk; `nil` when they are.
+        /// Why the writes failed; `nil` if they are on disk.
         package var failure: Failure?
     }
 
     /// What is to be done next.
     package enum Step: Sendable {
-        /// Perform these together and say how it went with `finish`.
+        /// Write this batch, then report the result with `finish`.
         case perform([Write])
-        /// Nothing to perform: tell this.
+        /// Write nothing, and deliver this answer.
         case tell(Answer)
     }
 
     private enum Item {
         case write(Write)
-        /// What was asked for from here on was asked by somebody who knows of the failure.
+        /// Later writes were submitted after the core learned of this failure.
         case resume(UInt64)
     }
 
@@ -53,12 +53,12 @@ package struct WriteQueue: Sendable {
         self.mutation = mutation
     }
 
-    /// Takes a write in.
+    /// Queues a write.
     package mutating func submit(_ changes: [DurableWrite], _ ticket: PersistTicket) {
         waiting.append(.write(Write(changes: changes, ticket: ticket)))
     }
 
-    /// Tries writes again: those that are asked for from now on know of this failure.
+    /// Allows writes submitted from now on; call it once the core knows of this failure.
     package mutating func resume(after failure: Failure) {
         waiting.append(.resume(failure.number))
     }
@@ -73,7 +73,7 @@ package struct WriteQueue: Sendable {
             case .write(let write): batch.append(write)
             case .resume(let number):
                 guard batch.isEmpty else { break scan }
-                // One that answers an earlier failure says nothing about a later one.
+                // A resume for an earlier failure does not clear a later one.
                 if failure?.number == number { failure = nil }
             }
             taken += 1
@@ -81,7 +81,7 @@ package struct WriteQueue: Sendable {
         waiting.removeFirst(taken)
         guard !batch.isEmpty else { return nil }
         if let failure, !mutation.isOn(.goesOnAfterFailure) {
-            // Each refusal counts anew: writes go on once the last of them was told.
+            // Each rejected batch is a new failure: writes resume once the last is reported.
             fail(failure.description)
             return .tell(answer(batch, self.failure))
         }
@@ -89,26 +89,26 @@ package struct WriteQueue: Sendable {
         return .perform(batch)
     }
 
-    /// What a broken driver would say as soon as it has begun; nothing in one that is sound.
+    /// The early answer that the `answersBeforeSync` mutation gives; otherwise `nil`.
     package var prematureAnswer: Answer? {
         mutation.isOn(.answersBeforeSync) && !underWay.isEmpty ? answer(underWay, nil) : nil
     }
 
-    /// The writes under way are on disk, or none of them is.
+    /// Completes the batch in flight, which was written entirely or not at all.
     ///
-    /// - Parameter error: Why not.
-    /// - Returns: What is to be told.
+    /// - Parameter error: Why the batch failed; `nil` on success.
+    /// - Returns: The answer to deliver.
     package mutating func finish(_ error: String?) -> Answer {
         let done = underWay
         underWay = []
         if let error { fail(error) }
-        // A broken driver has said so already.
+        // With this mutation, the answer was already delivered.
         if mutation.isOn(.answersBeforeSync) { return answer([], nil) }
         return answer(done, error == nil ? nil : failure)
     }
 
-    /// All writes that may reach the disk before anybody is told, in order: after a crash the first
-    /// of them are there, each whole.
+    /// The unacknowledged writes that may reach the disk, in order; a crash keeps a prefix of them,
+    /// each whole.
     package var unanswered: [Write] {
         guard failure == nil else { return underWay }
         var writes = underWay
@@ -116,7 +116,7 @@ package struct WriteQueue: Sendable {
         return writes
     }
 
-    /// Whoever asked is gone, and nobody is to be told of anything.
+    /// Discards all writes and answers, because their submitter is gone.
     package mutating func forget() {
         self = WriteQueue(mutation: mutation)
     }
@@ -135,12 +135,12 @@ package struct WriteQueue: Sendable {
 }
 
 extension WriteQueue.Answer {
-    /// Tells the core, one write after the other.
+    /// Reports the result of each write to the core, in order.
     ///
     /// - Parameters:
-    ///   - resume: Passes a failure back to the queue, once the core has heard of all of it: what the
-    ///     core asks for from then on, it asks for knowing which earlier writes failed.
-    ///   - tell: Tells the core of a ticket: it is on disk, or why it is not.
+    ///   - resume: Passes a failure back to the queue after all its tickets are reported, so that
+    ///     the core submits later writes knowing which earlier ones failed.
+    ///   - tell: Reports one ticket to the core, with its error if the write failed.
     package func deliver(
         resume: (WriteQueue.Failure) -> Void, tell: (PersistTicket, _ failure: String?) -> Void
     ) {
@@ -149,9 +149,9 @@ extension WriteQueue.Answer {
     }
 }
 
-/// Rules of the driver that tests break one by one: each must be noticed.
+/// Deliberate bugs in the driver; the tests must catch each one.
 package enum DriverMutation: String, MutationSwitch {
-    /// Says that writes are on disk when they have only begun: what waits for them leaves too early.
+    /// Acknowledges writes before they are on disk, so dependent messages are sent too early.
     case answersBeforeSync
     /// Performs writes that were asked for before the core knew that earlier ones had failed.
     case goesOnAfterFailure

@@ -1,10 +1,10 @@
-/// The birth certificate of a task: which life of which node took it in, as how manieth.
+/// Identifies a task's submission: the accepting node's boot ID and a sequence number.
 ///
 /// Dense: the sequence counts submissions only, so that sets of birth dots shrink to intervals.
 public struct BirthDot: Hashable, Comparable, Sendable {
     /// The boot ID under which the accepting node ran.
     public var origin: BootID
-    /// Counts the submissions that this life of the node accepted, from 1.
+    /// Counts the submissions accepted under this boot ID, from 1.
     public var sequence: UInt64
 
     /// Makes a birth dot.

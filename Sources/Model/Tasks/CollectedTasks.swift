@@ -1,18 +1,18 @@
-/// The tasks that were collected last, by ID.
+/// The IDs of the most recently collected tasks.
 ///
-/// Births tell for ever what was collected, but a task that two sides of a partition took in has one
-/// on each side: the side that comes back knows another birth than the one that was collected. This
-/// many of the last ones are known by their ID as well; the oldest goes first.
+/// Birth dots record collection permanently, but a task accepted on both sides of a partition has
+/// two, and the returning side may know only the uncollected one. So the latest `countMax` tasks
+/// are also remembered by ID; the oldest is evicted first.
 package struct CollectedTasks: Sendable {
     private var members: Set<TaskID> = []
-    /// In order of arrival, from `oldest` on and around.
+    /// A ring buffer in order of arrival, starting at `oldest`.
     private var ring: [TaskID] = []
     private var oldest = 0
 
     /// The most that are remembered: one mebibyte of a snapshot.
     package static let countMax = 65_536
 
-    /// Makes a memory of nothing.
+    /// Makes an empty set.
     package init() {}
 
     /// How many are remembered.
@@ -21,7 +21,7 @@ package struct CollectedTasks: Sendable {
     /// Whether a task is remembered.
     package func contains(_ task: TaskID) -> Bool { members.contains(task) }
 
-    /// Remembers a task, in the oldest one's place when there are as many as there may be.
+    /// Remembers a task, evicting the oldest if the set is full.
     package mutating func insert(_ task: TaskID) {
         guard members.insert(task).inserted else { return }
         guard ring.count >= CollectedTasks.countMax else { return ring.append(task) }
@@ -35,12 +35,12 @@ package struct CollectedTasks: Sendable {
 }
 
 extension CollectedTasks: Hashable {
-    /// Tells whether both remember the same in the same order.
+    /// Whether both have the same tasks in the same order.
     package static func == (left: CollectedTasks, right: CollectedTasks) -> Bool {
         left.inOrder == right.inOrder
     }
 
-    /// Mixes the tasks in their order.
+    /// Hashes the tasks in order.
     package func hash(into hasher: inout Hasher) { hasher.combine(inOrder) }
 }
 
@@ -50,7 +50,7 @@ extension CollectedTasks: WireCodable {
         writer.list(inOrder) { $1.encode(into: &$0) }
     }
 
-    /// Reads as many tasks as the bound says at most, each once.
+    /// Reads at most `countMax` tasks; refuses duplicates.
     package init(from reader: inout ByteReader) throws(CodecError) {
         self.init()
         let tasks = try reader.list(max: CollectedTasks.countMax) { (reader) throws(CodecError) in

@@ -2,19 +2,19 @@
 package struct Dependency: Hashable, Sendable {
     /// What the parent must do to let the dependent start.
     package enum Condition: UInt8, Sendable, CaseIterable {
-        /// It is complete.
+        /// The parent succeeded.
         case success = 1
-        /// It has ended in any way.
+        /// The parent ended in any way.
         case any = 2
-        /// It has failed or was lost.
+        /// The parent failed or was lost.
         case failure = 3
-        /// It has started or ended; for an array, every chunk has.
+        /// The parent started or ended; for an array, every chunk did.
         case start = 4
-        /// It has ended, and each member of the dependent needs the success of the parent's member
-        /// with its index.
+        /// The parent ended; each array member also needs the parent's member of the same index to
+        /// succeed.
         case member = 5
 
-        /// Whether a parent that ended so lets the dependent start.
+        /// Whether a parent with this outcome lets the dependent start.
         package func isMet(by kind: TaskOutcome.Kind) -> Bool {
             switch self {
             case .success: kind == .complete
@@ -26,7 +26,7 @@ package struct Dependency: Hashable, Sendable {
 
     /// The parent.
     package var parent: TaskID
-    /// The parent's birth, by which its collection is known; the node sets it at submission.
+    /// The parent's birth dot, to detect its collection; the node sets it at submission.
     package var birth: BirthDot?
     /// What the parent's end must be.
     package var condition: Condition

@@ -2,10 +2,10 @@
 ///
 /// Source: `Docs/Internals/Safety.md`, rule "Token"; Kleppmann, "How to do distributed locking" (2016).
 public struct FencingToken: Hashable, Comparable, Sendable, CustomStringConvertible {
-    // In this order, what follows a token in memory begins right behind it.
+    // With `index` first, no padding lies between a token and the next field in memory.
     /// The index of the log entry that granted the claim.
     public var index: UInt64
-    /// The lock's generation; rises only when a lost majority is given up for good.
+    /// The lock's generation; rises only when an operator forces a new quorum.
     public var generation: UInt32
 
     /// Makes a token.
@@ -26,20 +26,20 @@ public struct FencingToken: Hashable, Comparable, Sendable, CustomStringConverti
     }
 }
 
-/// A mark of the machine and of the data directory in which a node lives.
+/// A fingerprint of a node's machine and data directory.
 ///
-/// A copy of the directory on another machine has another one, though it has the same key. A
-/// mark proves nothing: equal ones may be copies, different ones are not the same place.
+/// A copy of the directory on another machine has the same key but a different fingerprint. Equal
+/// fingerprints may still be copies; different ones are never the same place.
 public struct MachineID: Hashable, Sendable {
-    /// A hash of what distinguishes the place; zero when that is not known.
+    /// A hash of the machine's and directory's identity; zero if unknown.
     public var value: UInt64
 
-    /// Makes a mark from a hash.
+    /// Wraps a hash.
     public init(_ value: UInt64) {
         self.value = value
     }
 
-    /// Nobody has said where.
+    /// The ID of an unknown machine.
     public static let unknown = MachineID(0)
 }
 
@@ -53,7 +53,7 @@ public struct SessionID: Hashable, Comparable, Sendable, CustomStringConvertible
         self.value = value
     }
 
-    /// No session: what stands for one that is not there yet.
+    /// The placeholder for a session that does not exist yet.
     public static let none = SessionID(0)
 
     /// Sixteen lower-case hexadecimal digits.

@@ -1,15 +1,15 @@
-/// What an admin can limit for each submitter; the numbers stand on disk and on the wire.
+/// What an admin can limit for each submitter; the numbers are stored and sent.
 package enum LimitKind: UInt8, CaseIterable, Sendable {
     /// The GPUs that running tasks reserve.
     case gpus = 1
-    /// The thousandths of cores that they reserve.
+    /// The thousandths of cores that running tasks reserve.
     case cpus = 2
-    /// The bytes of memory that they reserve.
+    /// The bytes of memory that running tasks reserve.
     case memory = 3
     /// The tasks that have not ended.
     case tasks = 4
 
-    /// What the command line and the API call it.
+    /// The kind's name on the command line and in the API.
     package var name: String {
         switch self {
         case .gpus: "gpus"
@@ -19,7 +19,7 @@ package enum LimitKind: UInt8, CaseIterable, Sendable {
         }
     }
 
-    /// How much of it some resources are; none for `tasks`.
+    /// The amount of this kind in `resources`; 0 for `tasks`.
     package func amount(in resources: Resources) -> UInt64 {
         switch self {
         case .gpus: UInt64(resources.counts[ResourceCounts.gpu])
@@ -62,9 +62,9 @@ package enum LimitKind: UInt8, CaseIterable, Sendable {
     }
 }
 
-/// What an admin has said about one limit.
+/// An admin's setting for one limit.
 package enum LimitSetting: Hashable, Sendable {
-    /// Nothing: a submitter has the default.
+    /// Not set: the default applies.
     case unset
     /// There is no limit, whatever the default.
     case unlimited

@@ -1,8 +1,8 @@
 /// A constraint on a node's name instead of its labels: `@node=a,b` or `@node!=a,b`.
 package struct NodeConstraint: Hashable, Sendable, CustomStringConvertible {
-    /// The nodes that it lists.
+    /// The listed node names.
     package let names: [String]
-    /// Whether the task must avoid them.
+    /// Whether the task must avoid the listed nodes.
     package let excludes: Bool
 
     /// Allows only these nodes, or all others.
@@ -10,7 +10,7 @@ package struct NodeConstraint: Hashable, Sendable, CustomStringConvertible {
         (self.names, self.excludes) = (names, excludes)
     }
 
-    /// Reads one of a task's constraints; `nil` if that asks for a label.
+    /// Parses one of a task's constraints; `nil` if it is a label constraint.
     package init?(_ constraint: String) {
         let excludes = constraint.utf8.starts(with: Self.prefix(excludes: true).utf8)
         let prefix = Self.prefix(excludes: excludes).utf8

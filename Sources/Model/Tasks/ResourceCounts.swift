@@ -8,7 +8,7 @@ package struct ResourceCounts: Hashable, Sendable {
         package fileprivate(set) var count: UInt32
     }
 
-    /// The resources of which there are any, in order of their names.
+    /// The resources with a nonzero count, sorted by name.
     package private(set) var entries: [Entry] = []
 
     /// The name under which GPUs are counted.
@@ -46,7 +46,7 @@ package struct ResourceCounts: Hashable, Sendable {
         return sum
     }
 
-    /// What is left when `taken` is taken away; none where that is more.
+    /// Subtracts `taken`, stopping at zero for each resource.
     package func left(after taken: ResourceCounts) -> ResourceCounts {
         var rest = self
         for entry in taken.entries { rest[entry.name] -= min(rest[entry.name], entry.count) }

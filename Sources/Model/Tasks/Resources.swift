@@ -1,4 +1,4 @@
-/// An amount of a machine: what a task asks for, and what a node has to give.
+/// An amount of CPU, memory and named resources, as a task requests or a node offers it.
 package struct Resources: Hashable, Sendable {
     /// Thousandths of a processor core, 0 or more.
     package var cpuMillis: UInt32
@@ -27,7 +27,7 @@ package struct Resources: Hashable, Sendable {
             counts: left.counts + right.counts)
     }
 
-    /// What is left of this amount when `taken` is taken from it; zero where that is more.
+    /// Subtracts `taken`, stopping at zero in each dimension.
     package func left(after taken: Resources) -> Resources {
         Resources(
             cpuMillis: cpuMillis - min(cpuMillis, taken.cpuMillis),

@@ -4,8 +4,8 @@ package enum RestartPolicy: Hashable, Sendable {
     case never
     /// When its node is lost (the default).
     case onNodeLoss
-    /// When its node is lost, or an attempt ends with a failure; after this many failures at most,
-    /// 1 or more, or without a limit (`nil`).
+    /// After node loss, or after a failure, up to `restartsMax` failures (1 or more; `nil` for no
+    /// limit).
     case onFailure(restartsMax: UInt32?)
     /// After every end, until it is canceled.
     case always
@@ -13,32 +13,32 @@ package enum RestartPolicy: Hashable, Sendable {
 
 /// What happens to a running task whose node is cut off from the lock.
 package enum PartitionPolicy: String, CaseIterable, Sendable {
-    /// It is stopped when the lease ends, and may run again elsewhere.
+    /// The task is stopped when the lease ends, and may run again elsewhere.
     case rerun
-    /// It goes on, and runs nowhere else until its node is back or forgotten.
+    /// The task keeps running, and runs nowhere else until its node is back or forgotten.
     case wait
-    /// It is frozen when the lease ends, and goes on if its node is back within its patience.
+    /// The task is frozen when the lease ends, and resumes if its node is back within its patience.
     case pause
 }
 
-/// How an attempt ended, as far as its task's policy asks.
+/// How an attempt ended, as far as the restart policy is concerned.
 package enum AttemptEnd: Hashable, Sendable {
     /// With exit code zero.
     case success
-    /// Otherwise, by its own doing.
+    /// With a failure of its own.
     case failure
-    /// Nobody knows: its node was lost.
+    /// Unknown, because the node was lost.
     case loss
 }
 
 /// How often a task was tried.
 package struct AttemptCount: Hashable, Sendable {
-    /// Attempts so far, this one included; what never ran does not count.
+    /// Attempts so far, this one included; those that never ran do not count.
     package var used: UInt32
-    /// How many of the earlier ones ended with a failure.
+    /// How many earlier attempts failed.
     package var failures: UInt32
 
-    /// Of the first attempt.
+    /// The count for the first attempt.
     package static let first = AttemptCount(used: 1, failures: 0)
 
     /// Makes a count.
@@ -47,7 +47,7 @@ package struct AttemptCount: Hashable, Sendable {
         self.failures = failures
     }
 
-    /// Of the attempt that follows one that ended so; `nil` for one that never ran.
+    /// The next attempt's count; `end` is `nil` if this attempt never ran.
     package func next(after end: AttemptEnd?) -> AttemptCount {
         guard let end else { return self }
         return AttemptCount(
@@ -57,9 +57,9 @@ package struct AttemptCount: Hashable, Sendable {
 }
 
 extension TaskSpec {
-    /// Whether the task is run again when its attempt with this count ends so.
+    /// Whether the task runs again after an attempt with this end and count.
     package func runsAgain(after end: AttemptEnd, _ count: AttemptCount) -> Bool {
-        // What has never run is not run twice, whatever the policy.
+        // A task that never ran cannot run twice, so every policy allows a retry.
         if end == .loss, count.used == 0 { return true }
         if let attemptsMax, count.used >= attemptsMax { return false }
         return restart.allows(end, failures: count.failures)
@@ -67,7 +67,7 @@ extension TaskSpec {
 }
 
 extension RestartPolicy {
-    /// Whether another attempt follows one that ended so, after this many failures before.
+    /// Whether the policy allows a retry after `end`, given the earlier `failures`.
     package func allows(_ end: AttemptEnd, failures: UInt32) -> Bool {
         switch (self, end) {
         case (.always, _): true

@@ -1,8 +1,8 @@
-/// Which tasks somebody means, by what people call them.
+/// Selects tasks by name and label.
 package struct TaskFilter: Hashable, Sendable {
-    /// Any of these names; with none, any task.
+    /// A task must have one of these names; empty matches any task.
     package var names: [String]
-    /// All of these labels: `KEY=VALUE`, or `KEY` whatever its value.
+    /// A task must have all these labels: `KEY=VALUE`, or `KEY` for any value.
     package var labels: [String]
 
     /// The longest name of a task, in bytes.
@@ -12,13 +12,13 @@ package struct TaskFilter: Hashable, Sendable {
     /// The longest label, in bytes.
     package static let labelSizeBytesMax = 255
 
-    /// Makes a choice.
+    /// Makes a filter.
     package init(names: [String] = [], labels: [String] = []) {
         self.names = names
         self.labels = labels
     }
 
-    /// Whether a task that is called so is meant.
+    /// Whether a task with this name and these labels matches.
     package func contains(name: String?, labels: [String]) -> Bool {
         guard names.isEmpty || name.map({ names.contains($0) }) ?? false else { return false }
         return self.labels.allSatisfy { wanted in

@@ -8,7 +8,7 @@ extension TaskSpec: WireCodable {
 
     private static let taskFields = fields.sorted { $0.tag < $1.tag }
     private static let allFields = (fields + ContainerOptions.fields).sorted { $0.tag < $1.tag }
-    /// Traps if two rows have the same tag.
+    /// The fields by tag; traps on a duplicate tag.
     private static let fieldsByTag = Dictionary(
         uniqueKeysWithValues: allFields.map { ($0.tag, $0) })
 
@@ -51,12 +51,12 @@ extension TaskSpec: WireCodable {
 }
 
 extension TaskSpec {
-    /// Tags of fields that a newer version wrote and that change what the task means: a node that does
-    /// not know them must not run it.
+    /// Tags of fields that a newer version wrote and that change what the task means: a node that
+    /// does not know them must not run it.
     ///
-    /// From tag 20 on, an even tag must be understood by whoever runs the task, and an odd one may be
-    /// passed over. A field whose content gets a new meaning gets a new tag. Bounded, for what is
-    /// shown of it.
+    /// From tag 20 on, the node that runs the task must understand even tags, and may ignore odd
+    /// ones. A field whose content gets a new meaning gets a new tag. The list is capped, since it
+    /// is displayed.
     package var fieldsNotUnderstood: [UInt64] {
         var reader = ByteReader(unknownFields)
         var tags: [UInt64] = []

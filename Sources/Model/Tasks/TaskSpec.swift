@@ -13,20 +13,20 @@ package struct TaskSpec: Hashable, Sendable {
     package var resources: Resources = .defaultRequest
     /// How many processes and threads the task may have, 1 or more; see `pidsLimit`.
     package var pidsMax: UInt32 = 512
-    /// The limits that the user left open; empty for a task that an older version took in.
+    /// The limits that the user did not set; empty if an older version accepted the task.
     package var unnamedLimits: UnnamedLimits = []
     /// Directories of the node that the task sees.
     package var volumes: [VolumeMount] = []
     /// When the task is run again.
     package var restart: RestartPolicy = .onNodeLoss
-    /// How many attempts the task has at most, whatever ends them, 1 or more; `nil` for no limit
-    /// but that of its policy.
+    /// The most attempts, however they end, 1 or more; `nil` leaves the limit to the restart
+    /// policy.
     package var attemptsMax: UInt32?
     /// What happens when the task's node is cut off from the lock.
     package var onPartition: PartitionPolicy = .rerun
     /// How long the cluster waits at most for a paused attempt; `nil` for `patienceUsual`.
     package var patience: Duration?
-    /// How long the task may run; `nil` for as long as it likes.
+    /// How long the task may run; `nil` for no limit.
     package var timeout: Duration?
     /// How long a task may take to end after SIGTERM before it is killed.
     package var grace: Duration = .seconds(10)
@@ -34,31 +34,31 @@ package struct TaskSpec: Hashable, Sendable {
     package var constraints: [String] = []
     /// How long the ended task is kept before it may be collected; `nil` for the node's own setting.
     package var retention: Duration?
-    /// What people call the task, `nil` for none; others may have the same name.
+    /// The task's optional name, which need not be unique.
     package var name: String?
     /// `KEY=VALUE` by which people find the task.
     package var labels: [String] = []
     /// What the task finds in `/work`; `nil` when it has no such folder.
     package var files: TaskFiles?
-    /// The paths of the submitter's folder that was sent as `/work`; they lead there in the container.
+    /// The local paths of the folder sent as `/work`; in the container they link to `/work`.
     package var localPaths: [String] = []
-    /// The submitter's home; what was sent from below it is also linked below the task's.
+    /// The submitter's home; paths sent from below it are also linked below the task's home.
     package var localHome: String?
-    /// Those settings of `environment` that the client chose; they are no secrets.
+    /// The settings in `environment` that the client added; they are not secret.
     package var localVariables: [String] = []
     /// The folder from which a task with files was submitted.
     package var localFolder: String?
-    /// The options that chose those files, as they were typed there.
+    /// The options that selected the task's files, as typed in `localFolder`.
     package var localOptions: [String] = []
     /// Whether the inputs that the task deletes are removed from the submitter's folder too.
     package var deletesLocally = false
-    /// The installed folders that travel with it; a task that has them also has `files`.
+    /// The installed folders sent with the task; requires `files`.
     package var software: TaskSoftware?
-    /// What its large trees hold; the submitting node sets them, and they only affect where it runs.
+    /// Samples of the task's large trees, set by the submitting node; they only affect placement.
     package var sketches: [TreeSketch] = []
-    /// The folders that its attempts pass on to each other; a task that has any also has `files`.
+    /// The folders that each attempt passes on to the next; requires `files`.
     package var checkpoint: CheckpointSpec?
-    /// What the record is to an array; `nil` for a task that has nothing to do with one.
+    /// The record's role in an array; `nil` if it is not part of one.
     package var arrayRole: ArrayRole?
     /// Whether each argument that is exactly `{}` becomes the index, in an array without entries.
     package var hasIndexArgument = false
@@ -68,27 +68,27 @@ package struct TaskSpec: Hashable, Sendable {
     package var grid: [String] = []
     /// The tasks that must end first.
     package var dependencies: [Dependency] = []
-    /// The arrays that this one is a retry of, oldest first; only those that have files to give.
+    /// The earlier arrays that this one retries, oldest first; only those with output files.
     package var retried: [RetriedArray] = []
-    /// Who submitted it: a Unix user or an API token's name; `nil` if an older version took it in.
+    /// The submitting Unix user or API token name; `nil` if an older version accepted the task.
     package var submitter: String?
-    /// The task or array through whose socket it was submitted; it only explains waits.
+    /// The task or array whose socket submitted this task; only used to explain waits.
     package var submittingTask: TaskID?
-    /// Whether it has a socket, and comes from a role above `user`, directly or through such tasks.
+    /// Whether the task has an API socket and a submitter above `user`, possibly via head jobs.
     package var hasTrustedSubmitter = false
-    /// The Unix user whose rights it has on its node's files and network; the submitting node sets it.
+    /// The task's Unix user for its node's files and network; the submitting node sets it.
     package var account: UnixAccount?
     /// Tasks with a higher priority start first; within `priorities`.
     package var priority: Int32 = 0
-    /// Whether it may be stopped for a task that comes before it, and is then queued again.
+    /// Whether the task may be stopped and requeued for a task that takes precedence.
     package var isPreemptible = false
-    /// It does not start before this time.
+    /// The task's earliest start time.
     package var notBefore: WallTime?
-    /// What the record is to a schedule; `nil` for a task that has nothing to do with one.
+    /// The record's role in a schedule; `nil` if it is not part of one.
     package var scheduleRole: ScheduleRole?
     /// See `ranks`.
     var boxedRanks: BoxedRankSpec?
-    /// How its process is set up and how far it is shut in.
+    /// The container's process and isolation settings.
     package var options = ContainerOptions()
     /// Fields written by a newer version, kept as they came so that they are passed on.
     package var unknownFields: [UInt8] = []
@@ -146,7 +146,7 @@ package struct TaskSpec: Hashable, Sendable {
         .list(123, \.localOptions, of: text, max: listCountMax),
     ]
 
-    /// The patience of a task that names none.
+    /// The default patience.
     package static let patienceUsual: Duration = .seconds(1_800)
     /// The most patience that a task can have.
     package static let patienceMax: Duration = .seconds(30 * 86_400)
@@ -160,9 +160,9 @@ package struct TaskSpec: Hashable, Sendable {
 
     private static let text = FieldFormat.text(max: textSizeBytesMax)
 
-    /// Whether the user named a limit on memory, CPU or processes.
+    /// Whether the user set a limit on memory, CPU or processes.
     ///
-    /// Older versions did not record that: their tasks count as naming what differs from the default.
+    /// Older versions did not record that; for their tasks, any non-default value counts as set.
     package var asksForLimits: Bool {
         guard unnamedLimits.isEmpty else { return !unnamedLimits.contains(.all) }
         let usual = TaskSpec(command: [])
@@ -175,7 +175,7 @@ package struct TaskSpec: Hashable, Sendable {
         onPartition == .pause ? min(patience ?? Self.patienceUsual, Self.patienceMax) : nil
     }
 
-    /// Whether it is said what to run: by the task, or by its image.
+    /// Whether the task has a command, or an image that can supply one.
     package var hasProgram: Bool {
         if case .image = rootfs, command.isEmpty { return true }
         return command.first?.isEmpty == false
@@ -188,7 +188,7 @@ package struct TaskSpec: Hashable, Sendable {
 }
 
 extension Resources {
-    /// What a task is given that asks for nothing: a tenth of a core and 64 MiB.
+    /// The default request: a tenth of a core and 64 MiB.
     package static let defaultRequest = Resources(cpuMillis: 100, memoryBytes: 64 << 20)
 }
 
@@ -198,8 +198,8 @@ package enum RootFilesystem: Hashable, Sendable {
     case host
     /// A directory that exists on every node that takes the task.
     case directory(String)
-    /// An image that any node can get from the others; the digest is found from the name when the
-    /// task is taken in, so that all its attempts run the same.
+    /// An image that any node can fetch from its peers; the name is resolved to a digest at
+    /// submission, so that all attempts run the same image.
     case image(ImageName, ImageDigest?)
 
     /// The path, if this is a directory.
@@ -212,7 +212,7 @@ package enum RootFilesystem: Hashable, Sendable {
         if case .image(let name, _) = self { name } else { nil }
     }
 
-    /// The image that is needed, once it is known which.
+    /// The image's digest, once the name is resolved.
     package var imageDigest: ImageDigest? {
         if case .image(_, let digest) = self { digest } else { nil }
     }

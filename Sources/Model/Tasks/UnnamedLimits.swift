@@ -1,4 +1,4 @@
-/// The limits that a user left open at submission, in which the task is not capped.
+/// The limits that the user did not set at submission, so the task is not capped there.
 ///
 /// The spec still carries default values for them. They are the task's reservation, and a node of
 /// an older version, which does not know this set, enforces them as limits.

@@ -30,7 +30,7 @@ package struct CalendarMonth {
         return march + (153 * ((number + 9) % 12) + 2) / 5
     }
 
-    /// The day of a date in this month, which counts from 1.
+    /// The day number since 1970 for a day of this month; `date` counts from 1.
     package func day(_ date: Int) -> Int { firstDay + date - 1 }
 
     /// The day of the week on which the month begins; 0 is Sunday.

@@ -1,9 +1,9 @@
-/// What is due when, by the monotonic clock.
+/// A heap of timers on the monotonic clock.
 public typealias TimerHeap<Item: Sendable> = DueHeap<Instant, Item>
 
-/// What is due when: a binary heap over (time, order of insertion).
+/// A binary min-heap of items, ordered by due time, then by insertion.
 ///
-/// Nothing is ever canceled: whoever takes a due item out checks whether it still matters.
+/// Items are never canceled: the caller that pops one checks whether it still matters.
 public struct DueHeap<Time: Comparable & Sendable, Item: Sendable>: Sendable {
     @usableFromInline
     struct Entry: Sendable {
@@ -59,7 +59,7 @@ public struct DueHeap<Time: Comparable & Sendable, Item: Sendable>: Sendable {
         return first.item
     }
 
-    /// Removes what is not wanted any more.
+    /// Removes the items for which `isWanted` is false.
     @inlinable public mutating func keep(where isWanted: (Item) -> Bool) {
         // Sorted entries are a heap.
         entries = entries.filter { isWanted($0.item) }.sorted { $0.precedes($1) }

@@ -42,9 +42,9 @@ public struct Instant: Comparable, Hashable, Sendable {
 }
 
 extension Instant? {
-    /// Makes this the earlier of both; no instant at all is later than any.
+    /// Sets this to the earlier of the two instants; `nil` counts as never.
     ///
-    /// Deadlines are asked for after each event: an array of them would be made each time.
+    /// Deadlines are computed after each event, and this avoids allocating an array each time.
     package mutating func bringForward(to other: Instant?) {
         guard let other else { return }
         self = self.map { Swift.min($0, other) } ?? other
@@ -54,7 +54,7 @@ extension Instant? {
 extension Duration {
     /// The whole duration in nanoseconds; saturates at about 292 years.
     public var nanoseconds: Int64 {
-        // Up to nine seconds the attoseconds fit a word: no division of wide integers.
+        // Up to nine seconds, the attoseconds fit in 64 bits, which avoids a 128-bit division.
         if let short = Int64(exactly: attoseconds) { return short / 1_000_000_000 }
         let (seconds, attoseconds) = components
         let (product, overflow) = seconds.multipliedReportingOverflow(by: 1_000_000_000)

@@ -1,19 +1,19 @@
-/// A mark of one start of the machine: its clock counts from there.
+/// Identifies one boot of the machine, from which its monotonic clock counts.
 ///
-/// An `Instant` on disk means something as long as the machine runs as it did when that was written. The
-/// mark stands beside it, in one row: written apart, either could be there without the other.
+/// A stored `Instant` is valid only until the machine reboots. Store this value in the same row:
+/// written separately, either could be on disk without the other.
 package struct MachineBoot: Hashable, Sendable {
-    /// A hash of the kernel's name for it; zero when that is not known.
+    /// A hash of the kernel's boot ID; zero if unknown.
     package var value: UInt64
 
-    /// Makes a mark from a hash.
+    /// Wraps a hash.
     package init(_ value: UInt64) {
         self.value = value
     }
 
-    /// Nobody has said which.
+    /// An unknown boot.
     package static let unknown = MachineBoot(0)
 
-    /// Whether the machine has run on since the other mark was written.
+    /// Whether the machine has not rebooted since `written` was stored.
     package func isStill(_ written: MachineBoot) -> Bool { self != .unknown && written == self }
 }

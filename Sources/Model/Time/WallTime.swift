@@ -36,7 +36,7 @@ public struct WallTime: Comparable, Hashable, Sendable, CustomStringConvertible 
 
     /// The time from the right one to the left one; negative when the left one is earlier.
     ///
-    /// There is one for any two times, whatever a peer has made up.
+    /// Never overflows, whatever times a peer sends.
     public static func - (left: WallTime, right: WallTime) -> Duration {
         .milliseconds(left.milliseconds) - .milliseconds(right.milliseconds)
     }

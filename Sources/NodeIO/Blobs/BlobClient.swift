@@ -5,12 +5,12 @@ import NIOCore
 import NIOPosix
 import NIOSSL
 
-/// Reads blobs from members, on connections of their own and off the node's event loop.
+/// Reads blobs from members, on dedicated connections and off the node's event loop.
 package final class BlobClient: Sendable {
     private let context: BlobContext
     private let pool: BlobConnectionPool
     private let slots: TransferSlots
-    /// Each is held for a second.
+    /// Rate-limits forwarded connections: each holds a slot for one second.
     private let forwardTurns: TransferSlots
 
     init(context: BlobContext) {
@@ -47,7 +47,7 @@ package final class BlobClient: Sendable {
         return try await run(body, on: connection, socket, destination)
     }
 
-    /// Whether a member answers a request for a blob on a new connection; firewalls keep old ones open.
+    /// Whether a member answers a blob request on a new connection, as firewalls let old ones pass.
     package func canFetch(_ request: BlobRequest, from address: PeerAddress, of node: NodeID) async
         -> Bool
     {
@@ -65,7 +65,7 @@ package final class BlobClient: Sendable {
         }
     }
 
-    /// Has a member connect to one of its tasks, on a new connection that is the caller's to close.
+    /// Asks a member to connect to one of its tasks; the caller must close the new connection.
     ///
     /// - Throws: `ForwardReply` if the member refuses, and `BlobTransferError`.
     func forward(

@@ -23,7 +23,7 @@ package final class BlobConnection {
         pieceSizeBytesMax = limits.pieceSizeBytesMax
     }
 
-    /// Whether all that was asked for has been read, so that the socket can serve another transfer.
+    /// Whether all replies have been read, so that the socket can serve another transfer.
     var isSettled: Bool { unansweredCount == 0 && remainingBytes == 0 }
 
     /// Sends requests.
@@ -52,7 +52,7 @@ package final class BlobConnection {
         }
     }
 
-    /// Reads more of the present blob; `nil` at its end.
+    /// Reads more of the current blob; `nil` at its end.
     package func nextPiece() async throws -> [UInt8]? {
         guard remainingBytes > 0 else { return nil }
         let piece = try await socket.read(Int(min(remainingBytes, UInt64(pieceSizeBytesMax))))

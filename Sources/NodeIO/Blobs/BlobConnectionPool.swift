@@ -1,7 +1,7 @@
 import Model
 import NIOCore
 
-/// Keeps the connections of transfers from peers for the next ones.
+/// Keeps idle blob connections to peers for reuse.
 actor BlobConnectionPool {
     struct Destination: Hashable, Sendable {
         let address: PeerAddress
@@ -15,7 +15,7 @@ actor BlobConnectionPool {
     }
 
     private let limits: BlobLimits
-    /// The oldest first.
+    /// Idle connections, oldest first.
     private var idle: [Idle] = []
     private var inUse: [ObjectIdentifier: BlobSocket] = [:]
     private var isClosed = false

@@ -7,27 +7,27 @@ import NIOPosix
 struct BlobContext: Sendable {
     let limits: BlobLimits
     let handshakeTime: TimeAmount
-    /// Who has a key, by the ID that it makes; asks the node on its own event loop.
+    /// Looks up a key's membership by the key's ID, on the node's event loop.
     let standing: @Sendable (NodeID) -> EventLoopFuture<StreamStanding>
-    /// The node's present identity.
+    /// The node's current identity.
     let identity: @Sendable () -> EventLoopFuture<StreamIdentity>
     /// Counts a refused connection; from any thread.
     let refused: @Sendable (StreamRefusal) -> Void
 
-    /// The event loops of all blob connections; they start with the first one.
+    /// The event loops of all blob connections, started on first use.
     ///
-    /// They encrypt and decrypt only, about a gigabyte a second each; disks have other threads.
+    /// They only encrypt and decrypt, about 1 GB/s each; disk I/O runs on other threads.
     static let loops = MultiThreadedEventLoopGroup(numberOfThreads: 2)
 
-    /// Whether a key is the present one of a member, and of the `expected` one if there is one.
+    /// Whether `key` is a member's current key, and that member is `expected`, if given.
     func isMember(_ key: NodeID, expected: NodeID? = nil) -> EventLoopFuture<Bool> {
         standing(key).map { $0.isMember && $0.node == expected ?? $0.node }
     }
 
     /// Prepares a socket for a blob connection.
     ///
-    /// The kernel's limit on unconfirmed data also covers a receiver that waits for its disk, so it is
-    /// the stall time here.
+    /// `TCP_USER_TIMEOUT` also fires while the receiver waits for its disk, so it is set to the
+    /// stall time.
     func bootstrap(on loop: any EventLoop) -> ClientBootstrap {
         ClientBootstrap(group: loop).connectTimeout(handshakeTime)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)

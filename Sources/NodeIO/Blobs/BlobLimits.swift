@@ -1,10 +1,10 @@
 package import NIOCore
 
-/// What bounds the blob connections of a node.
+/// Limits and timeouts for a node's blob connections.
 package struct BlobLimits: Sendable {
-    /// The most connections that peers may have open; the longest idle one makes room for another.
+    /// The most incoming connections; at the limit, the longest idle one is closed.
     package var incomingMax = 256
-    /// The most connections of one peer; it needs `transfersMax` at most.
+    /// The most incoming connections per peer, which needs `transfersMax` at most.
     package var incomingOfOneMax = 48
     /// The most transfers from peers at a time; each buffers less than 1 MiB.
     package var transfersMax = 32
@@ -18,16 +18,16 @@ package struct BlobLimits: Sendable {
     package var sendingSizeBytesMax = 8 << 20
     /// How many connections for forwarded ports are opened in a second.
     ///
-    /// Half of the handshakes that a peer takes from one source, so that the lock can always reconnect.
+    /// Half of a peer's per-source handshake rate limit, so that the lock can always reconnect.
     package var forwardsPerSecondMax = 50
     /// How long a transfer may make no progress.
     package var stallTime: TimeAmount = .seconds(20)
     /// How long a connection is kept for reuse.
     package var idleTime: TimeAmount = .seconds(60)
-    /// How often each connection is checked for a stall, and for a peer that is no member any more.
+    /// How often each connection is checked for a stall, and its peer for membership.
     package var checkTime: TimeAmount = .seconds(1)
 
-    /// The usual bounds.
+    /// The default limits.
     package init() {}
 }
 

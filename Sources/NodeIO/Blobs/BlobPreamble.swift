@@ -12,11 +12,11 @@ final class BlobPreamble: ChannelInboundHandler {
     enum Role {
         /// Sends the preamble.
         case caller
-        /// Passes on what the listener has read behind the preamble.
+        /// Passes on the bytes that the listener read after the preamble.
         case listener(alreadyRead: ByteBuffer)
     }
 
-    /// As long as the start of a TLS record that `RecordGate` waits for.
+    /// The preamble; as long as the TLS record prefix that `RecordGate` waits for.
     static let bytes = Array("BLOBS\n".utf8)
 
     private let role: Role

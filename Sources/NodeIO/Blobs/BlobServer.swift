@@ -5,11 +5,11 @@ import NIOPosix
 import NIOSSL
 import Synchronization
 
-/// Where the blobs that peers ask for come from; it must not block its caller.
+/// Supplies the blobs that peers request; it must not block its caller.
 package protocol BlobProvider: Sendable {
     /// Opens a blob for a member; `nil` when it is not here.
     func open(_ request: BlobRequest, for peer: NodeID) async throws -> BlobContent?
-    /// Has a blob checked that a peer found damaged; returns without waiting for a long check.
+    /// Verifies a blob that a peer found damaged; returns without waiting for a long check.
     func verify(_ request: BlobRequest) async
 }
 
@@ -35,15 +35,15 @@ final class BlobServer: Sendable {
     private struct Peer {
         let socket: BlobSocket
         let key: NodeID
-        /// Since when it waits for a request; `nil` while one is being answered.
+        /// When the connection became idle; `nil` while a request is being answered.
         var idleSince: NIODeadline?
     }
 
     private let context: BlobContext
     private let provider: any BlobProvider
-    /// `nil` once the server is closed.
+    /// The open connections; `nil` once the server is closed.
     private let peers = Mutex<[ObjectIdentifier: Peer]?>([:])
-    /// The connections that have become forwarded ones; their handler bounds them.
+    /// The connections now used for port forwarding; their handler limits their number.
     private let forwarded = Mutex<[ObjectIdentifier: BlobSocket]>([:])
     private let forwardHandler = Mutex<ForwardHandler?>(nil)
 
@@ -60,7 +60,7 @@ final class BlobServer: Sendable {
 
     /// Takes over a socket whose preamble has been read.
     ///
-    /// - Returns: The channel, which the caller may close, and the end of its handshake, good or bad.
+    /// - Returns: The channel, which the caller may close, and a future for the handshake's end.
     func adopt(
         _ descriptor: Int32, alreadyRead bytes: ByteBuffer, as identity: StreamIdentity
     ) -> (channel: EventLoopFuture<any NIOCore.Channel>, handshake: EventLoopFuture<Void>) {
@@ -111,14 +111,14 @@ final class BlobServer: Sendable {
         guard unwanted !== socket else { return }
         socket.watch { [context] in context.isMember(key) }
         Task { [self] in
-            // The peer learns of any failure by the end of the connection, and asks another node.
+            // On any failure the peer sees the connection close, and asks another node.
             try? await serve(socket, of: context.standing(key).get().node)
             peers.withLock { $0?[ObjectIdentifier(socket)] = nil }
             socket.close()
         }
     }
 
-    /// Registers a connection; returns the one that has to close for it, which may be itself.
+    /// Registers a connection; returns a socket to close at the limit, possibly the new one.
     private func admit(_ peer: Peer) -> BlobSocket? {
         peers.withLock { peers in
             guard let all = peers?.values else { return peer.socket }
@@ -148,7 +148,7 @@ final class BlobServer: Sendable {
 
     private func serve(_ socket: BlobSocket, of peer: NodeID) async throws {
         let id = ObjectIdentifier(socket)
-        // Longer than the peer keeps an idle connection, so that it never uses one that is closing.
+        // Longer than the peer's idle timeout, so that it never reuses a closing connection.
         let patience = context.limits.idleTime + context.limits.stallTime
         while true {
             let bytes = try await socket.read(BlobRequest.sizeBytes, patience: patience)
@@ -168,7 +168,7 @@ final class BlobServer: Sendable {
         let id = ObjectIdentifier(socket)
         forwarded.withLock { $0[id] = socket }
         defer { forwarded.withLock { $0[id] = nil } }
-        // It is not among the peers if it was displaced, or the server is closed.
+        // The socket is not in `peers` if it was displaced, or the server is closed.
         guard peers.withLock({ $0?.removeValue(forKey: id) }) != nil else { return }
         await forwardHandler.withLock { $0 }?(request, ForwardLink(socket: socket))
     }
@@ -212,7 +212,7 @@ final class BlobServer: Sendable {
         }
     }
 
-    /// A power of two, as buffers are, such that all connections together stay within their bound.
+    /// The write size: a power of two that keeps all connections within `sendingSizeBytesMax`.
     private var pieceSizeBytes: Int {
         let share = context.limits.sendingSizeBytesMax / max(1, count)
         var sizeBytes = context.limits.pieceSizeBytesMax

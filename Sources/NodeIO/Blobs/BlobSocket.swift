@@ -19,14 +19,14 @@ final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
 
     private let limits: BlobLimits
     private var received = CircularBuffer<ByteBuffer>()
-    /// The memory behind `received`, which can be more than the bytes in it.
+    /// The memory allocated for `received`, which can exceed its readable bytes.
     private var heldBytes = 0
     private var isReadingPaused = false
     private var pending: Read?
-    /// When the task began to wait or last got a byte, and how long it waits; `nil` when it does not.
+    /// The pending read or write's last progress and timeout; `nil` if none is pending.
     private var wait: (since: NIODeadline, patience: TimeAmount)?
     private var failure: BlobTransferError?
-    /// Whether a handler behind this one takes the bytes, in the place of a task.
+    /// Whether received bytes go to the next handler instead of an async task.
     private var isPassingOn = false
 
     /// How much is read ahead of the task.
@@ -100,7 +100,7 @@ final class BlobSocket: ChannelDuplexHandler, @unchecked Sendable {
     }
 
     func read(context: ChannelHandlerContext) {
-        // A connection that is closing must still read the end of TLS.
+        // A closing connection must still read the TLS shutdown.
         isReadingPaused = heldBytes >= BlobSocket.heldBytesMax && failure == nil
         if !isReadingPaused { context.read() }
     }

@@ -1,6 +1,6 @@
 package import NIOCore
 
-/// A blob connection that has become the way of one forwarded TCP connection.
+/// A blob connection that now carries one forwarded TCP connection.
 ///
 /// It still closes when its peer stops being a member.
 package struct ForwardLink: Sendable {
@@ -9,7 +9,7 @@ package struct ForwardLink: Sendable {
     /// The connection, inside TLS.
     package var channel: any NIOCore.Channel { socket.channel }
 
-    /// Gives a handler what has arrived and all that follows; on the channel's event loop.
+    /// Passes buffered and future bytes to `handler`; call on the channel's event loop.
     ///
     /// - Throws: When the connection is closed.
     package func handOver(to handler: any ChannelHandler) throws {

@@ -4,7 +4,8 @@ import Synchronization
 package final class TransferSlots: Sendable {
     /// The right to run one transfer, until this object is released.
     ///
-    /// A response body that the server never writes is only released, so nothing else can end it.
+    /// A response body that the server never writes is just released, so `deinit` must free the
+    /// slot.
     package final class Slot: Sendable {
         private let slots: TransferSlots
 
@@ -49,7 +50,7 @@ package final class TransferSlots: Sendable {
         return Slot(of: self)
     }
 
-    /// A slot that nobody else wants.
+    /// Takes a slot without waiting; `nil` if none is free.
     package func takeIfFree() -> Slot? {
         let isFree = state.withLock { state in
             defer { state.freeCount = max(0, state.freeCount - 1) }

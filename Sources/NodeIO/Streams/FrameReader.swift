@@ -1,14 +1,14 @@
 import Model
 import NIOCore
 
-/// Hands over the frames of a stream, and closes one whose frames have no proper size.
+/// Delivers a stream's frames, and closes the stream on an invalid frame size.
 final class FrameReader: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 
     private var frames = FrameSplitter()
     private var hasRefused = false
     private var hasGrown = false
-    /// How much room is kept for the next frame when there is none yet, in bytes.
+    /// The largest buffer that is kept between frames, in bytes.
     private static let keptSizeBytesMax = 64 << 10
     private let sizeBytesMax: () -> Int
     private let refuse: (StreamRefusal) -> Void
@@ -16,7 +16,7 @@ final class FrameReader: ChannelInboundHandler {
 
     /// - Parameters:
     ///   - sizeBytesMax: The longest frame that may come now.
-    ///   - refuse: Called before the connection is closed for a frame that may not come.
+    ///   - refuse: Called before the connection is closed for an invalid frame size.
     ///   - deliver: Called with each frame.
     init(
         sizeBytesMax: @escaping () -> Int, refuse: @escaping (StreamRefusal) -> Void,
@@ -41,7 +41,7 @@ final class FrameReader: ChannelInboundHandler {
             refuse(.badFrame)
             return context.close(promise: nil)
         }
-        // A buffer that has once held a large frame is not kept as large.
+        // Release a buffer that grew for a large frame.
         guard hasGrown, frames.heldSizeBytes == 0 else { return }
         frames = FrameSplitter()
         hasGrown = false

@@ -1,13 +1,13 @@
 import Gossip
 import Model
 
-/// Which connections of others may begin a handshake, and which strangers may stay.
+/// Limits incoming TLS handshakes and unauthenticated peers.
 ///
-/// Nobody can be told from anybody before a handshake has ended, so places are shared out by
-/// source address. When all are taken, the oldest of the source that has the most makes room: who
-/// holds many places loses its own, and a member's handshake takes milliseconds.
+/// Peers are anonymous until their handshake ends, so slots are shared by source address. When all
+/// are taken, the oldest handshake of the source with the most is dropped. A flooding source thus
+/// loses its own slots, and a member's handshake takes only milliseconds.
 struct HandshakeLedger {
-    /// A connection; later ones have higher numbers.
+    /// A connection's number; later connections have higher ones.
     typealias ID = UInt64
 
     private struct Handshake {
@@ -22,9 +22,9 @@ struct HandshakeLedger {
 
     private let limits: StreamLimits
     private var lastID: ID = 0
-    /// The oldest first.
+    /// Handshakes in progress, oldest first.
     private var handshakes: [Handshake] = []
-    /// The oldest first.
+    /// Unauthenticated peers, oldest first.
     private var unauthenticated: [UnauthenticatedPeer] = []
     private var rate: RateLimit
     private var rates: SourceLimiter
@@ -37,20 +37,20 @@ struct HandshakeLedger {
 
     /// How many handshakes are under way.
     var handshakeCount: Int { handshakes.count }
-    /// How many strangers there are.
+    /// How many unauthenticated peers are connected.
     var unauthenticatedCount: Int { unauthenticated.count }
 
     // MARK: Events
 
-    /// Somebody has connected.
+    /// Registers a new connection.
     ///
-    /// - Returns: The connection's number, and the one that must be closed for it; `nil` when it
-    ///   may not begin.
+    /// - Returns: The connection's ID, and any connection to close to make room; `nil` if a rate
+    ///   limit refuses it.
     mutating func begin(
         from address: PeerAddress, at now: Instant
     ) -> (id: ID, displaced: ID?)? {
         let source = address.source
-        // A source that has used up its own allowance must not use up that of all.
+        // A source over its own rate limit must not use up the shared one.
         guard rates.admits(source, at: now), rate.admits(at: now) else { return nil }
         let displaced = makeRoom(for: source)
         lastID += 1
@@ -58,9 +58,9 @@ struct HandshakeLedger {
         return (lastID, displaced)
     }
 
-    /// A handshake has ended well.
+    /// Records a successful handshake.
     ///
-    /// - Returns: The stranger that must be closed for this one, if it is one.
+    /// - Returns: The unauthenticated connection to close to make room, if any.
     mutating func complete(_ id: ID, isMember: Bool, until end: Instant) -> ID? {
         handshakes.removeAll { $0.id == id }
         guard !isMember else { return nil }
@@ -69,7 +69,7 @@ struct HandshakeLedger {
             ? unauthenticated.removeFirst().id : nil
     }
 
-    /// A stranger has become a member.
+    /// Records that an unauthenticated peer has become a member.
     mutating func promote(_ id: ID) {
         unauthenticated.removeAll { $0.id == id }
     }
@@ -80,12 +80,12 @@ struct HandshakeLedger {
         unauthenticated.removeAll { $0.id == id }
     }
 
-    /// The strangers whose time is over.
+    /// The unauthenticated connections that have timed out.
     func overdue(at now: Instant) -> [ID] {
         unauthenticated.prefix { $0.endsAt <= now }.map(\.id)
     }
 
-    // MARK: Places
+    // MARK: Slots
 
     private mutating func makeRoom(for source: PeerAddress) -> ID? {
         let ofSource = handshakes.count { $0.source == source }

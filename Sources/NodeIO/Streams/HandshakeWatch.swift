@@ -1,7 +1,7 @@
 import NIOCore
 import NIOTLS
 
-/// Waits until a handshake has ended, well or not, and not for longer than it may take.
+/// Reports a TLS handshake's success or failure, and enforces its timeout.
 final class HandshakeWatch: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 

@@ -4,11 +4,10 @@ import NIOCore
 import NIOPosix
 import NIOSSL
 
-/// A connection to one node, with a bounded queue: opened on demand, or lent by the listener, when
-/// the node itself has opened one; told apart from others by where the node is said to be and which
-/// one it is.
+/// A connection to one peer, identified by address and node ID, with a bounded send queue.
 ///
-/// Everything happens on the transport's event loop.
+/// It is opened on demand, or lent by the listener if the peer has opened one. Everything happens
+/// on the transport's event loop.
 final class PeerConnection: @unchecked Sendable {
     struct Destination: Hashable {
         var address: PeerAddress
@@ -29,23 +28,23 @@ final class PeerConnection: @unchecked Sendable {
     private let identity: StreamIdentity
     private let limits: StreamLimits
     private let loop: any EventLoop
-    /// Where this node says that it listens.
+    /// This node's advertised address.
     private let place: PeerAddress
     private let hooks: TransportHooks
     /// Called once, when the connection is of no use any more.
     private let ended: (PeerConnection) -> Void
     private var state = State.idle
-    /// Whether the node has opened it, and will close it.
+    /// Whether the peer opened the connection, and will close it.
     private(set) var isLent = false
-    /// The key that the node has proven, by the ID that it makes.
+    /// The ID of the key that the peer proved in the handshake.
     private var key: NodeID?
     private var isRetired = false
     private var waiting: [ByteBuffer] = []
     private var waitingSizeBytes = 0
-    /// When something was last said or heard on it.
+    /// When a frame was last sent or received.
     private(set) var lastUsed = NIODeadline.now()
 
-    /// How many bytes wait for a connection or its peer; what comes on top is dropped.
+    /// The most queued bytes; further frames are dropped.
     static let waitingSizeBytesMax = 16 << 20
     /// How long a peer that could not be reached is left alone.
     static let backoff: TimeAmount = .milliseconds(100)
@@ -64,7 +63,7 @@ final class PeerConnection: @unchecked Sendable {
         self.ended = ended
     }
 
-    /// Answers the node on the connection that it has opened.
+    /// Sends from now on over a connection that the peer opened.
     func answer(on channel: any NIOCore.Channel) {
         isLent = true
         state = .open(channel)
@@ -89,7 +88,7 @@ final class PeerConnection: @unchecked Sendable {
         }
     }
 
-    /// Says what it has yet to say, and ends; nothing more will be sent.
+    /// Flushes the queued frames, then closes; nothing more will be sent.
     func retire() {
         guard !isLent else { return end() }
         isRetired = true
@@ -100,19 +99,19 @@ final class PeerConnection: @unchecked Sendable {
         }
     }
 
-    /// Whether it is open, and this node has answered.
+    /// Whether the connection is open, and its peer is `node`.
     func reaches(_ node: NodeID) -> Bool {
         guard case .open = state, let key else { return false }
         return hooks.standing(key).answers(for: node)
     }
 
-    /// Whether it is open, has nothing to say, and was not used for as long as it may be.
+    /// Whether the connection is open, has nothing queued, and is past its idle timeout.
     var isIdle: Bool {
         guard case .open = state, waitingSizeBytes == 0 else { return false }
         return lastUsed + (isLent ? limits.answerTime : limits.idleTime) < .now()
     }
 
-    /// Ends; a connection that was lent stays open.
+    /// Closes the connection, but leaves a lent channel open.
     func close() {
         if case .open(let channel) = state, !isLent { channel.close(promise: nil) }
         end()
@@ -170,7 +169,7 @@ final class PeerConnection: @unchecked Sendable {
         try pipeline.addHandler(
             HandshakeWatch(limit: limits.handshakeTime) { [self] refusal in
                 guard let refusal else { return opened(channel) }
-                // What could not be reached at all was no handshake.
+                // A failed connect does not count as a refused handshake.
                 if channel.remoteAddress != nil || isOther {
                     hooks.refused(isOther ? .otherKey : refusal)
                 }
@@ -204,7 +203,7 @@ final class PeerConnection: @unchecked Sendable {
         if isRetired, frames.isEmpty { channel.close(promise: nil) }
     }
 
-    // MARK: Ends
+    // MARK: Closing
 
     private func fail() {
         guard case .connecting = state else { return }
@@ -214,7 +213,7 @@ final class PeerConnection: @unchecked Sendable {
         loop.assumeIsolated().scheduleTask(in: PeerConnection.backoff) { [self] in end() }
     }
 
-    /// The connection is of no use any more.
+    /// Marks the connection closed, and calls `ended` once.
     func end() {
         if case .closed = state { return }
         state = .closed

@@ -1,10 +1,10 @@
 import NIOCore
 
-/// Lets a stream pass that begins as TLS does, and hands over one that begins with `BlobPreamble`.
+/// Passes a stream that starts like TLS, and hands over one that starts with `BlobPreamble`.
 ///
-/// Any other is closed at once, without a word.
+/// Any other stream is closed at once, without a reply.
 ///
-/// Source: RFC 8446, sections 4 and 5.1: a record of a handshake that holds a client's hello.
+/// Source: RFC 8446, sections 4 and 5.1: a handshake record with a ClientHello.
 final class RecordGate: ChannelInboundHandler, RemovableChannelHandler {
     typealias InboundIn = ByteBuffer
     typealias InboundOut = ByteBuffer
@@ -13,7 +13,7 @@ final class RecordGate: ChannelInboundHandler, RemovableChannelHandler {
     private let refuse: () -> Void
     private let handOver: (ByteBuffer) -> Void
 
-    /// The byte that must be at each place, if any.
+    /// The first bytes of a TLS ClientHello record; `nil` matches any byte.
     private static let pattern: [UInt8?] = [22, 3, nil, nil, nil, 1]
 
     /// `handOver` is given what follows the preamble; the channel is closed after it returns.
@@ -36,7 +36,7 @@ final class RecordGate: ChannelInboundHandler, RemovableChannelHandler {
         guard fits else {
             begun.clear()
             refuse()
-            // From here on outwards: TLS is not asked, and says nothing.
+            // Closing from this handler bypasses the TLS handler, so no alert is sent.
             return context.close(promise: nil)
         }
         guard begun.readableBytes >= RecordGate.pattern.count else { return }

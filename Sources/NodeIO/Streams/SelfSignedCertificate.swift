@@ -4,9 +4,9 @@ package import NIOSSL
 import SwiftASN1
 import X509
 
-/// A certificate that its own key has signed, and that key, as TLS takes them.
+/// A self-signed certificate and its private key, in the form that TLS takes.
 ///
-/// It has no end and no authority: whoever checks it knows the key, or its fingerprint.
+/// It has no expiry and no CA: a verifier must know the key or its fingerprint.
 package struct SelfSignedCertificate: Sendable {
     /// The certificate in DER.
     package let der: [UInt8]
@@ -22,9 +22,9 @@ package struct SelfSignedCertificate: Sendable {
             Certificate.PrivateKey(key), .ed25519, name: name, Certificate.Extensions())
     }
 
-    /// Makes a certificate for a server, with a key that every client of TLS understands.
+    /// Makes a server certificate with a P-256 key, which every TLS client supports.
     ///
-    /// `hosts` and `addresses` (of 4 or 16 bytes each) are those at which it is called.
+    /// `hosts` and `addresses` (4 or 16 bytes each) become its subject alternative names.
     package init(
         p256 key: P256.Signing.PrivateKey, name: String, hosts: [String], addresses: [[UInt8]]
     ) throws {
@@ -52,7 +52,7 @@ package struct SelfSignedCertificate: Sendable {
         keyDER = try key.serializeAsPEM().derBytes
     }
 
-    /// 9999-12-31T23:59:59Z, which means that a certificate does not end.
+    /// 9999-12-31T23:59:59Z, which means that a certificate never expires.
     ///
     /// Source: RFC 5280, section 4.1.2.5.
     private static let noEnd = Date(timeIntervalSince1970: 253_402_300_799)

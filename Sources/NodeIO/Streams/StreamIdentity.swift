@@ -3,21 +3,21 @@ package import Model
 import NIOCore
 import NIOSSL
 
-/// Who a node is on streams: its own key, in a certificate that the key has signed.
+/// A node's TLS identity: its key, in a self-signed certificate.
 ///
-/// The handshake proves that the other end has the key, and the key is the node; there is no
-/// authority, and dates and names in certificates mean nothing.
+/// The handshake proves that the other end has the key, which identifies the node. There is no CA,
+/// and dates and names in certificates are ignored.
 ///
 /// Source: RFC 8446 (TLS 1.3), section 4.4.3.
 package struct StreamIdentity: Sendable {
-    /// The ID that the key makes: the node's, unless its key was renewed.
+    /// The ID derived from the key; it equals the node ID until the key is rotated.
     package let id: NodeID
     private let context: NIOSSLContext
     private let blobContext: NIOSSLContext
 
-    /// What nodes say that they speak on streams (ALPN, RFC 7301).
+    /// The ALPN protocol name of streams between nodes (RFC 7301).
     package static let protocolName = "magpie/1"
-    /// What they say on connections for blobs.
+    /// The ALPN protocol name of blob connections.
     static let blobProtocolName = "magpie-blobs/1"
 
     /// Makes the identity that belongs to a node's secret seed of 32 bytes.
@@ -28,7 +28,7 @@ package struct StreamIdentity: Sendable {
             certificateChain: try certificate.chain(), privateKey: try certificate.privateKey())
         configuration.minimumTLSVersion = .tlsv13
         configuration.maximumTLSVersion = .tlsv13
-        // Both ends must show a certificate; what is right is decided by `node(of:)`.
+        // Both ends must present a certificate; `node(of:)` decides whether it is valid.
         configuration.certificateVerification = .noHostnameVerification
         configuration.trustRoots = .certificates([])
         configuration.signingSignatureAlgorithms = [.ed25519]
@@ -40,7 +40,7 @@ package struct StreamIdentity: Sendable {
         blobContext = try NIOSSLContext(configuration: configuration)
     }
 
-    /// The ID that a certificate's key makes; `nil` when its key is none of a node.
+    /// The ID derived from a certificate's key; `nil` unless that is an Ed25519 key.
     static func node(of certificate: NIOSSLCertificate?) -> NodeID? {
         guard let key = try? certificate?.extractPublicKey().toSPKIBytes(),
             key.count == ed25519Prefix.count + PublicKey.sizeBytes, key.starts(with: ed25519Prefix)
@@ -48,7 +48,7 @@ package struct StreamIdentity: Sendable {
         return PublicKey(bytes: Array(key.suffix(PublicKey.sizeBytes))).id
     }
 
-    /// What precedes the key in a subject's public key information.
+    /// The bytes before an Ed25519 key in a SubjectPublicKeyInfo.
     ///
     /// Source: RFC 8410, section 4.
     private static let ed25519Prefix: [UInt8] = [
@@ -57,7 +57,7 @@ package struct StreamIdentity: Sendable {
 
     // MARK: Handlers
 
-    /// The handler for a connection of somebody else; `prove` is told who that is.
+    /// The TLS handler for an incoming connection; `prove` receives the peer's key ID.
     func listener(_ prove: @escaping (NodeID) -> Void) -> NIOSSLServerHandler {
         NIOSSLServerHandler(
             context: context,
@@ -68,7 +68,7 @@ package struct StreamIdentity: Sendable {
             }, configuration: StreamIdentity.handling)
     }
 
-    /// The handler for a connection to a node; `isExpected` says whether the right one answers.
+    /// The TLS handler for an outgoing connection; `isExpected` checks the peer's key ID.
     func caller(_ isExpected: @escaping (NodeID) -> Bool) throws -> NIOSSLClientHandler {
         try NIOSSLClientHandler(
             context: context, serverHostname: nil,
@@ -78,7 +78,7 @@ package struct StreamIdentity: Sendable {
             }, configuration: StreamIdentity.handling)
     }
 
-    /// The handler for a peer's blob connection; `isAllowed` decides about the key that it shows.
+    /// The TLS handler for an incoming blob connection; `isAllowed` checks the peer's key.
     func blobListener(
         _ isAllowed: @escaping (NodeID) -> EventLoopFuture<Bool>
     ) -> NIOSSLServerHandler {
@@ -87,7 +87,7 @@ package struct StreamIdentity: Sendable {
             configuration: StreamIdentity.handling)
     }
 
-    /// The handler for a blob connection to a peer; `isAllowed` decides about the key that it shows.
+    /// The TLS handler for an outgoing blob connection; `isAllowed` checks the peer's key.
     func blobCaller(
         _ isAllowed: @escaping (NodeID) -> EventLoopFuture<Bool>
     ) throws -> NIOSSLClientHandler {
@@ -106,7 +106,7 @@ package struct StreamIdentity: Sendable {
         }
     }
 
-    /// A buffer that has once held a large frame is not kept as large.
+    /// TLS handler settings that release a buffer which grew for a large frame.
     private static var handling: NIOSSLHandler.Configuration {
         var handling = NIOSSLHandler.Configuration()
         handling.maximumPreservedOutboundBufferCapacity = 64 << 10

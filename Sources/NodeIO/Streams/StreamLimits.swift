@@ -1,10 +1,10 @@
 package import NIOCore
 
-/// What bounds the streams of a node.
+/// Limits and timeouts for a node's streams.
 package struct StreamLimits: Sendable {
-    /// The most connections that others may have open.
+    /// The most incoming connections.
     package var incomingMax = 4_096
-    /// The most connections of one key; a node needs one, and another one now and then.
+    /// The most incoming connections per key; a node needs one, and sometimes a second.
     package var incomingOfOneMax = 8
     /// The most handshakes that may be under way.
     package var handshakesMax = 256
@@ -16,31 +16,32 @@ package struct StreamLimits: Sendable {
     package var handshakesOfOnePerSecondMax = 100
     /// How long a handshake may take.
     package var handshakeTime: TimeAmount = .seconds(3)
-    /// The most connections of strangers.
+    /// The most connections from unauthenticated peers.
     package var unauthenticatedMax = 64
-    /// How long a stranger may stay: time to ask for admission, and to be answered by another way.
+    /// How long an unauthenticated peer may stay: enough to ask to join, and be answered by another
+    /// path.
     package var unauthenticatedTime: TimeAmount = .seconds(10)
-    /// How long the machine at the other end may leave unconfirmed what was said on a connection; then
-    /// that one is closed, and the next frame opens another.
+    /// How long sent data may stay unacknowledged before the connection is closed; the next frame
+    /// opens another.
     ///
-    /// The kernel would wait for two minutes between its tries after a network was gone for as long,
-    /// and a node's lease, which is renewed on streams, lapses after 20 s. Five tries fit in, enough
-    /// for a network that loses every fifth packet. A node that is frozen for longer, while more is
-    /// said to it than its kernel keeps, is called anew.
+    /// After a two-minute outage the kernel would wait two minutes between retransmissions, but a
+    /// lease, which is renewed over streams, lapses after 20 s. This timeout allows five tries,
+    /// enough for 20% packet loss. A peer that is frozen for longer with a full receive buffer is
+    /// reconnected.
     package var lossTime: TimeAmount = .seconds(5)
     /// How long a connection that this node does not use stays open.
     package var idleTime: TimeAmount = .minutes(3)
-    /// How long after its last use another node's connection serves to answer it: that node, which
-    /// counts the same use, closes it much later.
+    /// How long after its last use a peer's connection is reused for sending; the peer's own idle
+    /// timeout is much longer.
     var answerTime: TimeAmount { .nanoseconds(idleTime.nanoseconds / 2) }
-    /// How long another node's connection may be silent: it would have closed it long before.
+    /// How long an incoming connection may be silent; a live peer would close it much sooner.
     package var silenceTime: TimeAmount = .minutes(10)
-    /// How often all this is looked after.
+    /// How often connections are checked for timeouts.
     package var sweepTime: TimeAmount = .seconds(5)
 
-    /// `lossTime` as sockets take it.
+    /// `lossTime` in milliseconds, for the socket option.
     var lossMilliseconds: Int { Int(lossTime.nanoseconds / 1_000_000) }
 
-    /// The usual bounds.
+    /// The default limits.
     package init() {}
 }

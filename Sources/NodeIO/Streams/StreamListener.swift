@@ -3,26 +3,26 @@ import Gossip
 import Model
 import NIOCore
 
-/// The connections that others have opened: who has said where it listens may be answered on them.
+/// Manages incoming connections, which also carry replies once the peer has sent its address.
 ///
 /// Everything happens on the transport's event loop.
 final class StreamListener: @unchecked Sendable {
     private struct Incoming {
         let channel: any NIOCore.Channel
         let source: PeerAddress
-        /// The key of this node that was shown on it, by the ID that it makes.
+        /// The ID of the key that this node presented in the handshake.
         let shown: NodeID
-        /// The key that the handshake has proven, by the ID that it makes.
+        /// The ID of the key that the peer proved in the handshake.
         var key: NodeID?
         var lastHeard: NIODeadline
-        /// Whether a frame has come yet: the first one may say where the node listens.
+        /// Whether a frame has arrived yet; the first may carry the peer's listening address.
         var hasSpoken = false
-        /// Where the node listens, if it has said so.
+        /// The peer's listening address, if it has sent one.
         var place: PeerConnection.Destination?
-        /// What answers the node on it, or did so last.
+        /// The `PeerConnection` that sends on this connection, or last did.
         var answering: PeerConnection?
 
-        /// When something was last said or heard on it.
+        /// When a frame was last sent or received.
         var lastUsed: NIODeadline { max(lastHeard, answering?.lastUsed ?? lastHeard) }
     }
 
@@ -32,10 +32,10 @@ final class StreamListener: @unchecked Sendable {
     private var connections: [HandshakeLedger.ID: Incoming] = [:]
     /// The connections of each key, the oldest first.
     private var ofKey: [NodeID: [HandshakeLedger.ID]] = [:]
-    /// The newest connection of each node that has said where it listens.
+    /// The newest connection of each peer that has sent its listening address.
     private var ofPlace: [PeerConnection.Destination: HandshakeLedger.ID] = [:]
     private let blobs: BlobServer?
-    /// The blob connections whose handshakes go on elsewhere; they keep their places in the ledger.
+    /// Blob connections whose handshake continues in the blob server; they keep their ledger slots.
     private var handedOver: [HandshakeLedger.ID: EventLoopFuture<any NIOCore.Channel>] = [:]
 
     init(limits: StreamLimits, hooks: TransportHooks, blobs: BlobServer? = nil) {
@@ -56,7 +56,7 @@ final class StreamListener: @unchecked Sendable {
 
     // MARK: Events
 
-    /// Somebody has connected; closes the connection when there is no place for it.
+    /// Accepts a new connection, or closes it if a limit is reached.
     func accept(
         _ channel: any NIOCore.Channel, as identity: StreamIdentity
     ) -> EventLoopFuture<Void> {
@@ -97,7 +97,7 @@ final class StreamListener: @unchecked Sendable {
         try pipeline.addHandler(
             FrameReader(
                 sizeBytesMax: { [self] in frameSizeBytesMax(on: id) },
-                // What comes after an end that was counted is not counted again.
+                // Do not count a refusal for a connection that was already closed and counted.
                 refuse: { [self] in if connections[id] != nil { hooks.refused($0) } },
                 deliver: { [self] in heard($0, on: id) }))
     }
@@ -125,7 +125,7 @@ final class StreamListener: @unchecked Sendable {
         guard handedOver[id] == nil else { return }
         guard refusal == nil, let key = connections[id]?.key else {
             ledger.end(id)
-            // Who was closed on purpose was counted then.
+            // A connection that this node closed on purpose was already counted.
             if let refusal, connections[id] != nil { hooks.refused(refusal) }
             return
         }
@@ -158,17 +158,17 @@ final class StreamListener: @unchecked Sendable {
 
     // MARK: Answers
 
-    /// A node has said where it listens: from now on it is answered on this connection, if at all.
+    /// Records a peer's listening address, so that only this connection is lent for replies.
     private func listens(at place: PeerAddress, _ node: NodeID, _ id: HandshakeLedger.ID) {
         let destination = PeerConnection.Destination(address: place, node: node)
-        // An older one may be dead without anybody knowing.
+        // The peer's older connection may have died unnoticed.
         if let older = ofPlace[destination] { connections[older]?.answering?.end() }
         ofPlace[destination] = id
         connections[id]?.place = destination
     }
 
-    /// Lends a connection of the node that listens there, if it has one that it does not close soon and
-    /// on which this node has shown the key that it has now.
+    /// Lends `peer` an incoming connection from `destination`, unless it is about to go idle or was
+    /// opened under an older key of this node.
     func lend(
         _ destination: PeerConnection.Destination, to peer: PeerConnection, as own: NodeID
     ) {
@@ -181,9 +181,9 @@ final class StreamListener: @unchecked Sendable {
         peer.answer(on: connection.channel)
     }
 
-    // MARK: Ends
+    // MARK: Closing
 
-    /// Ends what has had its time: strangers that are strangers still, and what is silent.
+    /// Closes connections that have been unauthenticated or silent for too long.
     func sweep() {
         for id in ledger.overdue(at: StreamListener.now) {
             if let key = connections[id]?.key, hooks.standing(key).isMember {
@@ -196,8 +196,7 @@ final class StreamListener: @unchecked Sendable {
         for id in silent.keys.sorted() { close(id, for: .silent) }
     }
 
-    /// Closes all connections side by side, for one with a silent peer takes its time; on the event
-    /// loop.
+    /// Closes all connections concurrently, as a silent peer is slow; on the event loop.
     func closeAll(on loop: any EventLoop) -> EventLoopFuture<Void> {
         let channels = connections.values.map(\.channel)
         return EventLoopFuture.andAllComplete(channels.map { $0.close() }, on: loop)

@@ -1,29 +1,29 @@
-/// Why a stream, or a frame on one, was not taken.
+/// Why a stream, or a frame on one, was rejected.
 package enum StreamRefusal: String, Hashable, Sendable, CaseIterable {
-    /// The first bytes were none of TLS.
+    /// The first bytes were not TLS.
     case plaintext = "plaintext"
     /// Too many handshakes were begun in a second, by this source or by all.
     case tooManyHandshakes = "handshake rate"
-    /// The place was needed for another handshake, of this source or of others.
+    /// The handshake was dropped to make room for another.
     case displaced = "displaced"
     /// The handshake took too long.
     case slowHandshake = "handshake timeout"
     /// The handshake failed: another version, no certificate, or a signature that is wrong.
     case failedHandshake = "handshake failed"
-    /// Another key answered than that of the node that was called.
+    /// The peer presented a key other than the expected node's.
     case otherKey = "other key"
-    /// The other end speaks TLS, but not between nodes.
+    /// The peer uses TLS, but not the expected node protocol (ALPN).
     case otherProtocol = "other protocol"
-    /// A node that is no member has opened a connection for blobs.
+    /// A non-member opened a blob connection.
     case notMember = "not a member"
-    /// As many connections are open as may be, in all or of this key.
+    /// The connection limit was reached, in total or for this key.
     case tooManyConnections = "too many connections"
-    /// A stranger has had its time, or its place was needed.
+    /// An unauthenticated peer timed out, or was dropped to make room.
     case unauthenticatedEnded = "stranger ended"
-    /// Nothing was heard for so long that the other end must be gone.
+    /// Nothing was received for so long that the peer must be gone.
     case silent = "silent"
-    /// A frame has no length that is allowed.
+    /// A frame has an invalid length.
     case badFrame = "bad frame"
-    /// A frame names another sender than the key of its connection.
+    /// A frame's sender does not match its connection's key.
     case foreignFrame = "foreign frame"
 }

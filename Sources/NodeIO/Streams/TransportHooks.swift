@@ -1,18 +1,18 @@
 package import Gossip
 package import Model
 
-/// What a transport asks and tells the node whose bytes it carries; always on its event loop.
+/// The callbacks from a transport to its node; always called on the event loop.
 package struct TransportHooks {
-    /// Takes what arrives: bytes, source, and how they came.
+    /// Receives a message's bytes, source and channel.
     package var receive: ([UInt8], PeerAddress, Channel) -> Void
-    /// Who is at the other end of a stream, by the ID that the proven key makes.
+    /// Looks up a peer's membership by the ID of the key that it proved.
     package var standing: (NodeID) -> StreamStanding
-    /// Hears what was not taken, for the counters.
+    /// Reports a rejected stream or frame, for the counters.
     package var refused: (StreamRefusal) -> Void
-    /// Hears that a stream with a member has ended, whoever has ended it.
+    /// Reports that a stream with a member was closed, by either end.
     package var ended: (NodeID) -> Void
 
-    /// Joins them.
+    /// Bundles the callbacks.
     package init(
         receive: @escaping ([UInt8], PeerAddress, Channel) -> Void,
         standing: @escaping (NodeID) -> StreamStanding,
@@ -25,13 +25,13 @@ package struct TransportHooks {
         self.ended = ended
     }
 
-    /// Hands a frame over that came on a stream, if whoever has proven this key may say it.
+    /// Delivers a stream's frame, if the peer that proved `key` may send it.
     func hear(_ frame: [UInt8], under key: NodeID, from source: PeerAddress) {
         guard standing(key).maySay(frame, under: key) else { return refused(.foreignFrame) }
         receive(frame, source, .stream)
     }
 
-    /// Tells of the end of a stream on which this key was proven, if it is a member's.
+    /// Reports a closed stream if `key` belongs to a member.
     func end(under key: NodeID) {
         if case .member(let node) = standing(key) { ended(node) }
     }

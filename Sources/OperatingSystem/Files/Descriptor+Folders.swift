@@ -22,10 +22,10 @@ package struct FileName {
 extension Descriptor {
     /// Stands for the working directory, against which paths are resolved.
     package static let workingDirectory = Descriptor(borrowing: AT_FDCWD)
-    /// `O_PATH`: opens something only to refer to it, which takes no right to read it.
+    /// `O_PATH`: opens a file only to refer to it, which needs no read permission.
     package static let pathOnly: Int32 = 0o10_000_000
 
-    /// Opens a name in this folder, for this process alone.
+    /// Opens a name in this folder, with `O_CLOEXEC`.
     package func open(_ name: FileName, _ flags: Int32, mode: UInt32 = 0o600) -> Descriptor? {
         Descriptor(openat(number, name.text, flags | O_CLOEXEC, mode))
     }
@@ -45,14 +45,14 @@ extension Descriptor {
         open(name, O_RDWR | O_CREAT | O_EXCL, mode: mode)
     }
 
-    /// What `stat` says of a name in this folder.
+    /// The `stat` of a name in this folder.
     package func rawStatus(of name: FileName, follows: Bool = false) -> stat? {
         var status = stat()
         let flags = follows ? 0 : AT_SYMLINK_NOFOLLOW
         return fstatat(number, name.text, &status, flags) == 0 ? status : nil
     }
 
-    /// The text of a symbolic link; `nil` when the name is none.
+    /// A symbolic link's target; `nil` when the name is not a link.
     package func linkTarget(of name: FileName) -> [UInt8]? {
         withUnsafeTemporaryAllocation(of: CChar.self, capacity: Int(PATH_MAX) - 1) {
             guard let start = $0.baseAddress else { return nil }
@@ -96,16 +96,16 @@ extension Descriptor {
 }
 
 extension stat {
-    /// Whether it is of a regular file.
+    /// Whether this is a regular file.
     package var isFile: Bool { st_mode & S_IFMT == S_IFREG }
-    /// Whether it is of a directory.
+    /// Whether this is a directory.
     package var isDirectory: Bool { st_mode & S_IFMT == S_IFDIR }
-    /// Its mtime, since 1970.
+    /// The mtime, in nanoseconds since 1970.
     package var modifiedNanoseconds: Int64 {
         Int64(st_mtim.tv_sec) &* 1_000_000_000 &+ Int64(st_mtim.tv_nsec)
     }
 
-    /// Whether both are of one file.
+    /// Whether both have the same device and inode.
     package func isSameFile(as other: stat?) -> Bool {
         st_ino == other?.st_ino && st_dev == other?.st_dev
     }

@@ -6,7 +6,7 @@ package import Glibc
 /// Its operations return `nil` or `false` and leave the cause in `errno`; callers know the subject.
 /// Threads may share one, except to `close` or `release` it.
 package final class Descriptor: @unchecked Sendable {
-    /// What system calls take; negative once it is closed.
+    /// The raw file descriptor; negative once it is closed.
     package private(set) var number: Int32
     private let isOwned: Bool
 
@@ -19,7 +19,7 @@ package final class Descriptor: @unchecked Sendable {
     /// How much is read at a time.
     package static let partSizeBytes = 64 << 10
 
-    /// Takes over the result of a system call.
+    /// Owns the descriptor that a system call returned; `nil` if it is negative.
     package convenience init?(_ number: Int32) {
         guard number >= 0 else { return nil }
         self.init(owning: number)
@@ -31,12 +31,12 @@ package final class Descriptor: @unchecked Sendable {
     /// Uses a descriptor that somebody else closes.
     package init(borrowing number: Int32) { (self.number, isOwned) = (number, false) }
 
-    /// Opens a path, for this process alone; a file that `flags` create is private.
+    /// Opens a path with `O_CLOEXEC`; a newly created file gets mode 0600.
     package convenience init?(path: String, _ flags: Int32 = O_RDONLY) {
         self.init(Glibc.open(path, flags | O_CLOEXEC, 0o600))
     }
 
-    /// Watches any process: it becomes readable when that ends.
+    /// Opens a pidfd, which becomes readable when the process exits.
     package convenience init?(process: Int32) { self.init(magpie_pidfd_open(process)) }
 
     deinit {
@@ -55,14 +55,14 @@ package final class Descriptor: @unchecked Sendable {
         return (reader, writer)
     }
 
-    /// Closes it now; network file systems report a full disk only here.
+    /// Closes the descriptor now; network file systems report a full disk only here.
     @discardableResult
     package func close() -> Bool { Glibc.close(release()) == 0 || errno == EINTR }
 
     /// Hands the number over to a new owner.
     package func release() -> Int32 { exchange(&number, with: -1) }
 
-    /// What `fstat` says.
+    /// The result of `fstat`.
     package var rawStatus: stat? {
         var status = stat()
         return fstat(number, &status) == 0 ? status : nil
@@ -75,7 +75,7 @@ package final class Descriptor: @unchecked Sendable {
         _ = fcntl(number, F_SETFL, fcntl(number, F_GETFL) | O_NONBLOCK)
     }
 
-    /// Waits until some can be read or written, a signal comes, or the time is up; returns their numbers.
+    /// Polls until a descriptor is ready, a signal or the deadline; returns the ready numbers.
     package static func ready(
         reading: [Descriptor?], writing: [Descriptor?] = [],
         until deadline: ContinuousClock.Instant? = nil
@@ -88,7 +88,7 @@ package final class Descriptor: @unchecked Sendable {
         return Set(entries.filter { $0.revents != 0 }.map(\.fd))
     }
 
-    /// Waits for something to read, or for the end; looks once even if the time is up.
+    /// Waits for input or EOF; polls once even if the deadline has passed.
     @discardableResult
     package func awaitInput(until deadline: ContinuousClock.Instant) -> Bool {
         while Self.ready(reading: [self], until: deadline).isEmpty {
@@ -97,11 +97,10 @@ package final class Descriptor: @unchecked Sendable {
         return true
     }
 
-    /// Repeats a read or write that a signal interrupts; with an `event` to wait for, also one that
-    /// would block.
+    /// Retries a read or write on `EINTR`; with an `event` to poll for, also on `EAGAIN`.
     ///
-    /// A stream never blocks when some other program that shares it, such as the one at the other
-    /// end of an `ssh`, has set it so.
+    /// Another program that shares the stream, such as one at the other end of an `ssh`, may have
+    /// made it non-blocking.
     private func transfer(awaiting event: Int32?, _ call: () -> Int) -> Int? {
         while true {
             let count = call()
@@ -126,7 +125,7 @@ package final class Descriptor: @unchecked Sendable {
         }
     }
 
-    /// Waits for some bytes, or takes those at an offset; `nil` at the end.
+    /// Waits for some bytes, or reads at an offset; `nil` at EOF or on an error.
     package func read(atMost countMax: Int = partSizeBytes, at offset: Int? = nil) -> [UInt8]? {
         let bytes = [UInt8](unsafeUninitializedCapacity: countMax) { buffer, count in
             count =
@@ -135,7 +134,7 @@ package final class Descriptor: @unchecked Sendable {
         return bytes.isEmpty ? nil : bytes
     }
 
-    /// Waits for a line or the end, and reads nothing after it; `nil` if time or room is up first.
+    /// Reads up to a newline or EOF, and no further; `nil` on timeout or at the size limit.
     package func readLine(within limit: Duration, sizeBytesMax: Int = 1 << 20) -> [UInt8]? {
         let deadline = ContinuousClock.now + limit
         var line: [UInt8] = []
@@ -146,7 +145,7 @@ package final class Descriptor: @unchecked Sendable {
         return nil
     }
 
-    /// Writes all bytes; with `waits`, also to a stream that is set not to block.
+    /// Writes all bytes; with `waits`, blocks even on a non-blocking stream.
     package func write(_ bytes: some Sequence<UInt8>, waits: Bool = false) -> Bool {
         bytes.withContiguousStorageIfAvailable { buffer in
             var written = 0
@@ -187,13 +186,13 @@ package final class Descriptor: @unchecked Sendable {
         return filled == nil ? nil : bytes
     }
 
-    /// Reads from an offset on, at most `limit` bytes; none behind the end, however far behind.
+    /// Reads at most `limit` bytes from an offset; any offset past the end gives no bytes.
     package func read(offset: UInt64 = 0, limit: Int) -> [UInt8]? {
-        // Peers and clients name offsets: no file reaches where the kernel can't count.
+        // Offsets come from peers and clients; one that overflows is past the end of any file.
         guard let start = Int(exactly: offset), start <= Int.max - limit else { return [] }
         var bytes: [UInt8] = []
         while bytes.count < limit {
-            // Most files are a line of the kernel's or the runtime's.
+            // Start small: most files are one line from the kernel or the runtime.
             let wanted = min(bytes.isEmpty ? 512 : Self.partSizeBytes, limit - bytes.count)
             guard let part = read(count: wanted, at: start + bytes.count) else { return nil }
             bytes += part

@@ -6,20 +6,20 @@ package struct DiskSpace: Sendable {
     package let sizeBytes: UInt64
     /// The size of the file system, in bytes.
     package let totalSizeBytes: UInt64
-    /// How many files can still be made; `nil` where nobody counts them.
+    /// How many inodes are free; `nil` if the file system has no fixed number.
     package let fileCount: UInt64?
-    /// How many files the file system can hold; 0 where nobody counts them.
+    /// The total number of inodes; 0 if the file system has no fixed number.
     package let totalFileCount: UInt64
-    /// Whether nothing can be changed there, as after an error that ext4 has met.
+    /// Whether the file system is read-only, as after an ext4 error.
     package let isReadOnly: Bool
 
-    /// With less room than this a node neither begins its life nor takes in tasks, in bytes.
+    /// The free bytes that a node needs for its first start, and to accept tasks.
     package static let sizeBytesMin: UInt64 = 64 << 20
-    /// With room for fewer files than this a node takes in no tasks: a container has about a dozen
-    /// before its program begins, and 64 may be claimed at once.
+    /// The free inodes that a node needs to accept tasks: a container uses about a dozen before its
+    /// program starts, and 64 may be claimed at once.
     package static let fileCountMin: UInt64 = 1_024
 
-    /// When tasks are stopped on a disk of this size, in bytes; see `DiskLedger`.
+    /// The byte thresholds for stopping tasks on a disk of this size; see `DiskLedger`.
     package static func thresholds(total: UInt64) -> (
         floor: UInt64, floorMin: UInt64, significant: UInt64
     ) {
@@ -27,14 +27,14 @@ package struct DiskSpace: Sendable {
         return (floorMin + min(total / 32, 1 << 30), floorMin, 16 << 20)
     }
 
-    /// Asks the file system; `nil` when it gives no answer.
+    /// Calls `statvfs`; `nil` if it fails.
     package init?(of directory: String) {
         var status = statvfs()
         guard statvfs(directory, &status) == 0 else { return nil }
         self.init(status)
     }
 
-    /// Reads the file system's answer.
+    /// Converts the result of `statvfs`.
     init(_ status: statvfs) {
         sizeBytes = UInt64(status.f_bavail) * UInt64(status.f_frsize)
         totalSizeBytes = UInt64(status.f_blocks) * UInt64(status.f_frsize)
@@ -44,16 +44,16 @@ package struct DiskSpace: Sendable {
         isReadOnly = UInt64(status.f_flag) & UInt64(ST_RDONLY) != 0
     }
 
-    /// Whether there is no room for a small file beside another one, by the disk or by its user's quota.
+    /// Whether a full disk or a user quota prevents writing a small file beside `path`.
     ///
-    /// The file system's answer says nothing of such quotas: a file is made, and removed.
+    /// `statvfs` does not report quotas, so this creates and removes a test file.
     package static func isMissing(beside path: String) -> Bool {
         let probe = path + ".room"
         defer { unlink(probe) }
         return [ENOSPC, EDQUOT].contains(Files.send([0], to: probe, flags: O_CREAT | O_TRUNC))
     }
 
-    /// Whether a node should take in nothing more.
+    /// Whether the disk is too full, or read-only, to accept more work.
     package var isFull: Bool {
         isReadOnly || sizeBytes < DiskSpace.sizeBytesMin
             || fileCount.map { $0 < DiskSpace.fileCountMin } == true

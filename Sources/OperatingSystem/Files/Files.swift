@@ -4,7 +4,7 @@ package import Model
 
 /// Operations on files by their paths, with errors that name their subject.
 package enum Files {
-    /// Tells this start of the machine from others, which may have lost what was not flushed.
+    /// The kernel's boot ID; after a reboot, unflushed writes may have been lost.
     package static let bootID = text("/proc/sys/kernel/random/boot_id") ?? "unknown"
 
     /// Whether something is at a path.
@@ -18,7 +18,7 @@ package enum Files {
     /// Whether a path is a directory.
     package static func isDirectory(_ path: String) -> Bool { target(path)?.isDirectory == true }
 
-    /// The status of what a path leads to.
+    /// The `stat` of a path, following links.
     package static func target(_ path: String) -> stat? {
         Descriptor.workingDirectory.rawStatus(of: FileName(path), follows: true)
     }
@@ -28,13 +28,13 @@ package enum Files {
         Descriptor.workingDirectory.rawStatus(of: FileName(path))
     }
 
-    /// The number of a file in its file system; 0 when it is not there.
+    /// A file's inode number; 0 when it does not exist.
     package static func inode(_ path: String) -> UInt64 { UInt64(target(path)?.st_ino ?? 0) }
 
     /// The size of a file; `nil` when it is not there.
     package static func size(_ path: String) -> UInt64? { target(path).map { UInt64($0.st_size) } }
 
-    /// The permission bits of what `path` leads to.
+    /// The permission bits of `path`, following links.
     package static func permissions(_ path: String) -> UInt32? {
         target(path).map { $0.st_mode & 0o777 }
     }
@@ -42,7 +42,7 @@ package enum Files {
     /// The user who owns `path`, or the link itself if it is one.
     package static func owner(ofEntry path: String) -> UInt32? { status(path)?.st_uid }
 
-    /// The text of a symbolic link; `nil` when the path is none.
+    /// A symbolic link's target; `nil` when the path is not a link.
     package static func linkTarget(_ path: String) -> String? {
         Descriptor.workingDirectory.linkTarget(of: FileName(path)).map {
             String(decoding: $0, as: UTF8.self)
@@ -70,17 +70,16 @@ package enum Files {
         Descriptor(path: path)?.read(limit: 16 << 20)
     }
 
-    /// Reads a regular file below a root, as a process would that has this root: links are followed,
-    /// but not out of it.
+    /// Reads a regular file as if `root` were the root directory, so links cannot escape it.
     ///
     /// - Returns: At most `limit` bytes; `nil` when there is no such file.
     package static func readInside(_ root: String, _ path: String, limit: Int) -> [UInt8]? {
-        // A pipe would keep the reader waiting.
+        // Without `O_NONBLOCK`, opening a FIFO would block.
         let file = Descriptor(path: root, O_DIRECTORY)?.openInside(FileName(path), O_NONBLOCK)
         return file?.rawStatus?.isFile == true ? file?.read(limit: limit) : nil
     }
 
-    /// Reads a small text file without its last line's end.
+    /// Reads a small text file, without its trailing newline.
     package static func text(_ path: String) -> String? {
         guard let bytes = read(path) else { return nil }
         let text = String(decoding: bytes, as: UTF8.self)
@@ -109,7 +108,7 @@ package enum Files {
         guard file?.write(bytes) == true else { throw failure("write", path) }
     }
 
-    /// Writes a whole file in one step: nobody finds half of it.
+    /// Replaces a file atomically, by rename.
     package static func replace(_ path: String, with bytes: some Sequence<UInt8>)
         throws(SystemError)
     {
@@ -118,7 +117,7 @@ package enum Files {
         guard rename(draft, path) == 0 else { throw failure("rename", draft) }
     }
 
-    /// Writes to a file that is there, such as one of the kernel's; returns 0 or the error number.
+    /// Writes to an existing file, such as a kernel setting; returns 0 or the error number.
     @discardableResult
     package static func send(_ bytes: some Sequence<UInt8>, to path: String, flags: Int32 = 0)
         -> Int32
@@ -126,9 +125,9 @@ package enum Files {
         Descriptor(path: path, O_WRONLY | flags)?.write(bytes) == true ? 0 : errno
     }
 
-    /// Listens on a socket that every user may open, in place of an earlier one.
+    /// Listens on a Unix socket that every user may open, replacing any earlier one.
     ///
-    /// It is made at `draft`, so that nobody finds it before it has its mode.
+    /// It is created at `draft`, and renamed only once its mode is set.
     package static func listenForAll(at path: String, draft: String) throws(SystemError) -> Int32 {
         unlink(draft)
         guard let socket = Descriptor(magpie_listen(draft)), chmod(draft, 0o666) == 0,
@@ -137,7 +136,7 @@ package enum Files {
         return socket.release()
     }
 
-    /// Makes a directory whose name begins like this; `errno` says why there is none.
+    /// Makes a uniquely named directory with this prefix; on failure `nil`, with `errno` set.
     package static func makeUniqueDirectory(_ prefix: String) -> String? {
         var template = Array("\(prefix)XXXXXX".utf8CString)
         return template.withUnsafeMutableBufferPointer {
@@ -163,9 +162,9 @@ package enum Files {
     /// Removes a file or a whole directory, whatever tasks have left in it; never follows links.
     package static func remove(_ path: String) { _ = remove(bytes: Array(path.utf8)) }
 
-    /// The same for any name; what `isKept` by its inode stays, with the directories above it.
+    /// Removes a file or tree, except the inodes that `isKept` selects and their parents.
     ///
-    /// - Returns: 0, or the first error number; the rest is removed all the same.
+    /// - Returns: 0, or the first error number; removal continues after an error.
     package static func remove(
         bytes path: [UInt8], unless isKept: (UInt64) -> Bool = { _ in false }
     ) -> Int32 {
@@ -175,13 +174,13 @@ package enum Files {
             guard !isKept(UInt64(status.st_ino)) else { continue }
             let flags = status.isDirectory ? AT_REMOVEDIR : 0
             let result = unlinkat(walk.directory.number, FileName(name).text, flags)
-            // What keeps a directory is something that is kept itself.
+            // `ENOTEMPTY` is expected for a directory that holds a kept file.
             if result != 0, errno != ENOENT, errno != ENOTEMPTY, failure == 0 { failure = errno }
         }
         return failure
     }
 
-    /// Opens a path; the error says what that was for.
+    /// Opens a path; the error message names `operation`.
     package static func open(
         _ path: String, _ flags: Int32 = O_RDONLY, to operation: String = "open"
     ) throws(SystemError) -> Descriptor {
@@ -189,7 +188,7 @@ package enum Files {
         return file
     }
 
-    /// What the last system call said, with its operation and subject.
+    /// Makes an error from `errno`, with its operation and path.
     package static func failure(_ operation: String, _ path: String, errno code: Int32 = errno)
         -> SystemError
     {
@@ -201,7 +200,7 @@ package enum Files {
         path.utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
     }
 
-    /// The components of where a link in `directory` points, with `.` and `..` worked out.
+    /// The path components of a link's target, with `.` and `..` resolved from `directory`.
     package static func components(ofLink target: String, in directory: [String]) -> [String] {
         var result = target.utf8.first == UInt8(ascii: "/") ? [] : directory
         for name in components(target) where name != "." {

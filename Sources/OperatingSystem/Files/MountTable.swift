@@ -4,20 +4,20 @@
 package struct MountTable: Sendable {
     /// One mount.
     package struct Mount: Sendable {
-        /// Its number, and that of the mount that it lies on.
+        /// The mount's ID, and its parent mount's ID.
         package let id, parent: ArraySlice<UInt8>
-        /// The components of its path.
+        /// The components of the mount point.
         package let point: [String]
-        /// Whether nothing can be written through it.
+        /// Whether the mount is read-only.
         package let isReadOnly: Bool
         /// The kind of file system, such as `nfs4`.
         package let type: String
     }
 
-    /// In the kernel's order.
+    /// The mounts, in the kernel's order.
     package let mounts: [Mount]
 
-    /// How the kinds begin that cannot hold a container's writable layer.
+    /// Prefixes of the file system types that cannot hold a container's writable layer.
     private static let remoteTypes = [
         "nfs", "lustre", "gpfs", "ceph", "cifs", "smb", "afs", "fuse", "beegfs", "panfs", "wekafs",
     ]
@@ -37,7 +37,7 @@ package struct MountTable: Sendable {
         }
     }
 
-    /// The mounts on the way to a path without links, the innermost last.
+    /// The mounts that contain a link-free path, the innermost last.
     package func mounts(above path: String) -> [Mount] {
         let names = Files.components(path)
         return mounts.filter { names.starts(with: $0.point) }.sorted {
@@ -53,7 +53,7 @@ package struct MountTable: Sendable {
         return remoteTypes.contains(where: type.hasPrefix)
     }
 
-    /// The kernel writes blanks and backslashes as a backslash and three octal digits.
+    /// Decodes the three-digit octal escapes that the kernel uses for blanks and backslashes.
     package static func unescaped(_ field: ArraySlice<UInt8>) -> String {
         var bytes: [UInt8] = []
         var rest = field

@@ -1,34 +1,34 @@
 package import Glibc
 
-/// Goes through a tree of files, each directory after all that is in it.
+/// Walks a file tree in post-order: each directory after its contents.
 ///
-/// Each step names one thing in the directory that is open: no name is too strange for that, and no
-/// tree too deep. Links are never followed.
+/// Each step names one entry relative to an open directory, so any name and any depth works. Links
+/// are never followed.
 package struct TreeWalk: ~Copyable {
-    /// One thing in `directory`, which may be removed now.
+    /// One entry of `directory`, which the caller may remove now.
     package typealias Step = (name: [UInt8], status: stat)
 
     private struct Level {
-        /// The directory itself; `nil` for where the walk begins.
+        /// The directory's `stat`; `nil` for the walk's starting level.
         let status: stat?
-        /// How it is called in the one above.
+        /// The directory's name in its parent.
         let name: [UInt8]
-        /// What is still to be looked at.
+        /// The names still to visit.
         var left: [[UInt8]]
     }
 
-    /// The directory in which the last step's name stands.
+    /// The directory that contains the last returned entry.
     private(set) var directory = Descriptor.workingDirectory
     private var levels: [Level]
     private let opensDirectories: Bool
 
-    /// A walk that ends with what is at `path`; with `opensDirectories` it changes the mode of shut ones.
+    /// Walks the tree at `path`; `opensDirectories` chmods inaccessible directories to enter them.
     package init(_ path: [UInt8], opensDirectories: Bool = true) {
         self.opensDirectories = opensDirectories
         levels = [Level(status: nil, name: [], left: [path])]
     }
 
-    /// The next thing; `nil` when all was seen, or the tree is moved about meanwhile.
+    /// The next entry; `nil` at the end, or if a directory was moved during the walk.
     package mutating func next() -> Step? {
         while !levels.isEmpty {
             guard let name = levels[levels.count - 1].left.popLast() else { return leave() }
@@ -48,12 +48,12 @@ package struct TreeWalk: ~Copyable {
         return true
     }
 
-    /// Goes up again, to where the directory's own name stands.
+    /// Goes up to the parent, and returns the finished directory's entry.
     private mutating func leave() -> Step? {
         guard let level = levels.popLast(), let status = level.status, let above = levels.last
         else { return nil }
         let outer = above.status == nil ? .workingDirectory : directory.openFolder(FileName(".."))
-        // Whoever moved the directory elsewhere must not have that place walked through.
+        // If the directory was moved, stop rather than walk its new parent.
         guard let outer, above.status?.isSameFile(as: outer.rawStatus) != false else {
             levels = []
             return nil

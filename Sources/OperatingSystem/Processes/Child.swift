@@ -2,10 +2,10 @@ import Glibc
 
 /// A process that this one has started; its owner waits for it once, on a thread that may block.
 package struct Child: Sendable {
-    /// Its process ID, which nobody else gets until it has been waited for.
+    /// The process ID, which is not reused until the child has been waited for.
     package let id: Int32
 
-    /// Whether it has ended, or with `waits` comes to its end; it must still be waited for.
+    /// Whether the child has exited, blocking if `waits`; it is not reaped.
     package func hasEnded(waits: Bool = false) -> Bool {
         var end = siginfo_t()
         while waitid(P_PID, id_t(id), &end, WEXITED | WNOWAIT | (waits ? 0 : WNOHANG)) < 0 {
@@ -14,7 +14,7 @@ package struct Child: Sendable {
         return end.si_signo != 0
     }
 
-    /// Waits for its end.
+    /// Waits for the child to exit.
     @discardableResult
     package func wait() -> ProcessEnd {
         var status: Int32 = 0
@@ -24,21 +24,21 @@ package struct Child: Sendable {
         return ProcessEnd(status: status)
     }
 
-    /// Waits for its end; at the deadline it is stopped with its group, and the result is `nil`.
+    /// Waits for the child to exit; at the deadline, kills its group and returns `nil`.
     package func wait(until deadline: ContinuousClock.Instant) -> ProcessEnd? {
         guard Descriptor(process: id)?.awaitInput(until: deadline) == false else { return wait() }
         stopGroup()
         return nil
     }
 
-    /// Sends it a signal, and waits for its end.
+    /// Signals the child, and waits for it to exit.
     @discardableResult
     package func stop(with signal: Int32 = SIGKILL) -> ProcessEnd {
         kill(id, signal)
         return wait()
     }
 
-    /// Kills it, and the process group if it leads one; waits for its end.
+    /// Kills the child, and its process group if it leads one; waits for it to exit.
     @discardableResult
     package func stopGroup() -> ProcessEnd {
         kill(-id, SIGKILL)
@@ -48,15 +48,15 @@ package struct Child: Sendable {
 
 /// How a process has ended.
 package struct ProcessEnd: Equatable, Sendable {
-    /// As `waitpid` tells it.
+    /// The raw status from `waitpid`.
     package let status: Int32
 
-    /// Takes what `waitpid` has told.
+    /// Wraps a `waitpid` status.
     package init(status: Int32) { self.status = status }
     /// Stands for an exit with this code.
     package init(code: Int32) { status = code << 8 }
 
-    /// The signal that has ended it, if one has.
+    /// The signal that killed the process, if any.
     package var signal: Int32? { status & 0x7F == 0 ? nil : status & 0x7F }
     /// The exit code, as a shell gives it.
     package var code: Int32 { signal.map { 128 + $0 } ?? status >> 8 & 0xFF }

@@ -5,40 +5,40 @@ import Glibc
 ///
 /// It never inherits blocked signals: worker threads block all, and Ctrl-C must reach it.
 package struct Invocation {
-    /// The process group that it is in; the values are those of `magpie_group`.
+    /// The child's process group; the values are those of `magpie_group`.
     package enum Group: UInt32 {
         case callers, own, foreground, ownSession
     }
 
-    /// Which signals it ignores; the values are those of `magpie_ignored`.
+    /// Which signals the child ignores; the values are those of `magpie_ignored`.
     package enum IgnoredSignals: UInt32 {
         case callers, nothing
-        /// Those that are sent to end the caller's process group.
+        /// The signals that are sent to terminate the caller's process group.
         case terminating
     }
 
     let words: [[UInt8]]
-    /// Its variables, each as `NAME=VALUE`; `nil` for the caller's.
+    /// The child's variables, each as `NAME=VALUE`; `nil` for the caller's.
     package var environment: [[UInt8]]?
-    /// Where the first word is looked up, as by `execvp`; `nil` if it is a path.
+    /// Where the program is looked up, as by `execvp`; `nil` if it is given as a path.
     package var searchPath: [UInt8]?
-    /// Its working directory; `nil` for the caller's.
+    /// The child's working directory; `nil` for the caller's.
     package var directory: String?
-    /// Its standard streams; `nil` for `/dev/null`.
+    /// The child's standard streams; `nil` for `/dev/null`.
     package var input, output, errors: Descriptor?
-    /// Becomes its descriptor 3.
+    /// Becomes the child's descriptor 3.
     package var extra: Descriptor?
-    /// Whether it loses the other descriptors that the caller has itself inherited.
+    /// Whether the child closes the other descriptors that the caller inherited.
     package var closesOthers = false
-    /// Decides whether the terminal and its signals reach it.
+    /// Decides whether the terminal and its signals reach the child.
     package var group = Group.callers
-    /// All other signals have their default action.
+    /// The signals that the child ignores; all others have their default action.
     package var ignoredSignals = IgnoredSignals.callers
-    /// What it gets when the thread that has started it ends; 0 for nothing.
+    /// The signal that the child gets when its starting thread ends; 0 for none.
     package var parentDeathSignal: Int32 = 0
     /// Soft limits by `RLIMIT_` number; the hard ones cap them.
     package var softLimits: [(resource: Int32, value: UInt64)] = []
-    /// The name of one more variable, which holds its own process ID.
+    /// The name of an extra variable that is set to the child's process ID.
     package var processIDVariable: String?
     private var pipeEnds: [Descriptor] = []
 
@@ -63,7 +63,7 @@ package struct Invocation {
         searchPath = path.map { Array($0) } ?? Self.defaultSearchPath
     }
 
-    /// Takes a program that gets nothing of a daemon's: no descriptor, signal or variable.
+    /// Takes a helper that inherits no descriptor, signal setting or variable from the daemon.
     package init(helper path: String, _ arguments: [String], environment: [String] = []) {
         self.init([path] + arguments)
         let hasPath = environment.contains { $0.hasPrefix("PATH=") }
@@ -72,10 +72,10 @@ package struct Invocation {
         (group, ignoredSignals, closesOthers) = (.ownSession, .nothing, true)
     }
 
-    /// Its first word, for messages.
+    /// The program's name, for messages.
     package var name: String { String(decoding: words[0], as: UTF8.self) }
 
-    /// Makes one of its streams a pipe, and returns the caller's end; `start` closes the other.
+    /// Pipes one of the child's streams, and returns the caller's end; `start` closes the other.
     package mutating func pipe(_ stream: WritableKeyPath<Self, Descriptor?>) throws(SystemError)
         -> Descriptor
     {
@@ -86,7 +86,7 @@ package struct Invocation {
         return near
     }
 
-    /// Starts it; after an error there is no process.
+    /// Starts the program; after an error there is no process.
     package func start() throws(SystemError) -> Child {
         let strings = CStrings()
         defer { withExtendedLifetime(strings) { for end in pipeEnds { end.close() } } }
@@ -107,9 +107,9 @@ package struct Invocation {
         return Child(id: id)
     }
 
-    /// Runs it in place of this process, and returns only if that fails.
+    /// Replaces this process with the program (`execve`), and returns only if that fails.
     ///
-    /// Only its words and its environment count; the rest, blocked signals too, stays as it is.
+    /// Only the arguments and environment apply; the rest, even blocked signals, stays as it is.
     package func replaceCaller() -> SystemError {
         withExtendedLifetime(CStrings()) { strings in
             execve(name, strings.list(words), environment.map(strings.list) ?? environ)
@@ -126,7 +126,7 @@ package struct Invocation {
     }
 }
 
-/// Strings for C, which last as long as this does.
+/// C strings that stay valid for this object's lifetime.
 private final class CStrings {
     private var blocks: [UnsafeMutableRawPointer] = []
 

@@ -2,7 +2,7 @@ import Glibc
 package import Model
 
 extension Ulimit.Kind {
-    /// This process's limits; values that it may not have change nothing.
+    /// This process's limits; setting a value that is not permitted has no effect.
     package var own: (soft: UInt64, hard: UInt64) {
         get {
             var limit = rlimit()

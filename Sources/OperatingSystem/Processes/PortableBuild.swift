@@ -1,4 +1,4 @@
-/// The folder of the archive or the wheel, which brings what the Debian package takes from apt.
+/// The archive's or wheel's folder, which bundles what the Debian package gets from apt.
 ///
 /// `Scripts/lib/portable.sh` writes this layout.
 package struct PortableBuild: Sendable {
@@ -13,7 +13,7 @@ package struct PortableBuild: Sendable {
     /// The folder of crun, conmon and the other outside programs.
     var helpers: String { "\(folder)/helpers" }
 
-    /// A file or folder of the host, which gets updates, or else this build's copy of it.
+    /// Returns the host's `path`, which gets updates, or if it is missing, the bundled copy.
     package static func hostOrBundled(_ path: String) -> String {
         guard let current, !Files.exists(path), let name = path.split(separator: "/").last
         else { return path }

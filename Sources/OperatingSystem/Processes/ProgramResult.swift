@@ -1,30 +1,30 @@
 import Glibc
 
-/// What a program has left behind.
+/// A finished program's exit status and output.
 package struct ProgramResult: Sendable {
-    /// A bound for which a program is killed.
+    /// A limit that gets a program killed when it is exceeded.
     package enum Limit: Sendable {
         case time, output
     }
 
-    /// How it has ended.
+    /// How the program ended.
     package private(set) var end = ProcessEnd(status: SIGKILL)
-    /// The bound that it has exceeded, if any.
+    /// The limit that the program exceeded, if any.
     package private(set) var exceeded: Limit?
     private var texts: [[UInt8]] = [[], []]
 
-    /// How long a program that has lost its witness may take to notice.
+    /// How long a program may still run after its `witness` descriptor becomes readable.
     private static let witnessGrace: Duration = .milliseconds(500)
-    /// Only against a hang: a package manager may first download a large environment.
+    /// A timeout only for hangs: a package manager may first download a large environment.
     private static let toolTimeMinutesMax = 60
-    /// The longest answer: some 130 bytes for each entry of the largest tree.
+    /// The most output of a tool: some 130 bytes for each entry of the largest tree.
     private static let toolOutputSizeBytesMax = 256 << 20
     private static let lineSizeBytesMax = 1_000
 
-    /// Runs a program to its end, or until it exceeds a bound.
+    /// Runs a program until it exits or exceeds a limit.
     ///
-    /// Its time is also up soon after `witness` becomes readable, when there is nothing left to be
-    /// done: `crun start` waits for ever for a container that died at the wrong moment.
+    /// It also times out soon after `witness` becomes readable, which means that waiting is
+    /// pointless: `crun start` hangs for ever on a container that died at the wrong moment.
     package init(
         of program: Invocation, within limit: Duration, sizeBytesMax: Int,
         mergesErrors: Bool = false,
@@ -67,16 +67,16 @@ package struct ProgramResult: Sendable {
         if exceeded == .output { throw SystemError("its answer exceeds \(sizeBytes >> 20) MiB") }
     }
 
-    /// The same for the tool whose path is the first word, with only these variables.
+    /// Runs the tool whose path is the first word, with only these variables.
     package init(running words: [String], environment: [String: String]) throws(SystemError) {
         try self.init(of: Invocation(words, environment: environment))
     }
 
-    /// Its exit code, as a shell gives it.
+    /// The exit code, as a shell gives it.
     package var code: Int32 { end.code }
-    /// Its standard output.
+    /// The program's standard output.
     package var output: [UInt8] { texts[0] }
-    /// The lines of its standard error, shortened for messages.
+    /// The lines of standard error, shortened for messages.
     package var errors: [String] {
         texts[1].split(separator: UInt8(ascii: "\n")).map {
             String(decoding: $0.prefix(Self.lineSizeBytesMax), as: UTF8.self)

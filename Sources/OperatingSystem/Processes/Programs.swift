@@ -4,26 +4,27 @@ import Glibc
 package enum Programs {
     /// The `PATH` of root on most systems.
     package static let usualPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-    /// The folder of the program that runs.
+    /// The folder of the running executable.
     package static let ownFolder = Files.path(
         Files.components(Files.realPath("/proc/self/exe")).dropLast())
-    /// How long a runtime may take for one step; one that takes longer is as good as hung.
+    /// The timeout for one container runtime step; a slower step counts as hung.
     package static let stepTimeMax: Duration = .seconds(60)
-    /// The most that is read of one helper, in bytes.
+    /// The most output that is read from one helper, in bytes.
     static let outputSizeBytesMax = 1 << 20
 
     private static var bundled: [String] { PortableBuild.current.map { [$0.helpers] } ?? [] }
 
-    /// A portable build prefers the runtime and the monitor that it was tested with.
+    /// Where to find the runtime and monitor; a portable build prefers its own tested copies.
     package static var containerSearchPath: [String] { bundled + searchPath }
 
-    /// The host's other tools come first: they get security updates, and can read its settings.
+    /// Where to find tools; the host's come first, as they get security updates and read its
+    /// settings.
     package static var searchPath: [String] {
         let path = getenv("PATH").map { String(cString: $0) } ?? ""
         return "\(path):\(usualPath)".split(separator: ":").map(String.init) + bundled
     }
 
-    /// The first of some directories' programs with a name.
+    /// The path of the first executable with this name in `directories`.
     package static func locate(_ name: String, in directories: [String] = searchPath) -> String? {
         directories.map { "\($0)/\(name)" }.first { Files.isExecutable($0) }
     }

@@ -2,7 +2,7 @@ import Glibc
 
 /// Asks for this machine's users and groups, wherever they come from; every call may block.
 package enum NameService {
-    /// The largest entry, in bytes; a group's lists all its members.
+    /// The largest entry, in bytes; a group's entry lists all its members.
     private static let entrySizeBytesMax = 16 << 20
 
     /// The name and the home folder of a user.
@@ -17,7 +17,7 @@ package enum NameService {
         entry(group(), { getgrgid_r(id, $0, $1, $2, $3) }) { String(cString: $0.gr_name) }
     }
 
-    /// Calls a `get…_r` function with ever larger buffers, and reads the entry while they live.
+    /// Calls a `get…_r` function with growing buffers, and reads the entry before freeing them.
     package static func entry<Entry, Value>(
         _ empty: Entry,
         _ find: (

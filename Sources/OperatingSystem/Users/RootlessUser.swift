@@ -5,20 +5,20 @@ import Glibc
 /// The daemon and everything that it starts run in that namespace, where they have the capabilities
 /// needed to create containers. A restarted daemon joins the namespace of its existing containers.
 package struct RootlessUser: Hashable, Sendable {
-    /// The users that the node has for its tasks; the node's own is 0.
+    /// The user IDs available to tasks; the node's own user maps to 0.
     package let users: UserMap
-    /// The groups.
+    /// The group IDs available to tasks.
     package let groups: UserMap
 
-    /// Tells the daemon, started anew inside, who it is outside.
+    /// The variable that passes the outside user ID to the daemon restarted in its namespace.
     package static let variable = "MAGPIE_ORDINARY_USER"
 
-    /// Who this process is; `nil` for one that is root, or that has not entered its namespace.
+    /// This process's rootless user; `nil` for real root, or before entering the namespace.
     package static let current: RootlessUser? = {
         guard geteuid() == 0, let text = getenv(variable), let id = UInt64(String(cString: text))
         else { return nil }
         let users = UserMap(text: Files.text("/proc/self/uid_map") ?? "")
-        // Root of the whole machine stays that, whatever a variable says.
+        // Real root is never rootless, whatever the variable says.
         guard id != 0, let root = users.ranges.first, root.inside == 0, root.outside == id else {
             return nil
         }
@@ -32,6 +32,6 @@ package struct RootlessUser: Hashable, Sendable {
     /// Whether tasks can have other users than root.
     package var hasOtherUsers: Bool { users.count > 1 && groups.count > 1 }
 
-    /// What files of others are marked with: who comes with other users has them anew.
+    /// Identifies the ID maps; files that were unpacked under other maps must be made again.
     package var mark: String { "\(users.words), \(groups.words)" }
 }

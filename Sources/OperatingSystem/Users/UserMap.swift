@@ -1,18 +1,18 @@
 /// Which users, or groups, a user namespace has: lines of `/proc/PID/uid_map`.
 package struct UserMap: Hashable, Sendable {
-    /// Numbers that stand for as many others outside.
+    /// A range of IDs that maps to as many IDs outside the namespace.
     struct Range: Hashable, Sendable {
         var inside: UInt64
         var outside: UInt64
         var count: UInt64
     }
 
-    /// In the order of the map.
+    /// The ranges, in the map's order.
     let ranges: [Range]
 
     init(_ ranges: [Range]) { self.ranges = ranges }
 
-    /// Reads a map as the kernel shows it; what is no line of three numbers is passed over.
+    /// Parses the kernel's map format; skips lines that do not have three numbers.
     init(text: String) {
         ranges = text.split(separator: "\n").compactMap { line in
             let numbers = line.split(separator: " ").compactMap { UInt64($0) }
@@ -21,32 +21,32 @@ package struct UserMap: Hashable, Sendable {
         }
     }
 
-    /// Whether a number is somebody there.
+    /// Whether an ID inside the namespace is mapped.
     package func contains(_ id: UInt32) -> Bool {
         ranges.contains { UInt64(id) >= $0.inside && UInt64(id) - $0.inside < $0.count }
     }
 
-    /// How many there are.
+    /// How many IDs are mapped.
     package var count: UInt64 { ranges.reduce(0) { $0 &+ $1.count } }
 
-    /// As the kernel and the tools that write maps want it.
+    /// The ranges as space-separated numbers, for the kernel and the map-writing tools.
     package var words: String {
         ranges.map { "\($0.inside) \($0.outside) \($0.count)" }.joined(separator: " ")
     }
 
-    // MARK: Subordinate numbers
+    // MARK: Subordinate IDs
 
-    /// The most ranges that one user may have in `/etc/subuid`; more are passed over.
+    /// The most ranges of one user that are read from `/etc/subuid`; more are ignored.
     static let subordinatesMax = 16
-    /// Numbers from here on are no users; the kernel's `(uid_t) -1` lies beyond.
+    /// The exclusive upper bound of usable IDs; the kernel's `(uid_t) -1` is above it.
     private static let numberEnd: UInt64 = 1 << 31
 
-    /// A map with the user as root, and with the numbers that a list such as `/etc/subuid` gives to him.
+    /// Maps the user to root, followed by their subordinate IDs from a list such as `/etc/subuid`.
     ///
     /// - Parameters:
-    ///   - id: The user, or his group, outside.
+    ///   - id: The user or group ID outside the namespace.
     ///   - list: Lines of `USER:FIRST:COUNT`.
-    ///   - owners: How the user is called in the list: by name and by number.
+    ///   - owners: The name and number by which the list may identify the user.
     package init(root id: UInt32, list: String, owners: Set<String>) {
         var ranges = [Range(inside: 0, outside: UInt64(id), count: 1)]
         for line in list.split(separator: "\n") where ranges.count <= UserMap.subordinatesMax {
