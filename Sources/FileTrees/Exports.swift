@@ -1,2 +1,2 @@
-// Most files here use it, and so do the signatures that other targets see.
+// Re-exported: most files here use it, and so do signatures that other targets see.
 @_exported public import OperatingSystem

@@ -26,7 +26,7 @@ package struct FileTreeError: Error, Hashable, Sendable, CustomStringConvertible
 
     /// The kind of failure.
     package let code: Code
-    /// A whole message, in which control characters of names are escaped.
+    /// The full message, with control characters in names escaped.
     package let description: String
 
     /// Makes an error.

@@ -1,10 +1,10 @@
 package import Model
 
-/// What the rest of the node asks of membership besides `handle`.
+/// Membership's API for the rest of the node, besides `handle`.
 extension Membership {
     // MARK: This node
 
-    /// The node.
+    /// This node's ID.
     package var id: NodeID { context.id }
 
     /// The cluster; `nil` before the node has joined one.
@@ -13,20 +13,20 @@ extension Membership {
     /// Whether the node belongs to a cluster.
     package var isMember: Bool { identity.cluster != nil }
 
-    /// Whether the node waits for an earlier process at its former address to answer, and does nothing else.
+    /// Whether the node is idle while it checks for an earlier process at its former address.
     package var isProving: Bool { duplicates.isCheckingAtStartup }
 
     /// The change that has evicted this node, by name or by voiding its admission.
     package var ownEviction: KeyRingChange? { identity.ownEviction }
 
-    /// The rows that a founder must have on disk before anybody hears of the cluster.
+    /// The rows that a bootstrap node must persist before it announces the cluster.
     package var bootstrapRows: [DurableWrite] {
         guard let genesis = identity.ring?.genesis else { return [] }
         return [MembershipRows.genesis(genesis), MembershipRows.member(local.alive)]
     }
 
-    /// What probes and acks carry for another part of the node: at most `piggybackSizeBytesMax` bytes, which may
-    /// be lost like any datagram.
+    /// Another component's payload on probes and acks: at most `piggybackSizeBytesMax` bytes,
+    /// delivered unreliably.
     package var piggyback: [UInt8] {
         get { disseminator.payload }
         set { disseminator.setPayload(newValue) }
@@ -40,8 +40,8 @@ extension Membership {
     /// All members, this node included, in order of their IDs.
     package var members: [MemberInfo] { table.all.map(\.info) }
 
-    /// Goes through all members, this node included, in order of their IDs: who it is, how it looks, since
-    /// when on this node's clock, and its labels.
+    /// Visits all members, this node included, in ID order, with each one's ID, state, local time
+    /// of entering that state, and labels.
     package func forEachMember(_ body: (NodeID, MembershipState, Instant, [String]) -> Void) {
         table.forEach { body($0.id, $0.state, $0.stateSince, $0.metadata.labels) }
     }
@@ -56,7 +56,7 @@ extension Membership {
     /// What is known about one member.
     package func member(_ node: NodeID) -> MemberInfo? { table[node]?.info }
 
-    /// Rises with each change of a member, so that others need not compare them all.
+    /// A counter that rises whenever a member changes, for cheap change detection.
     package var revision: UInt64 { table.revision }
 
     /// How many members there are, this node included, whatever their state.
@@ -65,7 +65,7 @@ extension Membership {
     /// How many members look alive from here, this node included.
     package var aliveCount: Int { table.aliveCount }
 
-    /// How many nodes the cluster has admitted, those included that left, died or were evicted.
+    /// How many nodes the cluster has ever admitted, including left, dead and evicted ones.
     package var admittedCount: Int { identity.ring?.count ?? 0 }
 
     /// How many nodes a cluster can ever admit.
@@ -74,11 +74,10 @@ extension Membership {
     /// How many rumours wait to be sent; at most `GossipConfiguration.rumoursMax`.
     package var rumourCount: Int { disseminator.count }
 
-    /// Whether a member's entry is from another process than the running one: it has restarted, or is
-    /// duplicated.
+    /// Whether a member's entry is from another process instance, after a restart or duplication.
     package func isOutdated(_ sender: NodeID) -> Bool { sessions.isOutdated(sender, in: table) }
 
-    /// Who is at the other end of a stream, by the ID of the key that it has proven.
+    /// Classifies a stream's peer by the ID of the key that it authenticated with.
     package func standing(ofKey key: NodeID) -> StreamStanding { identity.standing(ofKey: key) }
 
     // MARK: Join tokens
@@ -117,8 +116,8 @@ extension Membership {
     /// The change that has evicted a node.
     package func eviction(of node: NodeID) -> KeyRingChange? { identity.ring?.eviction(of: node) }
 
-    /// The eviction to request from the lock: with a cascade it names everybody whom the node has admitted,
-    /// directly or not; without one it spares those whom it has admitted directly.
+    /// The eviction to request from the lock: a cascade includes all nodes that `node` admitted,
+    /// directly or not; otherwise the nodes that it admitted directly are spared.
     package func plannedEviction(of node: NodeID, isCascading: Bool, at now: Instant) -> Eviction {
         identity.planEviction(of: node, isCascading: isCascading, time: context.wallTime(at: now))
     }
@@ -132,7 +131,7 @@ extension Membership {
     /// Whether this is the node's current key.
     package func speaks(under other: PublicKey) -> Bool { identity.key.publicKey == other }
 
-    /// The rows from which the next start, with the current key, learns the node's ID.
+    /// The rows from which a restart with the current key recovers the node's ID.
     package var keyRows: [DurableWrite] {
         [MembershipRows.owner(id)]
             + (identity.ring?.certificates(about: id) ?? []).map(MembershipRows.ringChange)

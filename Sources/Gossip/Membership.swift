@@ -1,18 +1,18 @@
 package import Model
 
-/// One node's membership: who is there, who is alive, and whose packets are believed.
+/// One node's membership protocol: who is a member, who is alive, and whose packets are accepted.
 ///
-/// The rules are in its components, each with private state. This type passes events to them and performs
-/// the actions that they return, in order; the extensions in `Routing/` do that topic by topic.
+/// The rules are in stateful components. This type passes events to them and performs the actions
+/// that they return, in order; the extensions in `Routing/` do that topic by topic.
 ///
 /// Source: Das, Gupta, Motivala, "SWIM" (DSN 2002); Dadgar, Phillips, Currey, "Lifeguard" (2017).
-/// Deviations: no single member's claim makes another dead, and only a suspicion that witnesses have
-/// confirmed is gossiped; members sign what they say about themselves, indirect acks too; probes carry a
-/// fingerprint of the view; reconnection to dead members never ends.
+/// Deviations: no single member's claim makes another dead, and only a suspicion that witnesses
+/// have confirmed is gossiped; members sign their own statements and indirect acks; probes carry a
+/// fingerprint of the member list; reconnection to dead members never ends.
 package struct Membership: Sendable {
     var context: NodeContext
 
-    // Identity: who may speak.
+    // Identity: keys, joins and process instances.
     var identity: Identity
     var tokens = TokenStore()
     /// The join in progress.
@@ -21,7 +21,7 @@ package struct Membership: Sendable {
     var duplicates: DuplicateDetector
     var arbiter = InstanceArbiter()
 
-    // Transport: which packets are believed.
+    // Transport: packet authentication and encryption.
     var authenticator: PacketAuthenticator
     var sessions = PeerSessions()
     var sealer: PacketSealer
@@ -34,16 +34,16 @@ package struct Membership: Sendable {
     var disseminator = Disseminator()
     var antiEntropy: AntiEntropy
 
-    /// The lowest feature level with which this node admits a new member.
+    /// The lowest feature level that this node requires of a joiner.
     package var requiredFeatures = FeatureLevel.initial
 
-    /// Whether the node is silent for good: it is a duplicate, is evicted, has lost its key, or has failed.
+    /// Whether the node has stopped for good: it is a duplicate, evicted, superseded or failed.
     private(set) var isStopped = false
 
-    /// Begins as the founder, or as a member that the rows describe, or as nobody yet.
+    /// Starts as the bootstrap node, as a member restored from disk, or outside any cluster.
     ///
-    /// `genesis` is the founding record, for the founder's first start; else it is read from the
-    /// rows of `.identity`.
+    /// Pass `genesis` only on the bootstrap node's first start; otherwise it is read from the rows
+    /// of `.identity`.
     ///
     /// - Throws: A `CodecError` when a row can't be read, and `outOfBounds` when the metadata is
     ///   not within its bounds (`NodeMetadata.isWithinBounds`).
@@ -84,7 +84,7 @@ package struct Membership: Sendable {
 
     // MARK: Events
 
-    /// Takes in one event; hands every effect to `emit`, in the order in which to perform them.
+    /// Handles one event; passes the effects to `emit` in the order in which to perform them.
     package mutating func handle(
         _ event: GossipEvent, at now: Instant, emit: (GossipEffect) -> Void
     ) {
@@ -127,12 +127,12 @@ package struct Membership: Sendable {
         }
     }
 
-    /// Says nothing and hears nothing from now on: the node can't go on.
+    /// Stops sending and receiving permanently.
     package mutating func stop() { isStopped = true }
 
     // MARK: Deadlines
 
-    /// When membership next wants `.deadlineReached`, if ever.
+    /// When the next `.deadlineReached` is due, if ever.
     package var nextDeadline: Instant? {
         if isStopped { return nil }
         if let due = joiner?.nextDeadline { return due }

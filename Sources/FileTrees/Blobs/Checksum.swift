@@ -1,14 +1,14 @@
 import Crypto
 import Foundation
 
-/// Recognises bytes that were verified before, ten times as fast as SHA-256 without processor support.
+/// A checksum to recheck verified bytes, ten times as fast as SHA-256 without CPU support.
 ///
-/// It is GMAC with a fixed key, so it finds accidents, and is no defence against forgery.
+/// It is GMAC with a fixed key, so it detects corruption, but not forgery.
 package struct Checksum {
     /// The sum of all bytes so far.
     package private(set) var value: UInt64 = 0
 
-    /// The sum does not depend on how the bytes are split, as long as that is at multiples of this size.
+    /// Input may be split at multiples of this size without changing the checksum.
     private static let stepSizeBytes = 256 << 10
     private static let key = SymmetricKey(data: [UInt8](repeating: 0, count: 16))
     private static let nonce = try? AES.GCM.Nonce(data: [UInt8](repeating: 0, count: 12))

@@ -1,28 +1,28 @@
 package import Model
 
-/// What a node tells those that fetch a tree, so that they can get it from each other.
+/// A node's reply to peers that fetch a tree, which lets them fetch from each other.
 ///
-/// It is read like a blob of a tree that does not exist, which an older node answers with "missing".
+/// It is requested as a blob of a nonexistent tree, so an older node replies "missing".
 package struct TreeNews: Equatable, Sendable {
     /// Whether the node stores the whole tree.
     package let isWhole: Bool
-    /// Some of the other nodes that have asked.
+    /// Some of the other nodes that have asked about this tree.
     package let neighbours: [NodeID]
-    /// The keys of the blobs that it has sent since the request's cursor if it `isWhole`, and else received.
+    /// Keys of the blobs that the node has sent (if `isWhole`) or else received since the cursor.
     package let keys: [UInt64]
-    /// The cursor for the next request; the first one has 0.
+    /// The cursor for the next request; the first request uses 0.
     package let cursor: UInt32
 
-    /// The most neighbours.
+    /// The maximum number of neighbours.
     package static let neighboursMax = 12
-    /// The most keys: those of 40 GiB.
+    /// The maximum number of keys, enough for 40 GiB.
     package static let keysMax = 32_768
-    /// The longest encoding.
+    /// The maximum encoded size.
     package static let sizeBytesMax = 8 * keysMax + 1_024
-    /// The root of requests for news; their blob is the tree, and their offset the cursor.
+    /// The dummy root of news requests, whose blob field is the tree and offset the cursor.
     package static let root = BlobDigest(hashing: Array("tree news 1".utf8))
 
-    /// Makes news; by default, what is known before the first request.
+    /// Makes news; the defaults are the state before the first request.
     package init(
         isWhole: Bool = false, neighbours: [NodeID] = [], keys: [UInt64] = [], cursor: UInt32 = 0
     ) {

@@ -26,7 +26,7 @@ package final class ArrayEntryPacker {
 
     /// Adds the next entry; blocks while the sink is busy.
     ///
-    /// - Throws: `FileTreeError` for an entry that no program could be given, which is left out.
+    /// - Throws: `FileTreeError` for an entry that cannot be a program argument; it is not added.
     package func add(_ entry: some Collection<UInt8>) throws {
         try check(entry)
         if count.isMultiple(of: ArrayEntries.pageSize) {

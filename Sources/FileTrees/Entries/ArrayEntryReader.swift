@@ -11,11 +11,11 @@ package final class ArrayEntryReader: Sendable {
         var content: [UInt8] = []
     }
 
-    /// Oldest first.
+    /// Cached pages, oldest first.
     private let recent = Mutex<[Page]>([])
 
     private static let recentCountMax = 8
-    /// A larger page is not kept.
+    /// Larger pages are not cached.
     private static let recentSizeBytesMax = 256 << 10
 
     /// Makes a reader.
@@ -79,7 +79,7 @@ private struct EntryPicker {
     /// The indices that are still to be found, in rising order.
     private(set) var wanted: ArraySlice<UInt32>
     private var page = TreePath.root
-    /// The index of the entry that the next byte belongs to, and the first of the next page.
+    /// The index of the entry being read, and (`endIndex`) the next page's first index.
     private var index = 0
     private var endIndex = 0
     private var entry: [UInt8] = []
@@ -96,7 +96,7 @@ private struct EntryPicker {
         FileTreeError(.invalidPath, "the array has no entry for index \(index)")
     }
 
-    /// Starts a page; throws if the next wanted entry should have come before.
+    /// Starts a page; throws if the next wanted entry belonged on an earlier page.
     mutating func begin(_ path: TreePath) throws(FileTreeError) {
         guard let first = wanted.first else { return }
         guard path != page, path == nextPage, let place = ArrayEntries.location(of: first) else {

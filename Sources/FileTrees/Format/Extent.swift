@@ -16,7 +16,7 @@ struct ExtentEncoder {
     private typealias Known = (blob: BlobDigest, sizeBytes: Int, number: UInt64)
 
     private var numbers: [BlobDigest: Known] = [:]
-    /// Neighbours mostly share a pack, and comparing digests is much cheaper than hashing them.
+    /// The last blob: adjacent extents mostly share a pack, and comparing beats hashing.
     private var latest: Known?
     private var count: UInt64 = 0
 

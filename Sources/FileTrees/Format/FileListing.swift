@@ -4,7 +4,7 @@ package import Model
 package struct FileListing {
     /// An entry, and where its content is stored.
     package struct Item: Hashable, Sendable {
-        /// The entry; it is written under its key, whatever its own path.
+        /// The entry; its key in `items` overrides its own path when it is written.
         package var entry: TreeEntry
         var extents: [Extent] = []
     }
@@ -26,7 +26,7 @@ package struct FileListing {
         }
     }
 
-    /// Whether it has a file or a link.
+    /// Whether the listing has a file or a link.
     package var hasFiles: Bool { items.values.contains { $0.entry.kind != .folder } }
 
     /// Stores a file's content, and lists the file.
@@ -79,7 +79,7 @@ package struct FileListing {
     }
 }
 
-/// Reads listed files whole; neighbours share a pack, which is decoded once.
+/// Reads whole files of a listing; a pack that adjacent files share is decoded once.
 struct ItemReader {
     private let source: any BlobSource
     private let codec = BlobCodec()
@@ -104,7 +104,7 @@ struct ItemReader {
         return bytes
     }
 
-    /// Equal for equal content, however it was packed; a large file's pieces follow from its content.
+    /// A content digest independent of packing, since large files are split by content.
     mutating func identity(of item: FileListing.Item) throws -> BlobDigest {
         guard item.entry.sizeBytes > TreeBuilder.packedSizeBytesMax else {
             let content = try content(of: item) + item.entry.linkTarget

@@ -4,18 +4,18 @@ import Model
 package struct LinkResolver {
     /// Where a path leads.
     package struct Route: Hashable, Sendable {
-        /// The path without links, at which there may be nothing.
+        /// The resolved path, which need not exist.
         package var end: TreePath
         /// The links on the way.
         package var links: [TreePath]
     }
 
-    /// As in Linux.
+    /// The most links followed in one path, as in Linux.
     static let linkCountMax = 40
 
     private let target: (TreePath) -> [UInt8]?
 
-    /// `target` gives that of a link, and `nil` for anything else; no parent of its path is a link.
+    /// `target` acts as `readlink` (`nil` for a non-link), on paths with resolved parents.
     init(target: @escaping (TreePath) -> [UInt8]?) {
         self.target = target
     }

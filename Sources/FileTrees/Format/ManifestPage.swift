@@ -16,7 +16,7 @@ struct ManifestPage {
     static let recordCountMax = 1_024
 
     private static let mark = UInt8(ascii: "P")
-    /// Follows the raw values of `TreeEntryKind`, which are the tags of entries.
+    /// The tag of an extent record; entries use the raw values of `TreeEntryKind`.
     private static let extentTag: UInt8 = 3
 
     init() {

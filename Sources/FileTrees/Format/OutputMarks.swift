@@ -1,16 +1,17 @@
 package import Model
 
-/// What an attempt's outputs cannot say about its inputs, since older releases know no further kind of entry.
+/// Metadata on how an attempt's outputs relate to its inputs: deleted, unchanged or carried.
 ///
-/// It is stored as a second tree, with an empty file for each path below a folder of its kind.
+/// It is a second tree, since older releases accept no new entry kind. Each marked path is an empty
+/// file below its mark's folder.
 package struct OutputMarks: Hashable, Sendable {
-    /// The topmost of the inputs that are gone.
+    /// The deleted input paths, topmost only.
     package var deleted: Set<TreePath> = []
     /// The files, links and empty folders among the outputs that are as they were sent.
     package var unchanged: Set<TreePath> = []
-    /// The other outputs whose content the task has not made: a parent's, or only the mode or time is new.
+    /// Other outputs that the task did not write: a parent's, or with only a new mode or time.
     ///
-    /// They are results, but give way to what another chunk or rank has made.
+    /// They count as results, but content written by another chunk or rank wins.
     package var carried: Set<TreePath> = []
 
     private static let deletedFolder = TreePath(unchecked: Array("deleted".utf8))
@@ -33,12 +34,12 @@ package struct OutputMarks: Hashable, Sendable {
     /// Whether there is nothing to store.
     package var isEmpty: Bool { deleted.isEmpty && unchanged.isEmpty && carried.isEmpty }
 
-    /// Whether the task has made the content of one of its outputs.
+    /// Whether the task itself wrote this output's content.
     package func isMade(_ path: TreePath) -> Bool {
         !unchanged.contains(path) && !carried.contains(path)
     }
 
-    /// The unchanged entries, and the folders that are among the outputs because of them.
+    /// The unchanged entries and all their parent folders.
     var unchangedWithFolders: Set<TreePath> {
         var paths: Set<TreePath> = []
         for var path in unchanged {
@@ -66,7 +67,7 @@ package struct OutputMarks: Hashable, Sendable {
 }
 
 extension TreePath {
-    /// The rest of a path that lies below a folder other than the root.
+    /// This path relative to a non-root folder; `nil` unless it is below that folder.
     func relative(to folder: TreePath) -> TreePath? {
         guard folder.contains(self) else { return nil }
         return TreePath(valid: Array(bytes.dropFirst(folder.bytes.count + 1)))

@@ -10,7 +10,7 @@ package struct TreeBrowser: Sendable {
 
     private let pages: [BlobDigest]
     private let fetch: Fetch
-    /// The page that is being read, and the records of it that are left.
+    /// The current page's number, and (`records`) its unread records.
     private var page = -1
     private var records: ArraySlice<ManifestRecord> = []
 
@@ -86,7 +86,7 @@ package struct TreeBrowser: Sendable {
         // The next page is the likeliest, so it is tried first.
         var probe = low
         while low < high {
-            // A page in the middle of a large file has no entry, and says nothing.
+            // Skip pages in the middle of a large file: they have no entry to compare.
             var (number, loaded) = (probe, try await load(probe))
             while number + 1 < high, !loaded.contains(where: \.isEntry) {
                 (number, loaded) = (number + 1, try await load(number + 1))

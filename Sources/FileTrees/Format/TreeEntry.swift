@@ -10,9 +10,9 @@ package enum TreeEntryKind: UInt8, Hashable, Sendable {
 
 /// A file, folder or symbolic link in a tree.
 package struct TreeEntry: Hashable, Sendable {
-    /// Where it is.
+    /// The path in the tree.
     package var path: TreePath
-    /// What it is.
+    /// File, folder or link.
     package var kind: TreeEntryKind
     /// Its permissions and sticky bit.
     package var mode: UInt32

@@ -1,6 +1,6 @@
 /// The bounds of a file tree.
 package enum TreeLimits {
-    /// The most files, folders and links.
+    /// The maximum number of files, folders and links.
     package static let entryCountMax: UInt64 = 2_000_000
     /// The largest total size of the files.
     package static let sizeBytesMax: UInt64 = 1 << 40
@@ -8,12 +8,12 @@ package enum TreeLimits {
     package static let blobSizeBytesMax = contentSizeBytesMax + 1
     /// The longest path or link target, as in Linux.
     package static let pathSizeBytesMax = 4_095
-    /// The most names in a path; packing and unpacking hold a descriptor for each.
+    /// The maximum path depth; packing and unpacking hold a descriptor per level.
     package static let depthMax = 256
 
     static let contentSizeBytesMax = 4 << 20
     static let nameSizeBytesMax = 255
-    /// As many digests as fit in the root blob.
+    /// The page limit: as many digests as fit in the root blob.
     static let pageCountMax = 131_000
     /// Permissions and the sticky bit; set-ID bits are dropped.
     static let modeMask: UInt32 = 0o1777

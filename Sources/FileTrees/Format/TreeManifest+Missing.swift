@@ -4,11 +4,11 @@ extension TreeManifest {
     /// How much content of the later trees is compared; a file beyond that counts as different.
     package static let comparedSizeBytesMax: UInt64 = 16 << 20
 
-    /// The files and links of this tree whose content none of some later trees has at the same path.
+    /// Finds this tree's files and links whose content is not at the same path in any of `trees`.
     ///
-    /// A later file that begins with the content has it. Both lists are sorted.
+    /// A later file that was only appended to still has the content. Both lists are sorted.
     ///
-    /// - Returns: The paths that no later tree has, and those at which they have something else.
+    /// - Returns: The paths that no later tree has, and the paths whose content differs there.
     package func files(
         missingFrom trees: [BlobDigest], where isWanted: (TreePath) -> Bool,
         sourceOf: (BlobDigest) throws -> any BlobSource
@@ -43,7 +43,7 @@ extension TreeManifest {
         return (paths.filter { !present.contains($0) }, paths.filter(present.contains))
     }
 
-    /// The hash of so many bytes at the start of each of some files.
+    /// Hashes the first `sizes[path]` bytes of each given file.
     private func hashes(ofStarts sizes: [TreePath: UInt64], from source: any BlobSource) throws
         -> [TreePath: BlobDigest]
     {

@@ -1,10 +1,10 @@
 package import Model
 
 extension TreeManifest {
-    /// The files and links of this tree of which one of some later trees has another version.
+    /// This tree's files and links that have a different version in one of the later `trees`.
     ///
-    /// It reads only pages. An entry with the same size and time is an input that both have kept.
-    /// Journals go with their database.
+    /// Only pages are read. An entry with equal size and time is an input that both trees kept. A
+    /// database's journals count as replaced with it.
     package func files(
         replacedBy trees: [BlobDigest], sourceOf: (BlobDigest) throws -> any BlobSource
     ) throws -> Set<TreePath> {

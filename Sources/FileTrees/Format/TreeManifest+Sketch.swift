@@ -2,10 +2,10 @@ import Glibc
 package import Model
 
 extension TreeManifest {
-    /// Draws the tree's sketch, reading only pages.
+    /// Samples the tree's blobs for its sketch, reading only pages.
     ///
-    /// For each sample every blob gets an exponential time whose rate is its size, and the earliest
-    /// wins. So a blob wins in proportion to its size, in whichever tree it is.
+    /// Per sample, each blob draws an exponential variate with its size as the rate, and the
+    /// smallest wins. So a blob wins in proportion to its size, in any tree.
     package func sketch(from source: some BlobSource) throws -> TreeSketch {
         var winners = Array(
             repeating: (time: Double.infinity, sample: UInt32(0)), count: TreeSketch.sampleCount)

@@ -4,7 +4,7 @@ package import Model
 ///
 /// The root's content is `MTR`, a version, the two totals and the pages' digests.
 package struct TreeManifest: Sendable {
-    /// The root's digest and the totals that it states, which every full reading enforces.
+    /// The root's digest and stated totals, which every full read verifies.
     package let tree: FileTree
     /// The pages, in order.
     package let pages: [BlobDigest]
@@ -76,7 +76,7 @@ package struct TreeManifest: Sendable {
         try forEachEntry(from: source, extent: { _ in }, entry: body)
     }
 
-    /// The same, with each file's extents before the file.
+    /// Lists the entries in order, visiting each file's extents before the file.
     func forEachEntry(
         from source: some BlobSource, extent visit: (Extent) -> Void,
         entry body: (TreeEntry) throws -> Void

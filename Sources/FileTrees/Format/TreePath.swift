@@ -1,6 +1,6 @@
 import Model
 
-/// The path of an entry in a tree: names of any bytes, joined by slashes, without `.` or `..`.
+/// An entry's path in a tree: slash-separated names of arbitrary bytes, without `.` or `..`.
 package struct TreePath: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The path; empty for the root.
     package let bytes: [UInt8]
@@ -20,7 +20,7 @@ package struct TreePath: Hashable, Comparable, Sendable, CustomStringConvertible
         }
     }
 
-    /// Takes the `bytes` of an entry's path; `nil` if they are not such a path.
+    /// Wraps raw bytes; `nil` if they are not a valid entry path.
     package init?(valid bytes: [UInt8]) {
         guard TreePath.isValid(bytes) else { return nil }
         self.bytes = bytes
@@ -38,7 +38,7 @@ package struct TreePath: Hashable, Comparable, Sendable, CustomStringConvertible
     /// Whether this is the top of the tree.
     package var isRoot: Bool { bytes.isEmpty }
 
-    /// The last name.
+    /// The last path component.
     package var name: [UInt8] { Array(bytes[nameStart...]) }
 
     /// The path as text, with invalid UTF-8 replaced and nothing escaped.
@@ -63,7 +63,7 @@ package struct TreePath: Hashable, Comparable, Sendable, CustomStringConvertible
 
     var nameStart: Int { bytes.lastIndex(of: .slash).map { $0 + 1 } ?? 0 }
 
-    /// The folder that holds it; the root is its own.
+    /// The containing folder; the root is its own parent.
     package var parent: TreePath { TreePath(unchecked: Array(bytes[..<max(nameStart - 1, 0)])) }
 
     /// FNV-1a with a final mix; it decides where packs and pages end, so it must not vary.
@@ -82,7 +82,7 @@ package struct TreePath: Hashable, Comparable, Sendable, CustomStringConvertible
         return TreePath(unchecked: path)
     }
 
-    /// The names of a path or pattern that a user wrote, relative to `/work`.
+    /// Splits a user's path or pattern into components, relative to `/work`.
     static func names(in text: String) throws(FileTreeError) -> [ArraySlice<UInt8>] {
         func invalid(_ reason: String) -> FileTreeError {
             FileTreeError(.invalidPath, "\(FileTreeError.quoted(text)) \(reason)")

@@ -2,10 +2,10 @@ import Model
 
 /// Reads a tree's entries and content in order, with bounded memory.
 ///
-/// It works through a few pages at a time. It first runs its cache of blobs without their content, to
-/// tell the source which blobs it will ask for.
+/// Pages are read in batches. A dry run of the blob cache comes first, to tell the source which
+/// blobs to prefetch.
 struct TreeReader {
-    /// What a reading yields; a file's content follows its entry.
+    /// An item that `read` yields; a file's content follows its entry.
     enum Piece {
         case entry(TreeEntry)
         case content(ArraySlice<UInt8>, Extent)
@@ -19,12 +19,12 @@ struct TreeReader {
     private var recent = RecentBlobs<ArraySlice<UInt8>>()
     private var isSelected = false
     private var bytesToSkip: UInt64 = 0
-    /// What need not be fetched, at the place of the plan and at that of the reading.
+    /// Local data that need not be fetched: one cursor for the dry run, one for the read.
     private var plannedLocal, local: LocalContent?
-    /// The extents of the present pages that were found there, by their records' positions.
+    /// The record positions, in this batch, of the extents that are available locally.
     private var localPositions: Set<Int> = []
 
-    /// About 25,000 entries; a source on the network idles for a round trip after each batch.
+    /// Pages per batch (about 25,000 entries); each batch costs a remote source a round trip.
     private static let batchPageCount = 128
 
     init(_ manifest: TreeManifest, source: any BlobSource, local: LocalContent? = nil) {
@@ -130,7 +130,7 @@ struct TreeReader {
     }
 }
 
-/// The blobs used last; what it keeps depends only on the extents, so two of them stay in step.
+/// An LRU blob cache; eviction depends only on the extents, so two instances stay in step.
 private struct RecentBlobs<Value> {
     private var slots: [(extent: Extent, value: Value)] = []
 
@@ -142,7 +142,7 @@ private struct RecentBlobs<Value> {
             if index != slots.count - 1 { slots.append(slots.remove(at: index)) }
             return slots[slots.count - 1].value
         }
-        // A piece of a large file recurs only in runs, such as zeros, so it is not worth keeping.
+        // Evict a large file's piece at once: it recurs only in runs, such as zeros.
         if slots.last?.extent.isWholeBlob == true { slots.removeLast() }
         var sizeBytes = slots.reduce(extent.blobSizeBytes) { $0 + $1.extent.blobSizeBytes }
         while sizeBytes > Self.sizeBytesMax || slots.count >= Self.countMax {

@@ -5,7 +5,7 @@ struct GitFolder {
     /// Absolute and without links.
     let path: [UInt8]
 
-    /// The largest of Git's own text files that is read.
+    /// The size limit for reading one of Git's own text files.
     private static let textSizeBytesMax = 16 << 20
 
     /// Follows a `.git`, which in worktrees and submodules is a file that says where to look.
@@ -21,7 +21,7 @@ struct GitFolder {
         self.path = path
     }
 
-    /// Where a linked worktree has its objects, branches and settings; `nil` for any other.
+    /// The folder with a linked worktree's objects, branches and config; otherwise `nil`.
     var commonPath: [UInt8]? {
         Self.text(at: path + "/commondir".utf8).flatMap {
             Self.resolved(Self.path(in: $0[...], from: path))
@@ -43,7 +43,7 @@ struct GitFolder {
         return line.first == .slash ? Array(line) : folder + [.slash] + line
     }
 
-    /// A path made absolute and free of links; `nil`, with `errno` set, if it leads nowhere.
+    /// The `realpath` of a path; `nil`, with `errno` set, on failure.
     static func resolved(_ path: [UInt8]) -> [UInt8]? {
         guard let resolved = realpath(FileName(path).text, nil) else { return nil }
         defer { free(resolved) }

@@ -2,18 +2,18 @@
 struct GitListing: Sendable {
     /// How a path is listed.
     enum Kind {
-        /// By its own name: a file, a link, a submodule or a nested repository.
+        /// Listed directly: a file, a link, a submodule or a nested repository.
         case entry
-        /// As a folder with entries of this repository.
+        /// A folder that contains listed paths.
         case parent
     }
 
     private var kinds: [[UInt8]: Kind] = [:]
     private let ignoresCase: Bool
 
-    /// Reads paths that each end with a NUL byte.
+    /// Parses NUL-terminated paths.
     ///
-    /// With `ignoresCase`, the index may spell a name otherwise than the disk does.
+    /// With `ignoresCase`, a name's case may differ between the index and the disk.
     init(_ output: [UInt8], ignoresCase: Bool) {
         self.ignoresCase = ignoresCase
         for line in output.split(separator: 0) {

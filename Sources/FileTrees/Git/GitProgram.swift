@@ -1,4 +1,4 @@
-/// The user's Git, for questions that only read.
+/// Runs the user's Git for read-only queries.
 struct GitProgram: Sendable {
     typealias Failure = SystemError
 
@@ -17,12 +17,12 @@ struct GitProgram: Sendable {
         let absolute = folders.filter { $0.first == "/" }.map(String.init)
         guard let found = Programs.locate("git", in: absolute) else { return nil }
         path = found
-        // A task may have written a nested repository, so its settings must start no program: neither
-        // a transport, as a partial clone does, nor the file system monitor.
+        // A task may have written a nested repository, so its config must not start programs:
+        // neither a transport (as in a partial clone) nor the file system monitor.
         self.environment = environment.merging(["GIT_ALLOW_PROTOCOL": ""]) { $1 }
     }
 
-    /// The same Git, which finds a repository by its folder alone.
+    /// A copy without `repositoryVariables`, which finds a repository by folder alone.
     var withoutRepositoryVariables: GitProgram {
         var copy = self
         for name in Self.repositoryVariables { copy.environment[name] = nil }

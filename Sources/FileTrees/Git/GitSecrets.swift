@@ -1,12 +1,12 @@
-/// Keeps credentials out of a Git folder that is sent unasked.
+/// Keeps credentials out of a Git folder that is uploaded automatically.
 enum GitSecrets {
-    /// What Git needs to answer; reflogs, hooks and other programs' files may hold tokens.
+    /// The entries that Git queries need; reflogs, hooks and other files may hold tokens.
     private static let neededNames: Set = [
         "HEAD", "ORIG_HEAD", "MERGE_HEAD", "annex", "commondir", "config", "config.worktree",
         "gitdir",
         "index", "info", "objects", "packed-refs", "refs", "reftable", "shallow",
     ]
-    /// The sections of the settings that decide its answers.
+    /// The config sections that affect Git queries.
     private static let neededSections: Set = [
         "annex", "branch", "core", "diff", "extensions", "filter", "index", "log", "remote",
         "status",
@@ -16,7 +16,7 @@ enum GitSecrets {
         "askpass", "sshcommand", "proxy", "token", "password", "secret", "signingkey",
     ]
 
-    /// The entries of a folder that stay behind; none if it is only a store of objects.
+    /// The entries of a Git folder that are not uploaded; none for a bare object store.
     static func omittedNames(in folder: String) -> [[UInt8]] {
         let names = Files.names(in: folder)
         guard names.contains("HEAD") else { return [] }
@@ -25,7 +25,7 @@ enum GitSecrets {
         }
     }
 
-    /// Settings without comments, other sections, and the logins in addresses.
+    /// A Git config without comments, unneeded sections, secrets and logins in URLs.
     static func removed(from settings: [UInt8]) -> [UInt8] {
         var isNeeded = false
         let text = String(decoding: settings, as: UTF8.self).replacing("\r\n", with: "\n")
@@ -49,7 +49,7 @@ enum GitSecrets {
         guard let scheme = line.firstRange(of: "://") else { return String(line) }
         let (start, rest) = (line[..<scheme.upperBound], line[scheme.upperBound...])
         let end = rest.prefix { $0 != "/" }.lastIndex(of: "@")
-        // The user of an ssh address is no secret.
+        // The user name in an ssh URL is not a secret.
         guard let end, !start.hasSuffix("ssh://") || rest[..<end].contains(":") else {
             return start + withoutLogins(rest)
         }

@@ -1,8 +1,8 @@
-/// Turns the upload of a `.git` into all that Git needs to answer in `/work` as it does locally.
+/// Completes the upload of a `.git`, so that Git works in `/work` as it does locally.
 ///
-/// Worktrees, submodules and shared clones keep their data in other folders, and name those by local
-/// paths. All such folders are sent inside the one `.git`, and the files that name them are sent with
-/// other content. No local file is changed.
+/// Worktrees, submodules and shared clones refer to other folders by local paths. Those folders are
+/// sent inside the one `.git`, and the files that refer to them are sent rewritten. No local file
+/// is changed.
 package struct RepositoryUpload {
     /// A local folder that is sent, and the names in it that are not.
     private struct Place {
@@ -13,16 +13,16 @@ package struct RepositoryUpload {
 
     /// The destination of the `.git` that the user named.
     private let home: TreePath
-    /// The rules of the project that it goes with unasked, and so without credentials.
+    /// The project's ignore rules if `.git` is sent automatically, and so without credentials.
     private let project: IgnoreContext?
     private var places: [Place] = []
     private var sources: [PackSource] = []
     /// The folders whose settings and alternates are rewritten already.
     private var adapted: Set<[UInt8]> = []
 
-    /// Replaces each source that sends a `.git` under that name, and adds the repositories below it.
+    /// Expands each source that sends a `.git` as `.git`, and adds nested repositories.
     ///
-    /// - Throws: `FileTreeError` if a named `.git` leads nowhere, or the sources cannot be walked.
+    /// - Throws: `FileTreeError` if a named `.git` is dangling, or the sources cannot be walked.
     package static func completing(_ sources: [PackSource]) throws -> [PackSource] {
         func isGit(_ source: PackSource) -> Bool {
             source.destination.name == .git && source.path.split(separator: "/").last == ".git"
@@ -45,7 +45,7 @@ package struct RepositoryUpload {
             try upload.send(folder.path, to: source.destination)
             try upload.add(folder)
             for entry in nested where source.destination.parent.contains(entry.destination) {
-                // Git fails in such a folder locally, too.
+                // Skip a broken `.git`: Git fails there locally too.
                 guard let folder = GitFolder(at: entry.local),
                     done.insert(entry.destination).inserted
                 else { continue }
@@ -58,7 +58,7 @@ package struct RepositoryUpload {
         return result
     }
 
-    /// The source for a `.git` in a project that has these rules; `nil` if it leads to no repository.
+    /// The pack source for a project's `.git`; `nil` if it leads to no repository.
     package static func source(at path: String, to destination: TreePath, in project: IgnoreContext)
         -> PackSource?
     {
@@ -86,7 +86,7 @@ package struct RepositoryUpload {
                 let destination = item.path.appending([UInt8].git[...])
                 found.append(Place(local: local, destination: destination, omitted: []))
             }
-            // A second walk through all data would slow every run.
+            // Skip ignored folders: a second walk through all data would slow every run.
             return !item.isIgnored
         }
         return found
@@ -100,7 +100,7 @@ package struct RepositoryUpload {
         let destination = try place(folder.path)
         try adapt(folder.path, at: destination)
         guard let common = folder.commonPath else { return destination }
-        // These belong to other working trees.
+        // The omitted folders belong to other working trees.
         let shared = try place(common, omitting: ["modules", "worktrees"])
         try adapt(common, at: shared)
         try rewrite(
@@ -146,7 +146,7 @@ package struct RepositoryUpload {
                 project == nil ? text : GitSecrets.removed(from: text))
             if rest != text { try rewrite(local, at: destination.appending(name[...]), as: rest) }
         }
-        // Otherwise the files that only the user's own rules ignore would make the task's tree dirty.
+        // Send the user's global ignore rules, or files they ignore would show as untracked.
         if let rules = project?.userRules, Files.exists(try Self.text(folder) + "/HEAD") {
             let name = Array("info/exclude".utf8)
             let own = GitFolder.text(at: folder + [.slash] + name) ?? []
@@ -158,7 +158,7 @@ package struct RepositoryUpload {
         try addAlternates(of: folder + [.slash] + objects, at: destination.appending(objects[...]))
     }
 
-    /// Sends the stores from which a store of objects borrows.
+    /// Sends the alternates that an object store borrows from.
     private mutating func addAlternates(of objects: [UInt8], at destination: TreePath) throws {
         let name = Array("info/alternates".utf8)
         let local = objects + [.slash] + name
@@ -183,7 +183,7 @@ package struct RepositoryUpload {
             PackSource(path: try Self.text(local), destination: destination, content: content))
     }
 
-    /// Settings without `core.worktree`; Git then takes the folder in which it found `.git`.
+    /// A config without `core.worktree`; Git then uses the folder in which it found `.git`.
     private static func withoutWorkingTree(_ settings: [UInt8]) -> [UInt8] {
         var isInCore = false
         let lines = settings.split(separator: .newline, omittingEmptySubsequences: false).filter {
@@ -219,7 +219,7 @@ extension [UInt8] {
 }
 
 extension FileTreeError {
-    /// A path of any bytes, as `quoted` shows a name.
+    /// Quotes a path of raw bytes for an error message.
     static func quoted(_ path: [UInt8]) -> String {
         quoted(String(decoding: path, as: UTF8.self))
     }

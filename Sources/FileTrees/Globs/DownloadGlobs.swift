@@ -8,7 +8,7 @@ package struct DownloadGlobs: Sendable {
         let text: String
         let glob: PathGlob
         let isForFolders: Bool
-        /// Its names before the first with a wildcard.
+        /// The pattern's components before the first with a wildcard.
         let literalPath: TreePath
 
         func matches(_ names: [ArraySlice<UInt8>], isFolder: Bool) -> Bool {
@@ -17,16 +17,16 @@ package struct DownloadGlobs: Sendable {
     }
 
     private var patterns: [Pattern] = []
-    /// Paths that match besides the patterns, and the folders above them.
+    /// Literal paths that also match, and (`parents`) the folders above them.
     private var paths: Set<TreePath> = []
     private var parents: Set<TreePath> = []
 
-    /// Matches one path, whatever characters it has.
+    /// Matches one path literally.
     init(path: TreePath) {
         add(path)
     }
 
-    /// Matches these paths, whatever characters they have; none may be the root.
+    /// Matches these paths literally; none may be the root.
     package init(paths: [TreePath]) {
         for path in paths { add(path) }
     }
@@ -62,10 +62,10 @@ package struct DownloadGlobs: Sendable {
             .reduce(.root) { $0.appending($1) }
     }
 
-    /// The paths that the patterns spell out.
+    /// Each pattern's wildcard-free prefix, then the literal paths.
     package var literalPaths: [TreePath] { patterns.map(\.literalPath) + paths.sorted() }
 
-    /// Lets a path match too; returns whether it did not before.
+    /// Adds a literal path; returns `false` if it matched already.
     @discardableResult
     mutating func add(_ path: TreePath) -> Bool {
         guard !matches(path, isFolder: false) else { return false }

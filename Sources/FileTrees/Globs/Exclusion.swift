@@ -1,26 +1,26 @@
 import Glibc
 
-/// Why the ignore rules keep an entry on this machine.
+/// Why the ignore rules leave an entry out of an upload.
 package enum Exclusion: Sendable {
-    /// Git ignores it, outside a project.
+    /// Git ignores the entry, and the upload is not a project.
     case git
     /// A rule of `.magpieignore` matches it.
     case rule
-    /// It is a virtual or conda environment, which travels in its own way.
+    /// A virtual or conda environment, which is sent separately.
     case environment
     /// It is a build folder of CMake or Meson that Git ignores.
     case build
-    /// It is a folder that programs fill again.
+    /// A cache folder, which programs regenerate.
     case cache
     /// Git ignores it, and the user may not read it.
     case unreadable
 
     private static let cacheNames: Set = ["__pycache__", ".ipynb_checkpoints", ".tox", ".nox"]
 
-    /// What keeps the folder at an absolute path out of a project, if anything does.
+    /// Why the folder at an absolute path is left out of a project; `nil` if it is not.
     init?(ofFolder path: [UInt8], isIgnored: Bool) {
         let name = String(decoding: TreePath(unchecked: path).name, as: UTF8.self)
-        // The Python package receives its results in the latter.
+        // The Python package receives results in `.magpie-results-*`.
         let isCache = Self.cacheNames.contains(name) || name.hasPrefix(".magpie-results-")
         let folder = Descriptor.workingDirectory.openFolder(FileName(path), follows: true)
         switch isCache ? .cache : folder.flatMap(LocalOnlyFolder.marker)?.kind {
@@ -32,6 +32,6 @@ package enum Exclusion: Sendable {
         }
     }
 
-    /// Whether a project's task has an empty folder in its place, so that it can write there.
+    /// Whether a project's task gets an empty folder in the entry's place, to write into.
     var leavesFolder: Bool { self == .rule || self == .build }
 }

@@ -1,16 +1,16 @@
-/// What Git keeps in one folder: by its own list if there is one, and otherwise by its ignore files.
+/// Decides which entries of a folder Git keeps, by `git ls-files` or else by ignore files.
 ///
-/// Git lists neither folders nor special files, so the ignore files always decide about those.
+/// Git lists neither folders nor special files, so the ignore files always decide for those.
 struct GitRules {
-    /// From the weakest to the strongest.
+    /// The ignore files, lowest precedence first.
     private var files: [IgnoreFile] = []
     private var userFile: IgnoreFile?
-    /// Git's list, and how many names lead to the folder that it is relative to.
+    /// Git's file list, and the depth of the folder that it is relative to.
     private var listing: (paths: GitListing, depth: Int)?
     /// Whether a rule matches this folder or one above it, so that only tracked files are kept.
     private(set) var isIgnored = false
 
-    /// Starts at the top of a working tree, to which `depth` names lead.
+    /// Starts at the top of a working tree, which is at `depth` in the walk.
     init(top: [UInt8], depth: Int, excludesPath: [UInt8]?) {
         func file(_ path: [UInt8]?) -> IgnoreFile? {
             path.flatMap(GitFolder.text).map { IgnoreFile($0, depth: depth) }
@@ -26,12 +26,12 @@ struct GitRules {
         files.append(file)
     }
 
-    /// Goes by a list of the current folder from here on, or by none.
+    /// Uses Git's file list for the current folder from now on; `nil` for no list.
     mutating func use(_ paths: GitListing?, depth: Int) {
         listing = paths.map { ($0, depth) }
     }
 
-    /// Moves into the folder at these names.
+    /// Enters the folder with these path components.
     mutating func enter(_ names: [ArraySlice<UInt8>]) {
         isIgnored = ignores(names, isFolder: true)
     }

@@ -62,7 +62,7 @@ struct GlobParser {
         return nil
     }
 
-    /// Takes `:name:]` if that comes next.
+    /// Consumes `:name:]` if it comes next.
     private mutating func className() -> String? {
         guard rest.first == ":", let end = rest.firstIndex(of: "]"), end >= rest.startIndex + 2,
             rest[end - 1] == ":"

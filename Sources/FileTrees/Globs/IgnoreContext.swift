@@ -1,14 +1,14 @@
 import Synchronization
 
-/// What the ignore rules of one upload take from outside its folder: Git's answers, and a user to warn.
+/// Shared state for one upload's ignore rules: cached Git queries and a warning callback.
 ///
-/// Git is asked once about each repository, however often the folder is walked.
+/// Git is queried once per repository, however often the folder is walked.
 package final class IgnoreContext: Hashable, Sendable {
-    /// What Git says about a folder.
+    /// The result of querying Git about a folder.
     struct Answer: Sendable {
-        /// Its tracked files and the others that are not ignored; `nil` if Git cannot tell.
+        /// The tracked and the unignored untracked files; `nil` if Git cannot list them.
         var listing: GitListing?
-        /// The user's own ignore file, which holds for all repositories.
+        /// The path of the user's global ignore file.
         var excludesPath: [UInt8]?
     }
 
@@ -19,16 +19,16 @@ package final class IgnoreContext: Hashable, Sendable {
     private let warnings = Mutex<Set<String>>([])
 
     private let excluded = Mutex<[TreePath: Exclusion]>([:])
-    /// In a project, the real paths that the command names: their caches and build folders go too.
+    /// In a project, the real paths in the command; they are sent even if cache or build folders.
     private let projectPaths: [[UInt8]]?
 
     private static let warningCountMax = 10
-    /// Further excluded entries are not remembered.
+    /// The most excluded entries that are recorded.
     private static let exclusionCountMax = 100_000
 
-    /// Uses the Git and the settings of an environment; `warn` gets each warning once.
+    /// Takes Git and its config from an environment; `warn` gets each warning once.
     ///
-    /// With `projectPaths` the folder is a project, which sends what Git ignores.
+    /// With `projectPaths` the folder is a project, which also sends Git-ignored files.
     package init(
         environment: [String: String], projectPaths: [String]? = nil,
         warn: @escaping @Sendable (String) -> Void
@@ -39,7 +39,7 @@ package final class IgnoreContext: Hashable, Sendable {
         report = warn
     }
 
-    /// Whether what Git ignores is sent.
+    /// Whether the folder is a project, so Git-ignored files are sent too.
     package var isProject: Bool { projectPaths != nil }
 
     /// What the walks so far have left out.
@@ -54,7 +54,7 @@ package final class IgnoreContext: Hashable, Sendable {
         projectPaths?.contains { $0.starts(with: folder + [.slash]) } == true
     }
 
-    /// The user's own ignore file, once a folder has been walked.
+    /// The content of the user's global ignore file, known after the first walk.
     var userRules: [UInt8]? {
         answers.withLock { $0.min { $0.key.count < $1.key.count } }?.value.excludesPath.flatMap(
             GitFolder.text)
@@ -66,7 +66,7 @@ package final class IgnoreContext: Hashable, Sendable {
     /// Hashes the identity.
     package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
 
-    /// Asks about the folder that is sent (`isTop`), or about a repository inside it.
+    /// Queries Git about the uploaded folder (`isTop`), or about a repository inside it.
     ///
     /// `repository` is the nearest folder at or above it that has a `.git`.
     func answer(about folder: [UInt8], isTop: Bool, repository: [UInt8]?) -> Answer {
@@ -123,7 +123,7 @@ package final class IgnoreContext: Hashable, Sendable {
         guard isInside.starts(with: "true".utf8) else { return nil }
         let paths = try git.output(
             of: ["ls-files", "-z", "--cached", "--others", "--exclude-standard"], in: folder)
-        // The file system tells: `core.ignoreCase` stays set in a repository that was copied here.
+        // Probe the file system: `core.ignoreCase` may be stale in a copied repository.
         let probe = repository.flatMap { GitFolder.resolved($0 + "/.GIT".utf8) }
         return GitListing(paths, ignoresCase: probe != nil)
     }

@@ -13,7 +13,7 @@ struct IgnoreFile: Sendable {
         let isNegated: Bool
         let isForFolders: Bool
 
-        /// Whether it matches a path, which is relative to the folder of its file.
+        /// Whether the rule matches a path relative to the ignore file's folder.
         func matches(_ names: ArraySlice<ArraySlice<UInt8>>, isFolder: Bool) -> Bool {
             guard isFolder || !isForFolders else { return false }
             switch target {
@@ -24,7 +24,7 @@ struct IgnoreFile: Sendable {
     }
 
     private let rules: [Rule]
-    /// How many names lead to the folder that the rules are relative to.
+    /// The depth of the folder that the rules are relative to.
     private let depth: Int
 
     static let sizeBytesMax = 16 << 20
@@ -40,7 +40,7 @@ struct IgnoreFile: Sendable {
         self.depth = depth
     }
 
-    /// The lines of a file that any editor has saved; `nil` if it is no text.
+    /// Splits a text file from any editor into lines; `nil` if it is not text.
     static func lines(ofText bytes: [UInt8]) -> [[UInt8]]? {
         var reader = TextLineReader()
         return try? reader.lines(in: bytes, isLast: true)
@@ -52,7 +52,7 @@ struct IgnoreFile: Sendable {
         return rules.last { $0.matches(path, isFolder: isFolder) }.map { !$0.isNegated }
     }
 
-    /// Whether any rule ignores a folder, even one that a later rule takes back.
+    /// Whether any rule ignores a folder, even if a later `!` rule overrides it.
     func hasRule(excludingFolder names: [ArraySlice<UInt8>]) -> Bool {
         rules.contains { !$0.isNegated && $0.matches(names[depth...], isFolder: true) }
     }

@@ -1,6 +1,6 @@
 import Glibc
 
-/// What `--here` sends of one folder: `.magpieignore` decides first, and Git about the rest.
+/// Decides which entries `--here` sends: by `.magpieignore` first, then by Git's rules.
 ///
 /// In a project, Git only decides which files count as data.
 struct IgnoreRules {
@@ -15,30 +15,30 @@ struct IgnoreRules {
         case search
     }
 
-    /// What is sent of the entries that no rule of `.magpieignore` matches.
+    /// The default for entries that no `.magpieignore` rule matches.
     private enum Rest {
         case whatGitKeeps, everything, nothing
     }
 
-    /// Takes back what Git ignores, if Python can import it.
+    /// Re-includes Git-ignored files that Python can import.
     var modules: PythonModules?
 
     private let context: IgnoreContext?
     private let received: ReceivedFolder?
-    /// The `.magpieignore` files, from the weakest to the strongest.
+    /// The `.magpieignore` files, lowest precedence first.
     private var files: [IgnoreFile] = []
     private var git: GitRules
     private var rest = Rest.whatGitKeeps
     /// The absolute path of the folder.
     private var path: [UInt8]
-    /// The names that lead to it from where the rules start.
+    /// The current folder's path components, from where the rules start.
     private var names: [ArraySlice<UInt8>] = []
 
     static let ownName = ".magpieignore"
 
-    /// The rules in a folder, with those that are passed down from the top of its repository.
+    /// Loads a folder's rules, including those inherited from the top of its repository.
     ///
-    /// Rules that exclude the folder itself are dropped, since it was asked for by name.
+    /// Rules that exclude the folder itself are dropped, since the user named it explicitly.
     init(in folder: String, context: IgnoreContext?) throws(FileTreeError) {
         guard let resolved = GitFolder.resolved(Array(folder.utf8)) else {
             throw .system("read", folder)
@@ -64,7 +64,7 @@ struct IgnoreRules {
             if git.isIgnored, listing?.isEmpty != false { git.leaveRepository() }
             try load()
         }
-        // An empty list would send nothing from a folder that Git ignores, or knows only by name.
+        // Ignore an empty list: Git ignores this folder, or knows only its name.
         if listing?.isEmpty == false { git.use(listing, depth: names.count) }
         if git.isIgnored, rest == .whatGitKeeps, context?.isProject != true {
             context?.warn(
@@ -73,7 +73,7 @@ struct IgnoreRules {
         }
     }
 
-    /// Sends folders below the current one, as if the weakest `.magpieignore` had a `!` rule for each.
+    /// Includes subfolders, as if by `!` rules in a `.magpieignore` of lowest precedence.
     mutating func keep(_ folders: [TreePath]) {
         guard !folders.isEmpty else { return }
         let lines = folders.map { folder -> ArraySlice<UInt8> in
@@ -88,7 +88,7 @@ struct IgnoreRules {
     /// Moves into a subfolder that is sent or searched.
     mutating func enter(_ name: ArraySlice<UInt8>) throws(FileTreeError) {
         move(into: name)
-        // A folder with entries of the repository around it belongs to that one.
+        // A folder with files of the outer repository is not treated as a nested one.
         if rest == .whatGitKeeps, case let kind = git.listedKind(of: names), kind != .parent {
             if Self.has(.git, in: path) {
                 let answer = context?.answer(about: path, isTop: false, repository: path)
@@ -144,7 +144,7 @@ struct IgnoreRules {
         let isKept = rest == .whatGitKeeps && git.keeps(names, kind: .folder)
         git.enter(names)
         if files.verdict(on: names, isFolder: true) == false {
-            // After `/*`, the rule `!/src` only takes that back, and must not send `src/.env`.
+            // After `/*`, `!/src` only undoes that rule; it must not send Git-ignored `src/.env`.
             let takesBack = files.contains { $0.hasRule(excludingFolder: names) }
             if !(takesBack && isKept) { rest = .everything }
         } else if rest == .whatGitKeeps, !isKept {

@@ -1,6 +1,6 @@
 /// A pattern for a whole path, in which `**` between slashes stands for any number of names.
 struct PathGlob: Sendable {
-    /// One for each name; `nil` for `**`.
+    /// One glob per path component; `nil` for `**`.
     private var segments: [NameGlob?] = []
 
     /// Parses a pattern; `nil` if it is malformed.

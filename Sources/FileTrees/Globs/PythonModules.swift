@@ -1,8 +1,8 @@
-/// Tells which files Python can import: those in regular packages, and directly on its path.
+/// Finds the files that Python can import: in regular packages, or directly on its path.
 ///
-/// Builds leave such files beside the sources, where Git ignores them: `_version.py`, or an extension.
+/// Builds leave such files (`_version.py`, extensions) beside the sources, ignored by Git.
 struct PythonModules {
-    /// The real paths of the folders on the path.
+    /// The real paths of the folders on Python's import path.
     private let folders: [[UInt8]]
 
     /// `nil` if there are no folders.
@@ -11,7 +11,7 @@ struct PythonModules {
         self.folders = folders.map { Array($0.utf8) }
     }
 
-    /// Whether a file in the folder with this real path is one of them.
+    /// Whether a file is a module or module metadata; `folder` is a real path.
     func has(_ name: ArraySlice<UInt8>, in folder: [UInt8]) -> Bool {
         let text = String(decoding: name, as: UTF8.self)
         // An extension may have its libraries beside it, as `libm.so.6`.
@@ -19,7 +19,7 @@ struct PythonModules {
         return isModule ? isSearched(folder) : isMetadata(folder) || isCatalog(text, in: folder)
     }
 
-    /// Whether a subfolder may have any.
+    /// Whether a subfolder may contain importable files.
     func mayHave(below name: ArraySlice<UInt8>, in folder: [UInt8]) -> Bool {
         let path = folder + [.slash] + name
         return folders.contains { $0 == path || $0.starts(with: path + [.slash]) }
@@ -31,14 +31,14 @@ struct PythonModules {
             || Descriptor.workingDirectory.status(of: FileName(folder + "/__init__.py".utf8)) != nil
     }
 
-    /// A package's build compiles its translations into `locale/de/LC_MESSAGES`.
+    /// Whether a file is a package's compiled translation, as in `locale/de/LC_MESSAGES`.
     private func isCatalog(_ name: String, in folder: [UInt8]) -> Bool {
         let names = folder.split(separator: .slash)
         return name.hasSuffix(".mo") && names.last?.elementsEqual("LC_MESSAGES".utf8) == true
             && isSearched(names.dropLast(3).flatMap { [.slash] + $0 })
     }
 
-    /// `setup.py develop` keeps a package's version and entry points there.
+    /// Whether a folder is an `.egg-info` (version and entry points, from `setup.py develop`).
     private func isMetadata(_ folder: [UInt8]) -> Bool {
         folder.reversed().starts(with: ".egg-info".utf8.reversed())
             && folder.lastIndex(of: .slash).map { folders.contains(Array(folder[..<$0])) } == true

@@ -1,13 +1,13 @@
 import Glibc
 import Model
 
-/// A task's copy of its submitter's folder: what it was sent counts as tracked.
+/// `/work` in a task that submits others; the files that it was sent count as tracked.
 struct ReceivedFolder: Sendable {
     let path = Array(TaskFiles.directory.utf8)
     /// A time after the files were unpacked, and before the program began.
     private let creation: timespec
 
-    /// Marks of environments, which are sent in their own way.
+    /// Marker files of Python environments, which are sent separately.
     private static let environmentMarks = ["pyvenv.cfg", "conda-meta"]
 
     /// `nil` outside a task that can submit others.
@@ -19,13 +19,13 @@ struct ReceivedFolder: Sendable {
 
     func contains(_ other: [UInt8]) -> Bool { (other + [.slash]).starts(with: path + [.slash]) }
 
-    /// Whether a file is as the task got it.
+    /// Whether a file is unchanged since the task received it.
     func has(_ file: [UInt8]) -> Bool {
         guard let changed = Self.status(file)?.st_ctim else { return false }
         return (changed.tv_sec, changed.tv_nsec) <= (creation.tv_sec, creation.tv_nsec)
     }
 
-    /// Whether a folder may hold such files; a mounted one does not.
+    /// Whether a folder may hold received files; a mount or an environment does not.
     func mayHave(below folder: [UInt8]) -> Bool {
         Self.status(folder)?.st_dev == Self.status(path)?.st_dev
             && Self.environmentMarks.allSatisfy { Self.status(folder + [.slash] + $0.utf8) == nil }

@@ -1,17 +1,17 @@
-/// The ignore rules in a task's folder, which judge the entries of one walk in its order.
+/// Applies the ignore rules in a task's folder to the entries of one walk, in walk order.
 ///
-/// They are those of `--here`, with the inputs in the role of Git's tracked files: an input is never
-/// ignored. Unlike `IgnoreRules` they follow no link and read nothing outside the folder, which a task
-/// controls. A `.git` is kept whole, since a part of one is corrupt.
+/// The rules are those of `--here`, with inputs treated as tracked files: never ignored. Unlike
+/// `IgnoreRules` this follows no link and reads nothing outside the folder, since a task controls
+/// it. A `.git` is kept whole, since a partial one is corrupt.
 package final class WorkRules {
-    /// What is kept of the entries that no rule of `.magpieignore` matches.
+    /// The default for entries that no `.magpieignore` rule matches.
     private enum Rest {
         case whatGitKeeps, everything, nothing
     }
 
     private struct Level {
         var path = TreePath.root
-        /// The folder among the task's own files, and among the inputs of an overlay.
+        /// This folder in the task's own files, and (`inputs`) in an overlay's lower layer.
         var own: Descriptor?
         var inputs: Descriptor?
         var gitFiles: [IgnoreFile] = []
@@ -27,9 +27,9 @@ package final class WorkRules {
     private var baseline: StampReader?
     private let wholePaths: [TreePath]
 
-    /// How many entries `ignored` names.
+    /// The maximum length of `ignored`.
     package static let ignoredCountMax = 64
-    /// The size of all ignore files that apply to one entry; a file that exceeds it ignores nothing.
+    /// The total size limit of the ignore files for one entry; a file beyond it is skipped.
     package static let sizeBytesMax = 256 << 10
 
     private static let gitName = ".gitignore"
@@ -54,7 +54,7 @@ package final class WorkRules {
         enter(top)
     }
 
-    /// Judges the next entry.
+    /// Decides whether to pack the next entry.
     package func decide(_ path: TreePath, _ status: FileStatus) -> PackDecision {
         while !levels[levels.count - 1].path.contains(path) { levels.removeLast() }
         var level = levels[levels.count - 1]
@@ -121,7 +121,7 @@ package final class WorkRules {
             guard status.kind == .file, status.sizeBytes <= level.roomBytes,
                 let file = folder.openFile(name)
             else { return nil }
-            // Such a file has only the attributes of the input.
+            // A metacopy holds only attributes; the content is in the input layer.
             if file.has(OverlayChanges.metacopy) { continue }
             level.roomBytes -= Int(status.sizeBytes)
             return file.read(count: Int(status.sizeBytes))

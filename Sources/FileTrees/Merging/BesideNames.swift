@@ -1,10 +1,10 @@
-/// Names the entries of one merge that cannot have their own names.
+/// Picks alternative names for incoming entries that conflict with local ones in a merge.
 struct BesideNames {
-    /// How many names beside a local entry are tried.
+    /// How many alternative names are tried per entry.
     static let countMax = 10_000
 
     private let suffix: [UInt8]
-    /// The name that each such entry has got, by the local path that it could not have.
+    /// The alternative names given so far, by the conflicting local path.
     private var given: [String: [UInt8]] = [:]
 
     init(suffix: String) {
@@ -23,7 +23,7 @@ struct BesideNames {
         }
     }
 
-    /// The name for a companion whose main file went beside; `nil` for any other.
+    /// The name for a companion whose main file got an alternative name; otherwise `nil`.
     func name(following name: [UInt8], in folder: OutputFolder) -> [UInt8]? {
         CompanionSet.split(name).flatMap { main, ending in
             given[folder.localPath(of: main)].map { $0 + ending }

@@ -1,4 +1,4 @@
-/// Copies an upload cache while a merge runs, and replaces the stamps of the files that it writes.
+/// Rewrites an upload cache during a merge, with new stamps for the merged files.
 final class CacheUpdate {
     /// The stamp that the current entry had.
     private(set) var recorded: Stamp?
@@ -27,7 +27,7 @@ final class CacheUpdate {
     /// Notes that the current entry was written under its own name, where it has this status.
     func replace(with status: FileStatus) {
         guard var stamp = written.take() else { return }
-        // An edit within this tick would keep the ctime, but move the mtime to the present.
+        // An edit within this clock tick would keep the ctime, so only the mtime can reveal it.
         let distance = status.modifiedNanoseconds.subtractingReportingOverflow(
             status.changedNanoseconds)
         let isDistinct =

@@ -1,14 +1,14 @@
 import Glibc
 
-/// A local file and those beside it that are only right together with it, such as SQLite's journals.
+/// A local file and the files that must stay consistent with it, such as SQLite's journals.
 struct CompanionSet {
-    /// A file that has the name of the main one, and a suffix.
+    /// A file named like the main file plus a suffix.
     struct Companion {
         let name: [UInt8]
         let suffix: [UInt8]
         let status: FileStatus
 
-        /// Whether a program would apply it to any main file; an index is at worst out of date.
+        /// A journal is applied even to the wrong main file; an index is at worst stale.
         var isJournal: Bool { suffix.first == UInt8(ascii: "-") }
     }
 
@@ -36,7 +36,7 @@ struct CompanionSet {
         (main, self.folder) = ((mainName, mainStatus), folder)
     }
 
-    /// The parts of a companion's name; `nil` for any other name.
+    /// Splits a companion's name into main name and suffix; `nil` for any other name.
     static func split(_ name: [UInt8]) -> (main: [UInt8], suffix: [UInt8])? {
         suffixes.first { name.count > $0.count && name.suffix($0.count).elementsEqual($0) }
             .map { (Array(name.dropLast($0.count)), $0) }
@@ -60,23 +60,23 @@ struct CompanionSet {
 }
 
 extension TreePath {
-    /// The file that this one is only right together with, such as the database of a journal.
+    /// The main file of this companion, such as a journal's database; otherwise `nil`.
     package var mainFile: TreePath? {
         CompanionSet.split(name).map { parent.appending($0.main[...]) }
     }
 
-    /// Whether it has the name of a database's journal, which comes and goes with ordinary use.
+    /// Whether this is named like a database journal, which normal use creates and deletes.
     package var isJournal: Bool { CompanionSet.split(name)?.suffix.first == UInt8(ascii: "-") }
 
-    /// The file whose journal it is, going by its name.
+    /// The database of this journal, going by its name.
     package var database: TreePath? { isJournal ? mainFile : nil }
 
-    /// The paths that its journals would have.
+    /// The paths that this database's journals would have.
     package var journals: [TreePath] {
         CompanionSet.journalSuffixes.map { TreePath(unchecked: bytes + $0) }
     }
 
-    /// Whether it is a journal that, at this size, has part of the data; a reader leaves only others.
+    /// Whether this is a journal with data; readers leave only empty ones and `-shm` files.
     package func holdsRows(sizeBytes: UInt64) -> Bool {
         isJournal && sizeBytes > 0 && !bytes.suffix(4).elementsEqual("-shm".utf8)
     }

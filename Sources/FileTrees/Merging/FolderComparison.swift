@@ -1,38 +1,38 @@
 import Glibc
 
-/// Finds where the folder that was sent differs, after all merges of a run, from what a local run would
-/// have left, and removes what the task has deleted if that is wanted.
+/// After a run's merges, finds how the local folder differs from what a local run would have left,
+/// and optionally removes the files that the task deleted.
 ///
 /// It follows no link.
 package final class FolderComparison {
-    /// The differences, each in the order of paths.
+    /// The differences; each list is sorted by path.
     package struct Findings: Hashable, Sendable {
-        /// What the task has deleted, and is still here.
+        /// Paths that the task deleted but that still exist locally.
         package var staying: [TreePath] = []
-        /// The files that it has deleted, and that were moved to `place`.
+        /// Files that the task deleted, and that were moved to `place`.
         package var moved: [TreePath] = []
-        /// A folder in `.magpie/replaced`.
+        /// The backup folder, in `.magpie/replaced`.
         package var place = ""
         /// The topmost paths that were not sent, at or below which the task has replaced a file.
         package var unsent: [TreePath] = []
-        /// Earlier downloads in folders that were not sent, and that the task has created again.
+        /// Stale downloads in folders that were not sent and that the task recreated.
         package var leftovers: [TreePath] = []
     }
 
-    /// Takes the old versions of all merges, and the deleted files.
+    /// Keeps backups of the files that merges replaced or deleted.
     package let replaced = ReplacedFiles()
     /// Whether an input was sent from the same path in the folder.
     package var wasSentInPlace: (TreePath) -> Bool = { _ in false }
 
     /// How many entries are looked at in the search for leftovers.
     private static let searchedCountMax = 200_000
-    /// How programs, objects and their archives begin.
+    /// The magic numbers of ELF files and `ar` archives.
     private static let compiledMarks = ["\u{7F}ELF", "!<ar"].map { Array($0.utf8) }
 
     private let folder: String
     private let origins: FileOrigins
     private let downloads: DownloadGlobs?
-    /// Whether all of the folder was sent but what is ignored, and it is known what that was.
+    /// Whether the whole folder was sent (except ignored files), and the upload is on record.
     private let isWhole: Bool
     private let deletes: Bool
     private let startNanoseconds: Int64
@@ -40,10 +40,10 @@ package final class FolderComparison {
     private var deleted: Set<TreePath> = []
     /// The hashes of the paths that the task has made or changed, and of the folders above them.
     private var written: Set<UInt64> = []
-    /// The topmost folders among them that were not sent.
+    /// The topmost folders that the task wrote but was not sent.
     private var remade: Set<TreePath> = []
     private var unsent: Set<TreePath> = []
-    /// The files that were moved, by their inodes; that has changed the ctime of their other names.
+    /// The moved files by inode; a move changes the ctime of their other hard links.
     private var movedFiles: [UInt64: FileStatus] = [:]
     private var searchedCount = 0
     private var findings = Findings()
@@ -72,10 +72,10 @@ package final class FolderComparison {
     /// Whether the task has deleted anything.
     package var hasDeletions: Bool { !deleted.isEmpty }
 
-    /// Compares, once all files have come back.
+    /// Runs the comparison, once all files are downloaded.
     ///
-    /// - Returns: What differs, or was done.
-    /// - Throws: If a file could not be kept, and has therefore stayed.
+    /// - Returns: The differences, and the files that were moved.
+    /// - Throws: If a file could not be backed up, and so was left in place.
     package func finish() throws(FileTreeError) -> Findings {
         var last: TreePath?
         for path in deleted.sorted() where last?.contains(path) != true {
@@ -97,7 +97,7 @@ package final class FolderComparison {
 
     // MARK: During a merge
 
-    /// The task has made or changed an entry.
+    /// Records that the task made or changed an entry.
     func note(_ entry: TreeEntry) {
         var path = entry.path
         while !path.isRoot, written.insert(path.stableHash).inserted { path = path.parent }
@@ -107,9 +107,9 @@ package final class FolderComparison {
         remade.insert(entry.path)
     }
 
-    /// A local file that was not sent has been replaced with other content.
+    /// Records that the task's version replaced a local file that was not sent.
     ///
-    /// Compiled code is the same whether or not its old version was there.
+    /// Compiled code is skipped: it is the same whether or not its old version was there.
     func noteUnsent(_ path: TreePath, _ file: Descriptor?) {
         guard isWhole, !path.isBytecode, !Self.compiledMarks.contains(file?.read(count: 4) ?? [])
         else { return }
@@ -118,7 +118,7 @@ package final class FolderComparison {
         unsent.insert(top)
     }
 
-    /// The unchanged uploads in a tree that are gone here, and the folders that hold nothing else.
+    /// A tree's unchanged inputs that were deleted locally, and folders that hold only those.
     func removedHere(_ marks: OutputMarks, in manifest: TreeManifest, from source: some BlobSource)
         throws -> Set<TreePath>
     {
@@ -138,7 +138,7 @@ package final class FolderComparison {
         return paths
     }
 
-    /// Deletes a sent folder in whose place the task has a file or a link, as far as it may be.
+    /// Clears a sent folder that the task replaced with a file or link, if deletion is allowed.
     func clearFolder(at path: TreePath, for parent: OutputFolder) throws(FileTreeError) {
         let name = FileName(path.name)
         guard deletes, parent.file.status(of: name)?.kind == .folder,
@@ -154,7 +154,7 @@ package final class FolderComparison {
 
     // MARK: Deletions
 
-    /// Returns what stays although the task has deleted it; a folder stands for its content.
+    /// Applies a task's deletion; returns the paths that stay, a folder implying its content.
     private func remove(_ path: TreePath, in parent: OutputFolder)
         throws(FileTreeError) -> [TreePath]
     {
@@ -188,21 +188,25 @@ package final class FolderComparison {
         return unlinkat(parent.descriptor, name.text, AT_REMOVEDIR) == 0 ? [] : [path]
     }
 
-    /// A `.git` that has not come back must stay whole, and one that has must lose its stale references.
+    /// Whether a path is in a `.git` that was not downloaded, which must stay whole.
+    ///
+    /// A downloaded `.git` must lose its stale refs.
     private func liesInUncopiedRepository(_ path: TreePath) -> Bool {
         sequence(first: path) { $0.isRoot ? nil : $0.parent }.contains {
             $0.name == LocalOnlyFolder.gitName && !written.contains($0.stableHash)
         }
     }
 
-    /// The merge has moved those companions whose file it replaced; the others may hold local work.
+    /// Whether this is a companion of a file that stays; it may hold local work.
+    ///
+    /// The merge already moved the companions of files that it replaced.
     private func belongsToStayingFile(_ path: TreePath, in parent: OutputFolder) -> Bool {
         guard let main = path.mainFile, path.isJournal || written.contains(main.stableHash)
         else { return false }
         return parent.file.status(of: FileName(main.name)) != nil
     }
 
-    /// Whether the file belongs with others that are in use, or that have rows which were not sent.
+    /// Whether the file's companion set is in use, or has journal data that was not sent.
     private func isSetNeeded(around path: TreePath, in parent: OutputFolder) -> Bool {
         guard let set = CompanionSet(around: path.name, in: parent.file) else { return false }
         return set.isInUse { wasSent($0) || $0.changedNanoseconds < startNanoseconds }
@@ -240,7 +244,7 @@ package final class FolderComparison {
         }
     }
 
-    /// A program gives the same results without its cache.
+    /// Whether a folder has a `CACHEDIR.TAG`; caches do not affect a program's results.
     private func isCache(_ path: TreePath) -> Bool {
         MergeHistory.exists(path.appending(ArraySlice("CACHEDIR.TAG".utf8)), in: folder)
     }

@@ -3,13 +3,13 @@ import Model
 /// A file or link of a merge, under its temporary name.
 struct IncomingEntry {
     let new: NewEntry
-    /// The name that it should get.
+    /// The entry's final name.
     let name: [UInt8]
-    /// Its access, if the umask has not settled that.
+    /// The mode and owner to set; `nil` if the umask already gives the right mode.
     let access: LocalAccess?
-    /// Reads a file's content or a link's target, if there is a history.
+    /// Hashes the file's content or the link's target, if the merge has a history.
     var hasher: BlobHasher?
-    /// Why it goes beside a local entry of another kind.
+    /// The conflict to report if a local entry of another kind has the name.
     let obstacle: MergeConflict.Reason
 
     var content: MergeHistory.Content? {

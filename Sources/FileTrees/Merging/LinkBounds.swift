@@ -1,12 +1,11 @@
-/// Decides which local links a merge may follow: those that stay in its destination, and those that the
-/// user has named.
+/// Limits a merge to following local links that stay in its destination or that the user named.
 ///
-/// Any other may have come with a clone or an archive, and lead to any file of the user's. A link into a
-/// `.git` counts as leaving, since hooks and settings there run programs.
+/// Other links may come from a clone or an archive, and lead to any of the user's files. A link
+/// into a `.git` counts as leaving, since hooks and config there run programs.
 struct LinkBounds {
     private typealias Names = [ArraySlice<UInt8>]
 
-    /// The real paths of the destination, and of the ends of the named links above the current entry.
+    /// Allowed real paths: the destination, and targets of named links above the current entry.
     private var places: [(path: TreePath, names: Names)]
     private let isNamed: (String) -> Bool
 
@@ -15,7 +14,7 @@ struct LinkBounds {
         self.isNamed = isNamed
     }
 
-    /// Whether the entry at a path may be written at the end of the link that has its place.
+    /// Whether the entry at `path` may be written through the local link at that path.
     mutating func admits(
         _ path: TreePath, at end: LocalLink.End, ofLink name: [UInt8], in parent: OutputFolder
     ) -> Bool {
@@ -38,7 +37,7 @@ struct LinkBounds {
         guard end.status?.kind == .folder else {
             return names(of: end.folder.file).map { $0 + [end.name[...]] }
         }
-        // Its name may be `..`.
+        // Open the folder to get its real path, since `end.name` may be `..`.
         return end.folder.file.enterFolder(FileName(end.name)).flatMap { names(of: $0) }
     }
 

@@ -1,16 +1,16 @@
 import Glibc
 
-/// The mode and owner that a task's file would have if the program had run on this machine.
+/// The mode and owner that a task's file would have if the program had run locally.
 ///
-/// Tasks run with the umask 022. A mode that this can explain is derived again from the local umask, or
-/// from the file that is overwritten. Any other mode was the program's choice.
+/// Tasks run with umask 022. A default mode under that umask is derived again from the local umask,
+/// or from the overwritten file. Any other mode was the program's choice.
 struct LocalAccess {
     private let mode: mode_t
     private var owner: FileOwner?
 
     private static let usualModes: Set<mode_t> = [0o644, 0o755]
 
-    /// The access of a file that takes a name; `nil` if `creationMode` settles it.
+    /// The mode and owner for a file written as `name`; `nil` if `creationMode` suffices.
     init?(
         of entry: TreeEntry, replacing name: [UInt8], in folder: OutputFolder,
         _ origins: FileOrigins
@@ -18,7 +18,7 @@ struct LocalAccess {
         guard let raw = folder.file.rawStatus(of: FileName(name)), case let local = FileStatus(raw),
             local.kind == .file, local.mode == entry.mode || !origins.wasSent(local)
         else {
-            // The file is new, or the task had its mode and changed that.
+            // The file is new, or the task changed the mode that it was sent with.
             guard Self.isChosen(entry.mode) else { return nil }
             mode = entry.mode
             return
@@ -32,12 +32,12 @@ struct LocalAccess {
         }
     }
 
-    /// The mode that the program will have asked for; the kernel applies the umask or a default ACL.
+    /// The mode that the program presumably requested; the kernel applies umask or default ACL.
     static func creationMode(for mode: mode_t) -> mode_t {
         usualModes.contains(mode) ? mode | 0o022 : mode
     }
 
-    /// Gives a folder that was created with `creationMode`, and open to its owner, its mode and time.
+    /// Sets the final mode and mtime of a folder created with `creationMode` and owner access.
     static func settle(folder: Descriptor, as entry: TreeEntry) -> Bool {
         guard let status = folder.rawStatus else { return false }
         let present = status.st_mode & 0o7777
@@ -55,7 +55,7 @@ struct LocalAccess {
         if let owner, fchown(file.number, owner.user, owner.group) != 0,
             fchown(file.number, .max, owner.group) != 0
         {
-            // The rights of the file's group must not go to another one.
+            // The group could not be set, so the new group must not get its permissions.
             mode = mode & ~0o070 | mode & (mode << 3) & 0o070
         }
         return fchmod(file.number, mode) == 0

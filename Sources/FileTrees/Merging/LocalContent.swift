@@ -1,12 +1,12 @@
-/// Finds the pieces of a tree that an earlier download has left in a merge's destination.
+/// Finds extents that an earlier download left in a merge's destination, to skip fetching them.
 ///
-/// A piece is looked for at its own offset: in the file, in its partial file, and in the version that went
-/// beside it. Its checksum decides, so neither an edit nor a crash can bring wrong content into a result.
+/// Each is looked for at its own offset in the file, its partial file and its conflict copy. A
+/// checksum must match, so neither an edit nor a crash can corrupt the result.
 struct LocalContent {
     private let destination: MergeDestination
     private let options: MergeOptions
     private var entry: TreeEntry?
-    /// The local versions of that entry, once they were looked for.
+    /// The current entry's local versions, opened on first use.
     private var files: [Descriptor]?
     private var offset = 0
 
@@ -21,7 +21,7 @@ struct LocalContent {
         (self.entry, files, offset) = (entry, nil, 0)
     }
 
-    /// Moves past the entry's next extent, and returns its content if that is here and `isWanted`.
+    /// Advances past the next extent; returns its content if `isWanted` and found locally.
     mutating func read(_ extent: Extent, if isWanted: Bool = true) throws(FileTreeError)
         -> ArraySlice<UInt8>?
     {
@@ -39,7 +39,7 @@ struct LocalContent {
         return nil
     }
 
-    /// Remembers verified content for later downloads.
+    /// Records verified content's checksum for later downloads.
     func note(_ bytes: ArraySlice<UInt8>, as extent: Extent) {
         options.origins.ledger.add(extent, checksum: Checksum(bytes).value)
     }

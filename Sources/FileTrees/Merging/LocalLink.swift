@@ -1,25 +1,25 @@
 import Glibc
 import Model
 
-/// A link that no task made, which a merge follows within its `LinkBounds` unless the task had it too.
+/// A link that no task made; a merge follows it within `LinkBounds` unless it was sent as a link.
 ///
-/// A link that a task made is never followed: it could lead a later download to any file of the user's.
-/// Its mtime marks it, which outlasts a rename, a copy and the loss of the download ledger.
+/// A task's link is never followed: it could redirect a download to any of the user's files. A mark
+/// in its mtime identifies it, and survives a rename, a copy and loss of the download ledger.
 struct LocalLink {
     /// The place to which a link leads.
     struct End {
         let folder: OutputFolder
         let name: [UInt8]
-        /// What is there, if anything.
+        /// The target's status; `nil` if it does not exist.
         let status: FileStatus?
 
-        /// Whether a regular file can be put there.
+        /// Whether a regular file can be written at the target.
         var takesFile: Bool {
             (status == nil || status?.kind == .file)
                 && faccessat(folder.descriptor, ".", W_OK, 0) == 0
         }
 
-        /// Opens the folder that is there, under the link's path.
+        /// Opens the target folder, to be shown under the link's path.
         func open(_ entry: TreeEntry, shownAs path: String) throws(FileTreeError) -> OutputFolder {
             var opened = try folder.open(entry, named: name)
             opened.localPath = path
@@ -27,16 +27,16 @@ struct LocalLink {
         }
     }
 
-    /// Whether the task got it as a link.
+    /// Whether this was sent to the task as a link.
     let wasSent: Bool
     private let name: [UInt8]
     private let folder: OutputFolder
     private let origins: FileOrigins
 
-    /// The nanoseconds past the millisecond in the mtime of a task's link; a multiple of NTFS's step.
+    /// The sub-millisecond mtime that marks a task's link, in ns; a multiple of NTFS's step.
     private static let mark: Int64 = 794_600
 
-    /// `nil` unless the entry with this status is such a link.
+    /// `nil` unless the entry is a link that no task made.
     init?(
         named name: [UInt8], in folder: OutputFolder, _ status: FileStatus, _ origins: FileOrigins
     ) {
@@ -60,7 +60,7 @@ struct LocalLink {
         }
     }
 
-    /// Whether its target is relative, and lies in the folder from which these names lead to the link.
+    /// Whether the target is relative and stays in the folder where the link's path is `names`.
     func staysInside(at names: [ArraySlice<UInt8>]) -> Bool {
         guard let target = folder.file.linkTarget(of: FileName(name)), target.first != .slash
         else { return false }
@@ -68,7 +68,7 @@ struct LocalLink {
         return LinkResolver { $0 == path ? target : nil }.resolve(path) != nil
     }
 
-    /// Follows the link; `nil` if the way is blocked, or takes a link of a task.
+    /// Follows the link; `nil` if that fails, or passes through a link that a task made.
     func end() -> End? {
         var (place, rest, linkCount) = (folder, [name[...]], 0)
         func enter(_ name: [UInt8], shownAs path: String) -> Bool {
@@ -99,7 +99,7 @@ struct LocalLink {
 }
 
 extension FileOrigins {
-    /// Whether the link at an absolute path was not sent, and no task made it or another on its way.
+    /// Whether the link at an absolute path was not sent, and resolves through no task's link.
     package func isUsersLink(at path: String) -> Bool {
         let path = TreePath(unchecked: Array(path.utf8))
         guard let folder = try? OutputFolder.destination("/\(path.parent)"),

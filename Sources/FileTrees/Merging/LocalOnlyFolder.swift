@@ -14,14 +14,14 @@ package enum LocalOnlyFolder: Hashable, Sendable {
     static let gitName = Array(".git".utf8)
     static let bytecodeName = Array("__pycache__".utf8)
 
-    /// The files that give each kind away; uv's environments have a cache's too.
+    /// Marker files for each kind; order matters, as uv's environments have `CACHEDIR.TAG`.
     private static let markers: [(path: String, kind: LocalOnlyFolder)] = [
         ("pyvenv.cfg", .virtualEnvironment), ("conda-meta/history", .condaEnvironment),
         ("conda-meta", .condaEnvironment), ("CMakeCache.txt", .build),
         ("meson-private/coredata.dat", .build), ("CACHEDIR.TAG", .cache),
     ]
 
-    /// Whether it is worth looking at what has the entry's place.
+    /// Whether the local entry at this entry's path could be a local-only folder.
     static func mayBe(_ entry: TreeEntry) -> Bool {
         entry.kind == .folder || entry.path.name == gitName
     }
@@ -55,7 +55,7 @@ package enum LocalOnlyFolder: Hashable, Sendable {
         }
     }
 
-    /// The first of the files that give a folder's kind away.
+    /// The first marker file in a folder, and the kind that it indicates.
     static func marker(in folder: Descriptor) -> (status: FileStatus, kind: LocalOnlyFolder)? {
         markers.lazy.compactMap { marker in
             folder.status(of: FileName(marker.path)).map { ($0, marker.kind) }
@@ -77,7 +77,7 @@ package enum LocalOnlyFolder: Hashable, Sendable {
 }
 
 extension TreePath {
-    /// Whether it is a `__pycache__`, or lies in one.
+    /// Whether this path is, or lies in, a `__pycache__`.
     package var isBytecode: Bool {
         bytes.contains(UInt8(ascii: "_")) && names.contains(LocalOnlyFolder.bytecodeName[...])
     }

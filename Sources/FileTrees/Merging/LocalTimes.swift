@@ -1,13 +1,13 @@
 import Glibc
 
-/// Dates a task's files so that `make` and its kind notice the local edits that the task did not have.
+/// Backdates a task's files, so that `make` still notices local edits that the task lacked.
 struct LocalTimes {
-    /// Later times are squeezed into the millisecond that begins here.
+    /// Later mtimes are compressed into the millisecond that starts at this time.
     private let squeezeStart: Int64?
     private let now: Int64
 
     private static let millisecond: Int64 = 1_000_000
-    /// A time that is further ahead was set on purpose, and not by a node's wrong clock.
+    /// An mtime further in the future than this is deliberate, not clock skew.
     private static let skewNanosecondsMax: Int64 = 86_400_000_000_000
 
     init(editNanoseconds: Int64?) {
@@ -19,9 +19,9 @@ struct LocalTimes {
         now = FileClock.nanoseconds(time)
     }
 
-    /// Moves the entry's time out of the future, and before the edit.
+    /// Caps the entry's mtime at now, and a file's at just before the local edit.
     ///
-    /// - Returns: Whether it is a file that the edit has moved.
+    /// - Returns: Whether a file was backdated because of the edit.
     func adjust(_ entry: inout TreeEntry) -> Bool {
         guard entry.modifiedNanoseconds < now + Self.skewNanosecondsMax else { return false }
         entry.modifiedNanoseconds = min(entry.modifiedNanoseconds, now)

@@ -1,12 +1,12 @@
 import Glibc
 
-/// A local file that begins with all that has arrived of its new version, which therefore is not written yet.
+/// A local file that matches the incoming version so far, so nothing is written yet.
 struct MatchingFile {
     let status: FileStatus
     private let file: Descriptor
     private var pieces: [(offset: Int, count: Int, checksum: UInt64)] = []
 
-    /// Takes only a file of this user, since it must accept the new version's mode and time.
+    /// Opens only a file that this user owns, since its mode and mtime must be set.
     init?(named name: [UInt8], in folder: Descriptor) {
         guard let raw = folder.rawStatus(of: FileName(name)), raw.isFile, raw.st_uid == geteuid(),
             let file = folder.openFile(FileName(name)), let status = file.status
@@ -21,7 +21,7 @@ struct MatchingFile {
         return true
     }
 
-    /// Reads again what has matched; `false` if that was overwritten meanwhile.
+    /// Passes the matched bytes to `write`; `false` if they were overwritten meanwhile.
     func replay(_ write: (ArraySlice<UInt8>) throws(FileTreeError) -> Void) throws(FileTreeError)
         -> Bool
     {

@@ -26,7 +26,7 @@ struct MergeDestination {
         contentPath = isDirect ? bytes : Self.joined(bytes, name[...])
     }
 
-    /// The selected entry is a folder, of which only the content is written.
+    /// Writes only the selected folder's content, not the folder itself.
     mutating func takeContent() {
         (folder, name) = (path, [])
     }
@@ -36,7 +36,7 @@ struct MergeDestination {
         isTop(entry) ? name + entry.bytes.dropFirst(subpath.bytes.count) : entry.name
     }
 
-    /// The names that lead from `folder` to an entry.
+    /// An entry's path components relative to `folder`.
     func names(of entry: TreePath) -> [ArraySlice<UInt8>] {
         guard !isTop(entry) else { return [name(of: entry)[...]] }
         return (name.isEmpty ? [] : [name[...]]) + entry.names.dropFirst(subpath.names.count)
@@ -64,7 +64,7 @@ struct MergeDestination {
         return try .destination(folder)
     }
 
-    /// Whether it is the selected entry, or a journal of that.
+    /// Whether an entry is the selected one, or its journal.
     private func isTop(_ entry: TreePath) -> Bool { entry == subpath || !subpath.contains(entry) }
 
     private static func joined(_ path: [UInt8], _ name: ArraySlice<UInt8>) -> [UInt8] {

@@ -1,18 +1,18 @@
 import Glibc
 import Model
 
-/// Remembers what the merges of one running task have brought to a folder, so that the next merge
-/// takes only what the task has changed since, and never clashes with them.
+/// Records what live sync has merged from one task, so that the next merge takes only newer changes
+/// and does not conflict with earlier merges.
 ///
-/// It has a record for each entry of the latest tree, so the limits of a tree bound it.
+/// It has one record per entry of the latest tree, so the tree limits bound its size.
 package final class MergeHistory {
     /// How a tree differs from what was merged.
     package struct Changes {
         /// The entries to merge, and the folders above them.
         package fileprivate(set) var paths: Set<TreePath> = []
-        /// The size of the files among them.
+        /// The total size of the files to merge.
         package fileprivate(set) var sizeBytes: UInt64 = 0
-        /// What was merged and is not in the tree, each folder after its content.
+        /// Merged paths that the tree no longer has, each folder after its content.
         package fileprivate(set) var gone: [TreePath] = []
     }
 
@@ -83,7 +83,7 @@ package final class MergeHistory {
             != nil
     }
 
-    // MARK: What the task has removed again
+    // MARK: Files that the task has since removed
 
     /// Whether a merge by this author wrote the local file or link, and nobody has changed it.
     package func isUnchanged(_ path: TreePath, in folder: String, _ options: MergeOptions) -> Bool {
@@ -91,14 +91,14 @@ package final class MergeHistory {
             .map { options.origins.wasDownloaded($0, by: options.author) } ?? false
     }
 
-    /// Takes back what a merge wrote, unless it has changed, or is a folder with content.
+    /// Removes an entry that a merge wrote, unless it has changed or is a non-empty folder.
     ///
     /// - Parameters:
-    ///   - path: The entry, which is forgotten in any case.
-    ///   - folder: The destination of the merges.
-    ///   - keeps: Whether a file moves to `options.replaced`; otherwise it is deleted.
-    ///   - options: Those of the merges.
-    /// - Throws: If the file could not be kept, and has therefore stayed.
+    /// - path: The entry, which is forgotten in any case.
+    /// - folder: The destination of the merges.
+    /// - keeps: Whether a file moves to `options.replaced`; otherwise it is deleted.
+    /// - options: The merges' options.
+    /// - Throws: If the file could not be backed up, and so was left in place.
     package func withdraw(
         _ path: TreePath, from folder: String, keeps: Bool, _ options: MergeOptions
     ) throws(FileTreeError) {
@@ -124,10 +124,10 @@ package final class MergeHistory {
 
     // MARK: During a merge
 
-    /// What the latest merge had at a path, wherever that went.
+    /// The content last merged for a path, even if it went to a conflict copy.
     func content(of path: TreePath) -> Content? { records[path]?.content }
 
-    /// Whether a local file has that content, whatever has happened to its times and its name.
+    /// Whether a local file has the content last merged for `path`, whatever its times or name.
     func wasMerged(
         _ local: FileStatus, named name: FileName, in folder: Descriptor, as path: TreePath
     )
@@ -148,7 +148,7 @@ package final class MergeHistory {
         records[path, default: Record()].createdName = name
     }
 
-    /// An entry is in its place, or beside it.
+    /// Records that an entry was merged, in place or as a conflict copy.
     func noteMerged(_ path: TreePath, _ content: Content? = nil) {
         var record = records[path] ?? Record()
         (record.stamp, record.content) = (offered[path] ?? record.stamp, content)

@@ -4,8 +4,8 @@ import Model
 
 /// Writes a tree into a folder that holds a user's files, and loses none of them.
 ///
-/// A file is written under a temporary name. Only when it is complete is its fate decided, so an edit
-/// during a long download is noticed.
+/// A file is written under a temporary name. Conflicts are checked only once it is complete, so an
+/// edit during a long download is noticed.
 final class MergeWriter {
     private let options: MergeOptions
     private var destination: MergeDestination
@@ -14,7 +14,7 @@ final class MergeWriter {
     private var folders: FolderStack?
     private var bounds: LinkBounds?
     private var current: IncomingEntry?
-    /// The fingerprints of what was written: links and `NAME.task` can give two entries one place.
+    /// Fingerprints of written files; links and `NAME.task` can map two entries to one path.
     private var written: Set<UInt64> = []
     /// The links that were written.
     private var links: [(path: String, target: [UInt8])] = []
@@ -22,9 +22,9 @@ final class MergeWriter {
     private var beside: BesideNames
     private var result = MergeResult()
 
-    /// The author of unchanged uploads, which any result may replace.
+    /// The author recorded for unchanged uploads, which any result may replace.
     private static let uploadAuthor = "unchanged upload"
-    /// How many links are checked for a target at the end.
+    /// The most links that are checked for dangling at the end.
     private static let checkedLinkCountMax = 100_000
 
     init(destination: String, options: MergeOptions) {
@@ -38,7 +38,7 @@ final class MergeWriter {
     /// The partial file that stays if the merge ends now.
     var partialPath: String? { current?.new.partialPath }
 
-    /// Whether the entry would change a local folder that only works as it is; if so, notes that.
+    /// Whether the entry is skipped to protect a `LocalOnlyFolder`; if so, reports a note.
     func leavesUntouched(_ entry: TreeEntry) -> Bool {
         guard LocalOnlyFolder.mayBe(entry), entry.path != options.subpath,
             !options.namedPaths.contains(where: entry.path.contains)
@@ -95,19 +95,19 @@ final class MergeWriter {
 
     // MARK: What may be replaced
 
-    /// Whether the task's version may take the name of a local file or link.
+    /// Whether the task's version may replace a local file or link.
     private func mayReplace(_ local: FileStatus) -> Bool {
         guard !written.contains(local.fingerprint) else { return false }
         return isSuperseded(local) || isOld(local) && cache?.recorded?.status ?? local == local
     }
 
-    /// Whether a local file or link gives way however new it is.
+    /// Whether a local file or link may be replaced regardless of its ctime.
     private func isSuperseded(_ local: FileStatus) -> Bool {
         options.force || isFromThisRun(local)
             || options.origins.wasDownloaded(local, by: Self.uploadAuthor)
     }
 
-    /// Whether a local file is an earlier version, or one that another chunk has only carried.
+    /// Whether a local file came from this author earlier, or was carried by another chunk.
     private func isFromThisRun(_ local: FileStatus) -> Bool {
         isEarlierVersion(local)
             || options.group.map { options.origins.wasDownloaded(local, by: $0) } == true
@@ -124,7 +124,7 @@ final class MergeWriter {
         set?.isInUse { written.contains($0.fingerprint) || isSuperseded($0) || isOld($0) } ?? false
     }
 
-    /// The companions that must not lie beside the task's version of their main file.
+    /// The local companions that must be moved away when their main file is replaced.
     private func staleCompanions(in set: CompanionSet?, of path: TreePath)
         -> [CompanionSet.Companion]
     {
@@ -134,17 +134,17 @@ final class MergeWriter {
             if options.marks.deleted.contains(own) { return true }
             guard companion.isJournal else { return false }
             let isBrought = options.journals.contains(own)
-            // A desk withdraws its own.
+            // Live sync removes the journals that it wrote itself.
             if isFromThisRun(companion.status) { return !isBrought && options.history == nil }
             guard options.origins.wasSent(companion.status) else { return true }
-            // An older node does not tell what became of one that was not asked for.
+            // An older node does not report the deletion of a journal that was not requested.
             return !isBrought
                 && (path == options.subpath
                     || options.downloads?.matches(own, isFolder: false) == false)
         }
     }
 
-    /// Whether the entry's journals would replace others, which can only be kept with their database.
+    /// Whether incoming journals would replace local ones, which are backed up with their database.
     private func displacesJournals(_ incoming: IncomingEntry) -> Bool {
         let entry = incoming.new.entry
         guard options.marks.isMade(entry.path),
@@ -168,13 +168,13 @@ final class MergeWriter {
             && !written.contains(local.fingerprint)
     }
 
-    /// Whether a local file or link gives way to an entry of another kind.
+    /// Whether a local file or link may be replaced by an entry of another kind.
     private func givesWay(_ local: FileStatus, named name: [UInt8]) -> Bool {
         local.kind != .folder && name != LocalOnlyFolder.gitName && options.origins.isKnown(local)
             && mayReplace(local)
     }
 
-    /// Whether an entry may go where a local link leads; if not, notes that.
+    /// Whether an entry may be written through a local link; if not, reports a note.
     private func follows(
         _ name: [UInt8], in parent: OutputFolder, to end: LocalLink.End, for entry: TreeEntry
     ) -> Bool {
@@ -230,7 +230,7 @@ final class MergeWriter {
         throw BesideNames.exhaustion(beside: name, in: parent)
     }
 
-    /// Keeps a link that leaves the destination, and that the task has replaced.
+    /// Backs up and removes a link out of the destination, which the task has replaced.
     private func setAside(
         _ link: FileStatus, named name: [UInt8], in parent: OutputFolder, for entry: TreeEntry
     ) throws(FileTreeError) {
@@ -251,7 +251,7 @@ final class MergeWriter {
         if entry.kind == .link {
             let (local, original) = (parent.file.linkTarget(of: FileName(name)), entry.linkTarget)
             LocalLink.prepare(&entry)
-            // Writing it again would make the user's link one of a task.
+            // Rewriting an identical link would mark the user's link as made by a task.
             guard local != original, local != entry.linkTarget else {
                 result.identicalCount += 1
                 return nil
@@ -302,7 +302,7 @@ final class MergeWriter {
         let isFree = mayReplace(local)
         guard isResult(new.entry) || isFree && local.kind == new.entry.kind else { return }
         if !isFree, isCarried(new.entry), options.origins.wasDownloaded(local) { return }
-        // The user has gone on from this very version.
+        // The local edit is based on this same version, so there is no conflict.
         if !isFree, let earlier = options.history?.content(of: path), earlier == incoming.content {
             return result.identicalCount += 1
         }
@@ -337,7 +337,7 @@ final class MergeWriter {
         updateCache(name, in: folder)
     }
 
-    /// Gives a local file with the task's content the task's mode and time; it keeps its inode if it can.
+    /// Applies the task's mode and mtime to an identical local file, in place if possible.
     private func adopt(_ local: FileStatus, for incoming: IncomingEntry) throws(FileTreeError) {
         let (new, name, folder) = (incoming.new, incoming.name, incoming.new.folder.file)
         try complete(incoming, needsContent: false)
@@ -356,7 +356,7 @@ final class MergeWriter {
         cache?.replace(with: status)
     }
 
-    /// Replaces a local file that has other content, unless it is one of a set that is in use.
+    /// Replaces a local file that differs, unless its companion set is in use.
     private func overwrite(_ local: FileStatus, with incoming: IncomingEntry, isEarlier: Bool)
         throws(FileTreeError)
     {
@@ -368,7 +368,7 @@ final class MergeWriter {
         let isUnsent = !isEarlier && !origins.wasSent(local) && !isFromThisRun(local)
         let isUnsentJournal =
             isUnsent && set != nil && new.entry.path.holdsRows(sizeBytes: local.sizeBytes)
-        // The task has only read the database, without the rows that are here.
+        // The task only read the database, and lacked the rows in the local journal.
         if isUnsentJournal, !new.entry.path.holdsRows(sizeBytes: new.sizeBytes) {
             return try placeBeside(incoming, .unsentJournal)
         }
@@ -390,12 +390,12 @@ final class MergeWriter {
         if let cache, let status = folder.status(of: FileName(name)) { cache.replace(with: status) }
     }
 
-    /// Gives the entry the name of a local one; `false` if that has changed since it was judged.
+    /// Renames the entry over a local one; `false` if that changed since it was checked.
     private func replace(
         _ local: FileStatus, at name: [UInt8], by new: NewEntry, keeps: Bool,
         along companions: [CompanionSet.Companion] = []
     ) throws(FileTreeError) -> Bool {
-        // Closing can take long on a network file system, and so can keeping, so look again.
+        // Closing (on a network file system) and backing up can be slow, so stat again.
         func status() -> FileStatus? { new.folder.file.status(of: FileName(name)) }
         guard keeps || !companions.isEmpty || status() != local else {
             return try rename(new, to: name, replaces: true)
@@ -404,7 +404,7 @@ final class MergeWriter {
         let names = destination.names(of: new.entry.path)
         let place = try options.replaced.keep(
             name, in: new.folder, as: names, below: destination.folder)
-        // A further hard link moves the ctime.
+        // The backup's hard link changes the ctime, so ignore that.
         var present = status()
         present?.changedNanoseconds = local.changedNanoseconds
         guard options.force || present == local else { return false }
@@ -424,7 +424,7 @@ final class MergeWriter {
         return try rename(new, to: name, replaces: true)
     }
 
-    /// Puts the entry beside the local one, in the place of what an earlier merge put there.
+    /// Saves the entry as a conflict copy, replacing the copy from an earlier merge.
     private func placeBeside(
         _ incoming: IncomingEntry, _ reason: MergeConflict.Reason
     ) throws(FileTreeError) {

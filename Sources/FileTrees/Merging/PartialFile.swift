@@ -1,26 +1,26 @@
 import CShims
 import Glibc
 
-/// A large file that is being downloaded, under a name at which the next download finds it.
+/// A large file being downloaded, under a fixed name so that the next download can resume.
 ///
-/// Its writer holds a lock on it. Without the lock, a download keeps its random name, and cannot be resumed.
+/// Its writer locks it. Without the lock, a download keeps its random name and cannot be resumed.
 struct PartialFile {
     let file: Descriptor
     let name: FileName
-    /// What an earlier download has left in it, which may be of another version.
+    /// The size of the data that an earlier download left, possibly of another version.
     let earlierBytes: UInt64
-    /// Its mode once it is whole; until then its owner must be able to open it again.
+    /// The final mode; until the file is complete its owner must be able to reopen it.
     private let mode: mode_t
 
-    /// Smaller files are fetched again.
+    /// Smaller files are not resumed.
     static let sizeBytesMin = 1 << 20
 
-    /// The name beside a file; uploads skip it like other temporary names.
+    /// The partial file's name for a target; uploads skip it like other temporary names.
     static func name(for target: [UInt8]) -> [UInt8] {
         Array(".magpie-\(String(TreePath(unchecked: target).stableHash, radix: 36)).tmp".utf8)
     }
 
-    /// Renames an empty temporary file, or replaces it by the partial file that is there.
+    /// Renames a new temporary file to the partial name, or opens an existing partial file.
     init?(
         for target: [UInt8], from fresh: Descriptor, named temporary: FileName,
         in folder: Descriptor
@@ -40,7 +40,7 @@ struct PartialFile {
         fchmod(file.number, mode | 0o600)
     }
 
-    /// Removes the partial file of a name whose content has arrived in another file.
+    /// Removes the partial file of a target that was downloaded into another file.
     static func discard(for target: [UInt8], in folder: Descriptor, like whole: Descriptor) {
         let name = FileName(Self.name(for: target))
         if let held = lock(name, in: folder, like: whole) {
@@ -48,7 +48,7 @@ struct PartialFile {
         }
     }
 
-    /// In a shared folder, another user may have made something of that name.
+    /// Opens and locks a partial file, unless another user of a shared folder made it.
     private static func lock(_ name: FileName, in folder: Descriptor, like own: Descriptor) -> (
         Descriptor, UInt64
     )? {
@@ -60,14 +60,14 @@ struct PartialFile {
         return (file, UInt64(status.st_size))
     }
 
-    /// Writes the next bytes, unless they are there.
+    /// Writes the next bytes, unless the file already has them.
     func write(_ bytes: ArraySlice<UInt8>, at offset: UInt64) -> Bool {
         guard offset < earlierBytes else { return file.writeSparsely(bytes, at: offset) }
         guard file.holds(bytes, at: offset) else { return file.write(bytes) }
         return lseek(file.number, bytes.count, SEEK_CUR) >= 0
     }
 
-    /// Cuts off what is left of another version, and takes the temporary name again while the lock holds.
+    /// Truncates leftover data and renames the file back to `temporary`, still under the lock.
     func end(sizeBytes: UInt64, as temporary: FileName, in folder: Descriptor) -> Bool {
         (earlierBytes <= sizeBytes || ftruncate(file.number, off_t(sizeBytes)) == 0)
             && (mode & 0o600 == 0o600 || fchmod(file.number, mode) == 0)

@@ -1,12 +1,12 @@
 import Glibc
 
-/// Keeps the old versions of local files in `.magpie/replaced`, which Git ignores and nothing empties.
+/// Backs up replaced local files in `.magpie/replaced`, which is Git-ignored and never emptied.
 ///
-/// Each download that needs it gets a folder there, named by the time, with the files at their paths.
+/// Each download that needs one gets a timestamped folder there, with the files at their paths.
 package final class ReplacedFiles {
     private var folder: OutputFolder?
 
-    /// How many downloads in one second, and how many versions of one path, get a name.
+    /// The most numbered names for downloads in one second, or versions of one path.
     private static let numberMax = 10_000
 
     /// Creates nothing until a file is kept.
@@ -43,13 +43,13 @@ package final class ReplacedFiles {
         }
     }
 
-    /// Keeps a file or link like `keep`, and removes it; `nil` if it has changed meanwhile, and stays.
+    /// Backs up a file or link like `keep`, and removes it; `nil` (it stays) if it has changed.
     func move(
         _ name: [UInt8], being status: FileStatus, in parent: OutputFolder,
         as names: [ArraySlice<UInt8>], below destination: String
     ) throws(FileTreeError) -> String? {
         let place = try keep(name, in: parent, as: names, below: destination)
-        // A further hard link moves the ctime.
+        // The backup's hard link changes the ctime, so ignore that.
         var present = parent.file.status(of: FileName(name))
         present?.changedNanoseconds = status.changedNanoseconds
         guard present == status else { return nil }
@@ -69,7 +69,7 @@ package final class ReplacedFiles {
         var (seconds, local, text) = (time(nil), tm(), [CChar](repeating: 0, count: 32))
         localtime_r(&seconds, &local)
         let count = strftime(&text, text.count, "%Y-%m-%d_%H%M%S", &local)
-        // It is private, because the files leave the folders that may have kept others out.
+        // Mode 0700, since the files may come from folders that other users cannot read.
         for name in Self.names(like: text[..<count].map { UInt8($0) }) {
             guard mkdirat(all.descriptor, FileName(name).text, 0o700) == 0 else {
                 if errno == EEXIST { continue }

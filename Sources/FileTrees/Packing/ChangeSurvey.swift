@@ -1,15 +1,15 @@
 import Glibc
 
-/// Measures what a selection has of a task's folder, and finds what no tree can hold of that.
+/// Measures the selected part of a task's folder, and finds entries that no tree can hold.
 package struct ChangeSurvey: Sendable {
     /// The size of the files, without their holes.
     package private(set) var sizeBytes: UInt64 = 0
     /// How many files and links there are.
     package private(set) var entryCount: UInt64 = 0
-    /// The files that are larger than the options allow for all together, in order.
+    /// The files that alone exceed the options' total size limit, in order.
     package private(set) var oversized: [TreePath] = []
-    /// The inputs that the task has moved or given another mode, and whose content an overlay's upper
-    /// folder lacks; in order, and only if that folder is walked by itself.
+    /// Inputs that the task renamed or gave a new mode, whose content the overlay's upper folder
+    /// lacks; in order, and found only if that folder is walked on its own.
     package private(set) var borrowed: [TreePath] = []
 
     /// The unit of `st_blocks`.

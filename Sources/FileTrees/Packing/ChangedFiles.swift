@@ -1,12 +1,12 @@
 package import Model
 
-/// Tells which of a task's outputs it has changed, and which of those still have the content of the input.
+/// Finds which outputs a task changed, and which of those still have their input's content.
 package struct ChangedFiles {
     /// The files and links that are new, or differ in any way.
     package private(set) var paths: Set<TreePath> = []
-    /// Those of them that have their old content.
+    /// The changed paths whose content is still the input's.
     package private(set) var touched: Set<TreePath> = []
-    /// Those that have their old size, where the old content is left only in a tree.
+    /// Changed paths of unchanged size, whose old content must be read from a tree.
     private var undecided: Set<TreePath> = []
 
     /// Walks the changes that the options select at `top`; reads only files that have kept their size.
@@ -29,7 +29,7 @@ package struct ChangedFiles {
         }
     }
 
-    /// Completes `touched` for inputs that were copied, from the trees in the order of their rank.
+    /// Completes `touched` for copied inputs, from the input trees in order of precedence.
     package mutating func compare(
         _ outputs: BlobDigest, with inputs: [BlobDigest],
         sourceOf: (BlobDigest) throws -> any BlobSource

@@ -1,25 +1,25 @@
-/// What a checkpoint of all of `/work` says besides its files: which inputs are gone, and what it lacks.
+/// Metadata in a checkpoint of all of `/work`: the deleted inputs and the ignored paths.
 ///
-/// Each path is an empty file below `.magpie/deleted` or `.magpie/ignored`, so that the checkpoints of
-/// several ranks are merged like any trees.
+/// Each path is an empty file below `.magpie/deleted` or `.magpie/ignored`, so that the checkpoints
+/// of several ranks are merged like any trees.
 package struct CheckpointMarks: Hashable, Sendable {
-    /// The topmost of the inputs that the task has removed, in order.
+    /// The inputs that the task deleted: topmost paths only, in order.
     package var deleted: [TreePath]
     /// The first of the task's files and folders that ignore rules have left out, in order.
     package var ignored: [TreePath]
 
-    /// Holds the marks, and nothing else of such a checkpoint.
+    /// The folder that is reserved for the marks in such a checkpoint.
     package static let folder = TreePath(unchecked: Array(".magpie".utf8))
 
     private static let deletedFolder = folder.appending(ArraySlice("deleted".utf8))
     private static let ignoredFolder = folder.appending(ArraySlice("ignored".utf8))
 
-    /// Describes marks.
+    /// Makes marks.
     package init(deleted: [TreePath] = [], ignored: [TreePath] = []) {
         (self.deleted, self.ignored) = (deleted, ignored)
     }
 
-    /// Reads those of a tree.
+    /// Reads the marks in a tree.
     package init(in manifest: TreeManifest, from source: some BlobSource) throws {
         self.init()
         try manifest.forEachEntry(from: source) { entry in
@@ -29,7 +29,7 @@ package struct CheckpointMarks: Hashable, Sendable {
         }
     }
 
-    /// Whether an entry is the folder of marks; one that a task has made has a time.
+    /// Whether an entry is the marks folder; a task's own `.magpie` has a nonzero mtime.
     package static func begin(at entry: TreeEntry) -> Bool {
         entry.path == folder && entry.kind == .folder && entry.modifiedNanoseconds == 0
     }
@@ -39,7 +39,7 @@ package struct CheckpointMarks: Hashable, Sendable {
         ignored.reduce(into: PathTally()) { $0.add($1) }.text
     }
 
-    /// The files with the folders above them, in order; they are the same on every node.
+    /// The mark files and their parent folders, in order; the same on every node.
     func entries() throws(FileTreeError) -> [TreeEntry] {
         let files =
             deleted.map { Self.deletedFolder.appending($0.bytes[...]) }

@@ -2,10 +2,10 @@ import Glibc
 
 /// Finds the inputs that a task has removed from its folder; it reads no file and follows no link.
 package struct DeletedInputs {
-    /// The topmost of them, in order; an input that something else has replaced is not among them.
+    /// The topmost deleted paths, in order; an input that was replaced does not count.
     package private(set) var paths: [TreePath] = []
 
-    /// How many there may be.
+    /// The default limit on deleted paths.
     package static let countMax = 262_144
 
     private let countMax: Int
@@ -36,7 +36,7 @@ package struct DeletedInputs {
         while let input = baseline.next() {
             while !folders[folders.count - 1].path.contains(input.path) { folders.removeLast() }
             let (parent, name) = (folders[folders.count - 1], FileName(input.path.name))
-            // What was below a folder that is gone needs no mention.
+            // Skip entries below a deleted folder.
             guard parent.path == input.path.parent else { continue }
             guard parent.file.status(of: name) != nil else {
                 guard errno == ENOENT else { throw .system("read", "\(input.path)") }
@@ -49,7 +49,7 @@ package struct DeletedInputs {
         }
     }
 
-    /// Only what `upper` names can differ, unless that is `nil` because a folder was renamed.
+    /// Compares only subfolders that are in `upper`; all if it is `nil` (a renamed folder).
     private mutating func compare(
         _ folder: Descriptor, at path: TreePath, with inputs: Descriptor, upper: Descriptor?
     ) throws(FileTreeError) {

@@ -1,8 +1,8 @@
 extension FileListing {
-    /// Makes this listing of changes to `/work` say about some paths what another one says.
+    /// Replaces what this listing of `/work` changes has at `paths` with what `other` has.
     ///
-    /// That covers all below the paths, and their `CheckpointMarks`. Folders on the way to an entry
-    /// that is taken come along, unless this listing has them.
+    /// That covers everything below the paths, and their `CheckpointMarks`. Missing parent folders
+    /// are copied too.
     package mutating func take(_ paths: Set<TreePath>, from other: FileListing) {
         guard !paths.isEmpty else { return }
         func isTaken(_ path: TreePath) -> Bool {
@@ -22,9 +22,9 @@ extension FileListing {
         }
     }
 
-    /// Names the files whose last changes a desk lacks because its program was cut short.
+    /// Marks the files whose last changes live sync missed because the program was cut short.
     ///
-    /// Each is an empty file among the `CheckpointMarks`, and only the first few are named.
+    /// Each is an empty file among the `CheckpointMarks`, and only the first few are marked.
     package mutating func markUnfinished(_ paths: Set<TreePath>) {
         let top = CheckpointMarks.unfinishedFolder
         items = items.filter { !top.contains($0.key) }

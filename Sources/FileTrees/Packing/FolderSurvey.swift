@@ -1,6 +1,6 @@
 package import Model
 
-/// What one walk tells about folders that a running task may be changing; it reads no file.
+/// A metadata-only snapshot of folders that a running task may be changing.
 package struct FolderSurvey: Sendable {
     /// What is at the path.
     package enum Finding: Sendable {
@@ -12,22 +12,22 @@ package struct FolderSurvey: Sendable {
         case folder
     }
 
-    /// What is at the paths: `notFolder` if it is at any, and `missing` only if all are.
+    /// The combined finding: `notFolder` if any path is one, `missing` only if all are.
     package private(set) var finding = Finding.missing
     /// Whether the folder has a file or a link, at any depth.
     package private(set) var hasFiles = false
-    /// Changes with every entry.
+    /// A hash of all entries' metadata.
     package private(set) var version = BlobDigest(hashing: [])
-    /// Changes with every entry but those of `setAside`.
+    /// A hash of the metadata of all entries except those in `setAside`.
     package private(set) var fingerprint = BlobDigest(hashing: [])
-    /// Which of those entries changed last, and its ctime since 1970.
+    /// The last changed entry outside `setAside`, and its ctime since 1970.
     package private(set) var latestChange: (path: TreePath, nanoseconds: Int64)?
-    /// Those that exist of the files that were to be set aside.
+    /// The status of each file that was to be set aside and exists.
     package private(set) var setAside: [TreePath: FileStatus] = [:]
-    /// Those of the other files that changed last: all, or at least `recentFilesMin`.
+    /// The most recently changed files outside `setAside`: all, or at least `recentFilesMin`.
     package private(set) var recentFiles: [TreePath: FileStatus] = [:]
 
-    /// At most twice as many recent files are kept.
+    /// `recentFiles` is trimmed to this count when it reaches twice as many.
     package static let recentFilesMin = 128
 
     /// The time with which the kernel would stamp a change now, since 1970.
@@ -51,11 +51,11 @@ package struct FolderSurvey: Sendable {
                 continue
             }
             if finding == .missing { finding = .folder }
-            // No walk yields the top, whose time alone tells that something was removed from it.
+            // A walk omits the top folder, yet only its mtime shows that a child was removed.
             if path.isRoot, let status = folder.status { add(path, status, &hashers) }
             try Self.walk(folder, at: path) { item in
                 guard rules?.decide(item.path, item.status) != .skip else { return false }
-                // In an upper folder, this may be the whiteout of an input.
+                // In an overlay's upper folder, a special file may be the whiteout of an input.
                 guard item.status.kind != nil || path.isRoot else { return true }
                 hasFiles = hasFiles || item.status.kind != .folder
                 if item.status.kind == .file, aside.contains(item.path) {
@@ -74,7 +74,7 @@ package struct FolderSurvey: Sendable {
         var parent = try OutputFolder.destination(top).file
         for name in path.names {
             guard let kind = parent.status(of: FileName(name))?.kind else {
-                // The others would pass for quiet while this one is being replaced.
+                // Otherwise the checkpoint would seem quiet while this folder is being replaced.
                 if isOneOfSeveral, let status = parent.status { noteChange(of: path, status) }
                 return nil
             }

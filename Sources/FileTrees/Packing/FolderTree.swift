@@ -1,7 +1,7 @@
 package import Model
 import Synchronization
 
-/// A tree whose content stays in its folder: the manifest is in memory, and other blobs are made again.
+/// A tree backed by a folder: the manifest is in memory, and data blobs are rebuilt on demand.
 package struct FolderTree: Sendable {
     /// A part of a blob; a blob's pieces follow each other without a gap.
     private struct Piece: Sendable {
@@ -44,7 +44,7 @@ package struct FolderTree: Sendable {
     /// The root or a page; `nil` for any other blob.
     package func manifestBlob(_ digest: BlobDigest) -> [UInt8]? { manifest[digest] }
 
-    /// Makes a blob of content from the folder, and follows no link; `nil` if the tree has no such blob.
+    /// Rebuilds a data blob from the folder, following no link; `nil` if it is not in the tree.
     package func contentBlob(_ digest: BlobDigest, from folder: String) throws -> [UInt8]? {
         guard let pieces = pieces[digest]?.all else { return nil }
         let top = try OutputFolder.destination(folder).file

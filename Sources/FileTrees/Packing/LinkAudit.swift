@@ -1,7 +1,7 @@
 import Glibc
 import Model
 
-/// A link that leads somewhere on this machine, but to nothing that the tree has.
+/// A link whose target exists on this machine but is not in the tree.
 package struct LooseLink: Hashable, Sendable {
     /// Its path on this machine.
     package let localPath: String
@@ -19,7 +19,7 @@ struct LinkAudit {
     private var linkPaths: Set<UInt64> = []
     private var links: [(path: TreePath, local: [UInt8], target: [UInt8])] = []
 
-    /// Further links are not checked.
+    /// The most links that are checked.
     private static let linkCountMax = 100_000
 
     init(rootPaths: [String]) {
@@ -61,7 +61,7 @@ struct LinkAudit {
             }
             path = path.appending(name)
             guard paths.contains(path.stableHash) else { return false }
-            // That link is judged on its own.
+            // A link on the way is audited on its own.
             if linkPaths.contains(path.stableHash) { return true }
         }
         return true

@@ -1,12 +1,12 @@
-/// Widens a selection of a task's folder by what its links lead to, so that they work elsewhere too.
+/// Adds link targets to a selection of a task's folder, so that the links work elsewhere too.
 ///
-/// A link that was asked for always brings its target. A link that is only inside a selected folder does
-/// not bring one of the task's inputs, which may be a whole data set.
+/// An explicitly requested link always adds its target. A link that is merely inside a selected
+/// folder does not add one of the task's inputs, which may be a whole data set.
 package struct LinkTargets {
     private let folder: String
     private let changes: PackSelection
 
-    /// How often the links inside targets are followed in turn; each time takes a walk.
+    /// How many levels of links inside targets are followed; each level costs a walk.
     private static let roundsMax = 8
 
     /// Names a task's folder, and the selection that tells changed files from its inputs.
@@ -14,7 +14,7 @@ package struct LinkTargets {
         (self.folder, self.changes) = (folder, changes)
     }
 
-    /// The selection with the targets of its links; one of changed files stays as it is.
+    /// Adds the targets of the selected links; a selection of changed files stays as it is.
     package func adding(to selection: PackSelection) throws -> PackSelection {
         var globs: DownloadGlobs
         switch selection {
@@ -26,12 +26,12 @@ package struct LinkTargets {
         }
         let resolver = LinkResolver(target: target(of:))
         var routes = globs.literalPaths.compactMap(resolver.resolve)
-        // Links that are only on the way to a target do not bring all that they lead to.
+        // Intermediate links are added last, so that their own targets are not added whole.
         var passed: Set<TreePath> = []
         for round in 0...Self.roundsMax {
             var isWider = round == 0
             for route in routes {
-                // A link to a folder above it would bring everything.
+                // Skip a link to one of its own ancestors, which would add everything.
                 guard let link = route.links.first, !route.end.contains(link) else { continue }
                 passed.formUnion(route.links)
                 isWider = globs.add(route.end) || isWider
@@ -43,7 +43,7 @@ package struct LinkTargets {
         return .matching(globs)
     }
 
-    /// The routes of the selected links that bring their targets.
+    /// The routes of the selected links whose targets should be added.
     private func routes(
         ofLinksIn globs: DownloadGlobs, _ resolver: LinkResolver
     ) throws -> [LinkResolver.Route] {
@@ -63,7 +63,7 @@ package struct LinkTargets {
         }
     }
 
-    /// Tells whether the inputs have a path; paths must be asked for in order.
+    /// Returns a test for whether a path is an input; call it with paths in sorted order.
     private func inputTest() -> (TreePath) -> Bool {
         switch changes {
         case .changed(let baseline):
@@ -80,7 +80,7 @@ package struct LinkTargets {
         Self.parent(of: path, in: folder)?.linkTarget(of: FileName(path.name))
     }
 
-    /// Follows no link on the way, whatever a running task renames.
+    /// Opens a path's parent without following links, whatever a running task renames.
     private static func parent(of path: TreePath, in folder: String) -> Descriptor? {
         let top = Descriptor.workingDirectory.enterFolder(FileName(folder))
         return path.parent.names.reduce(top) { $0?.enterFolder(FileName($1)) }

@@ -2,8 +2,8 @@ import Glibc
 
 /// Walks several sources as one tree, in the order of `TreePath`.
 ///
-/// Folders with the same destination are merged, folders that only lead to a destination are made up,
-/// and any other overlap of different files is a clash, unless one source outranks the others.
+/// Folders with the same destination are merged, and missing parent folders are synthesized. Any
+/// other overlap of different files is a clash, unless one source outranks the others.
 final class MergedWalk {
     /// Sources whose destination is still ahead, the nearest last.
     private var waiting: [SourceWalker] = []
@@ -42,7 +42,7 @@ final class MergedWalk {
         }
     }
 
-    /// The least path of all walkers, after starting those whose destination it is.
+    /// The smallest current path of all walkers, after starting those that begin at it.
     private func nextPath() -> TreePath? {
         if active.contains(where: { $0.current == nil }) { active.removeAll { $0.current == nil } }
         var least = active.lazy.compactMap { $0.current?.path }.min()
@@ -53,7 +53,7 @@ final class MergedWalk {
         return least
     }
 
-    /// The entry that stands for all at one path; a source that is named wins over one that is found.
+    /// Picks the entry for a path; an explicit source wins over an entry found by walking.
     private func chosen(among walkers: [SourceWalker]) throws(FileTreeError) -> WalkItem? {
         guard let winner = walkers.last?.current else { return nil }
         for walker in walkers.dropLast() {

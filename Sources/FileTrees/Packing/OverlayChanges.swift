@@ -1,16 +1,16 @@
 import CShims
 import Glibc
 
-/// Tells what a task has changed in an overlay, during a walk of the merged files.
+/// Detects what a task changed in an overlay, during a walk of the merged files.
 ///
-/// The upper folder says where to look, so the inputs are not walked. It does not say what has changed:
+/// The upper folder limits where to look, so the inputs are not walked. It is no list of changes:
 /// it also holds files that were only opened for writing, and a renamed folder is empty there.
 final class OverlayChanges {
     private struct Level {
         let path: TreePath
         let inputs: Descriptor?
         let upper: Descriptor?
-        /// Whether all that `upper` does not name is an input in its old place.
+        /// Whether every entry that is not in `upper` is an input at its original path.
         let isInPlace: Bool
     }
 
@@ -27,12 +27,12 @@ final class OverlayChanges {
         ]
     }
 
-    /// The folder whose names stand for those of the folder that was judged last, if fewer will do.
+    /// The upper folder to list instead of the merged one just visited, if that suffices.
     func listing(of path: TreePath) -> Descriptor? {
         levels.last.flatMap { $0.path == path && $0.isInPlace ? $0.upper : nil }
     }
 
-    /// Judges the entries of the walk, in its order.
+    /// Decides whether to pack an entry; call it in walk order.
     func decision(on item: WalkItem) -> PackDecision {
         while !levels[levels.count - 1].path.contains(item.path) { levels.removeLast() }
         let parent = levels[levels.count - 1]
@@ -61,7 +61,7 @@ final class OverlayChanges {
 }
 
 extension PathTally {
-    /// The entries of the folder `lower` that different ones of `upper` hide in an overlay.
+    /// Counts the entries of `lower` that an overlay hides behind different ones of `upper`.
     package init(of lower: String, hiddenBy upper: String) throws {
         self.init()
         var folders = [(path: TreePath.root, file: try OutputFolder.destination(lower).file)]
@@ -94,7 +94,7 @@ extension WalkItem {
 }
 
 extension Descriptor {
-    /// Whether it has an extended attribute.
+    /// Whether the file has an extended attribute.
     func has(_ attribute: String) -> Bool {
         magpie_has_attribute(number, attribute) != 0
     }

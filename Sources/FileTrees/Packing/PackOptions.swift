@@ -4,25 +4,25 @@ package import Model
 package struct PackSource: Hashable, Sendable {
     /// The local path; followed if it is a link.
     package var path: String
-    /// Its own path in the tree; the root puts a folder's content at the top.
+    /// The source's path in the tree; the root puts a folder's content at the top.
     package var destination: TreePath
-    /// Whether `.gitignore` and `.magpieignore` apply below it, and `.git` is left out.
+    /// Whether `.gitignore` and `.magpieignore` apply, and `.git` is left out.
     package var usesIgnoreRules: Bool
-    /// Lets those rules ask Git and warn; without it they know only the ignore files of the folders.
+    /// Lets the ignore rules query Git and warn; without it they only read ignore files.
     package var ignoreContext: IgnoreContext?
-    /// The paths in the tree at which its entries are left out.
+    /// Paths in the tree to leave out of this source.
     package var omittedPaths: [TreePath] = []
-    /// Folders below it that are sent although Git ignores them; `.magpieignore` outranks this.
+    /// Subfolders that are sent although Git ignores them; `.magpieignore` overrides this.
     package var keptFolders: [TreePath] = []
-    /// The real paths of the folders on Python's path; with any, modules go although Git ignores them.
+    /// Real paths of Python's import folders; if any, Git-ignored modules are sent too.
     package var moduleFolders: [String] = []
-    /// If set, a link is sent as what it leads to, unless that is in or around one of these real paths.
+    /// If set, links are dereferenced, unless the target is in or above one of these real paths.
     package var keptLinkTargets: [String]?
-    /// Whether every `__pycache__` below it is left out.
+    /// Whether `__pycache__` folders are left out.
     package var omitsBytecode = false
-    /// Whether it replaces what the walk of another source finds at its destination.
+    /// Whether this source overrides what another source has at its destination.
     var outranksOthers = false
-    /// Whether its files count as ones that Git ignores.
+    /// Whether the source's files count as Git-ignored.
     var isIgnored = false
     /// What is sent as a file instead of the local entry.
     var content: [UInt8]?
@@ -34,7 +34,7 @@ package struct PackSource: Hashable, Sendable {
         self.usesIgnoreRules = usesIgnoreRules
     }
 
-    /// Describes other content for a local file, also where another source brings that file.
+    /// Sends `content` in place of a local file, even if another source includes that file.
     package init(path: String, destination: TreePath, content: [UInt8]) {
         self.init(path: path, destination: destination)
         (self.content, outranksOthers) = (content, true)
@@ -47,7 +47,7 @@ package enum PackSelection: Sendable {
     case all
     /// What is new or changed since the unpacker wrote this baseline; everything if it is missing.
     case changed(baseline: String)
-    /// The same in an overlay of `upper` over `inputs`, which the source shows merged.
+    /// What is new or changed in an overlay of `upper` over `inputs`, mounted at the source.
     case overlaid(inputs: String, upper: String)
     /// What the patterns match.
     case matching(DownloadGlobs)
@@ -55,13 +55,13 @@ package enum PackSelection: Sendable {
     case below(TreePath)
 }
 
-/// What a filter says about an entry, from the most to the least permissive.
+/// A filter's decision about an entry, from most to least permissive.
 package enum PackDecision: Comparable, Sendable {
-    /// Pack it; what is below a folder is decided separately.
+    /// Pack the entry; a folder's content is decided separately.
     case include
     /// Pack this folder only if something below it is packed.
     case descend
-    /// Leave out it and all below it.
+    /// Leave out the entry and everything below it.
     case skip
 }
 
@@ -69,29 +69,29 @@ package enum PackDecision: Comparable, Sendable {
 package struct PackOptions {
     /// Whether a task controls the source, which is then not followed if it is a link.
     ///
-    /// Files that change while they are read are packed as they were read. Otherwise that is an error,
-    /// unless the part that was read is still the same, as in a log; and what downloads keep in a user's
-    /// folder, their temporary files and `.magpie/replaced`, is left out.
+    /// If so, a file that changes while it is read is packed as read. If not, that is an error
+    /// unless the file was only appended to, and downloads' temporary files and `.magpie/replaced`
+    /// are left out.
     package var isUntrusted = false
     /// Which entries are packed.
     package var selection = PackSelection.all
-    /// Folders that are selected with all below them; in an overlay, the upper folder must lead to them.
+    /// Folders that are selected whole; in an overlay, the upper folder must lead to them.
     package var wholePaths: [TreePath] = []
-    /// What the tree says besides its files; the filter must leave out their folder.
+    /// Checkpoint marks to add to the tree; the filter must leave out their folder.
     package var marks = CheckpointMarks()
-    /// Narrows the selection; it is not asked about what that leaves out.
+    /// Narrows the selection; not called for entries that `selection` skips.
     package var filter: ((TreePath, FileStatus) -> PackDecision)?
-    /// The largest total size; at most that of `TreeLimits`.
+    /// The total size limit, capped by `TreeLimits`.
     package var sizeBytesMax = TreeLimits.sizeBytesMax
-    /// The most entries; at most that of `TreeLimits`.
+    /// The entry limit, capped by `TreeLimits`.
     package var entryCountMax = TreeLimits.entryCountMax
     /// Takes the blobs with the files' content, so that the packer's sink gets only the manifest.
     var contentSink: (any BlobSink)?
-    /// Read while packing, and replaced when packing succeeds.
+    /// The upload cache, read while packing and replaced on success.
     package var cache: UploadCache?
-    /// Those of the cache's blobs that the receiver has.
+    /// The cached blobs that the receiver already has.
     package var presentBlobs: Set<BlobDigest> = []
-    /// Files that can change while their status stays, which the cache must not supply.
+    /// Files that can change without a change of status, and so bypass the cache.
     package var uncachedPaths: Set<TreePath> = []
     /// The modification time that every folder gets instead of its own, since 1970.
     package var folderNanoseconds: Int64?
@@ -101,7 +101,7 @@ package struct PackOptions {
     package var rootPaths: [String] = []
     /// Called for each entry, and about once per MiB.
     package var progress: (TreeProgress) -> Void = { _ in }
-    /// Asked as often as `progress` is called, and for entries that are left out.
+    /// Polled as often as `progress` is called, and for entries that are left out.
     package var isCanceled: () -> Bool = { false }
 
     /// Packs everything, without a cache.
@@ -114,11 +114,11 @@ package struct PackResult: Sendable {
     package var tree: FileTree
     /// The first sockets, FIFOs and devices that were left out.
     package var skipped: [TreePath]
-    /// How many of those there were.
+    /// How many special files were left out in all.
     package var skippedCount: Int
     /// The first files that were deleted between being listed and being read.
     package var vanished: [TreePath]
-    /// How many of those there were.
+    /// How many files vanished in all.
     package var vanishedCount: Int
     /// The ignored files of a project that changed while they were read, or could not be read.
     package var unsteady = PathTally()

@@ -1,8 +1,8 @@
 package import Model
 
-/// What a walk alone tells about sources: whether they would be packed as they were before.
+/// Fingerprints sources by metadata alone, to tell whether they changed since last packed.
 package struct SourceSurvey: Sendable {
-    /// Changes with every entry, except with the times of folders; `nil` if a file changed just now.
+    /// A hash of all entries' metadata except folder times; `nil` if a file changed just now.
     package let fingerprint: BlobDigest?
 
     /// Walks the sources, and passes the path of each local file to `visit`.
@@ -26,7 +26,7 @@ package struct SourceSurvey: Sendable {
             }
             hasher.update(writer.bytes)
         }
-        // An edit in the tick of the last one would leave the status as it is.
+        // A second edit within the same clock tick would not change the status.
         let isSettled = latestChange <= start - FileClock.resolution(of: latestChange)
         fingerprint = isSettled ? hasher.digest() : nil
     }

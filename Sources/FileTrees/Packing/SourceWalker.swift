@@ -8,15 +8,15 @@ struct WalkItem {
     /// The folder against which `name` is resolved.
     var folder: Descriptor
     var name: FileName
-    /// Whether `name` may be a link to the entry: a source itself, or one that `leadsElsewhere`.
+    /// Whether `name` may be followed as a link: for a source itself, or if `leadsElsewhere`.
     var follows: Bool
     var source: PackSource
-    /// Whether it goes with a project although Git ignores it.
+    /// Whether the entry is Git-ignored but sent with a project.
     var isIgnored = false
-    /// Whether it is a folder that goes without its content.
+    /// Whether this is a folder that is sent without its content.
     var isEmptied = false
 
-    /// The path by which the user knows it.
+    /// The entry's local path, for messages.
     var localPath: String { String(decoding: localBytes, as: UTF8.self) }
 
     var localBytes: [UInt8] {
@@ -25,7 +25,7 @@ struct WalkItem {
         return Array(source.path.utf8) + (needsSlash ? [.slash] : []) + below
     }
 
-    /// Whether a link leads to something that the receiver gets only in its place.
+    /// Whether a link must be dereferenced, because the receiver would lack its target.
     fileprivate var leadsElsewhere: Bool {
         guard let kept = source.keptLinkTargets, let end = GitFolder.resolved(localBytes)
         else { return false }
@@ -33,7 +33,7 @@ struct WalkItem {
         let places = kept.lazy.map { Array($0.utf8).split(separator: .slash) }
         guard !places.contains(where: { target.starts(with: $0) || $0.starts(with: target) })
         else { return false }
-        // A link to a folder above it is a loop.
+        // A link to one of its own ancestors would loop.
         let own = GitFolder.resolved(Array(localBytes.dropLast(path.name.count))) ?? end
         return !own.split(separator: .slash).starts(with: target)
     }
@@ -51,25 +51,25 @@ struct WalkItem {
 
 /// Walks one source in the order of `TreePath`.
 ///
-/// Every step is relative to an open folder and follows no link, so the walk stays inside the source
-/// whatever is renamed meanwhile; only `PackSource.keptLinkTargets` asks for more.
+/// Every step is relative to an open folder and follows no link, so no concurrent rename can lead
+/// out of the source. Links are followed only with `PackSource.keptLinkTargets`.
 final class SourceWalker {
     private struct Level {
         let item: WalkItem
         let folder: Descriptor
         var listing: FolderListing
         var rules: IgnoreRules?
-        /// Whether the folder was yielded; one that is searched is not, until something in it is found.
+        /// Whether the folder was yielded; a searched folder waits until something in it is found.
         var isYielded: Bool
     }
 
-    /// The programs of Magpie's wheel, which stay behind; its `client` uses the node's in a task.
+    /// The wheel's folder of binaries, which is not sent: in a task, the node's `client` is used.
     private static let wheelPrograms = Array("magpie_cluster.programs".utf8)
 
     /// The entry that the walk is at; `nil` at the end.
     private(set) var current: WalkItem?
     private var levels: [Level] = []
-    /// The next entry, while the searched folders above it are yielded.
+    /// The next entry, held back while its searched parent folders are yielded.
     private var found: WalkItem?
     private let isUntrusted: Bool
     private let changes: OverlayChanges?
@@ -146,7 +146,7 @@ final class SourceWalker {
             Level(item: item, folder: folder, listing: listing, rules: rules, isYielded: isYielded))
     }
 
-    /// Takes an entry of the innermost folder as the next one, starts to search it, or passes it.
+    /// Handles one name in the current folder: makes it the next entry, searches it or skips it.
     private func visit(_ name: ArraySlice<UInt8>) throws(FileTreeError) {
         let last = levels.count - 1
         var item = levels[last].item
@@ -164,7 +164,7 @@ final class SourceWalker {
             raw = item.folder.rawStatus(of: item.name, follows: true)
         }
         let cause = errno
-        // An editor that saves a file may bring it back, so the packer looks again.
+        // An editor that is saving may recreate a vanished file, so the packer retries.
         item.status = raw.map { FileStatus($0) } ?? .vanished
         item.device = raw?.st_dev ?? 0
         let verdict = levels[last].rules?.verdict(on: name, kind: item.status.kind) ?? .send
@@ -218,7 +218,7 @@ private enum DownloadNames {
 }
 
 extension FileStatus {
-    /// Stands for an entry that was listed, and is gone.
+    /// A placeholder for an entry that vanished after it was listed.
     fileprivate static let vanished = FileStatus(
         kind: .file, mode: 0, sizeBytes: 0, modifiedNanoseconds: 0, changedNanoseconds: 0, inode: 0)
 }

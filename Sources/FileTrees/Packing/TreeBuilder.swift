@@ -23,7 +23,7 @@ final class TreeBuilder {
     private static let packSizeBytesMin = 512 << 10
     private static let waitingCountMax = 16_384
 
-    /// The manifest goes to `pages`, if that is another outlet.
+    /// Makes a builder; the manifest goes to `pages`, or by default to `outlet`.
     init(outlet: BlobOutlet, pages: BlobOutlet? = nil, cache: UploadCache?) {
         (self.outlet, self.pages) = (outlet, pages ?? outlet)
         manifest = ManifestWriter(outlet: self.pages)
@@ -39,7 +39,7 @@ final class TreeBuilder {
         try enqueue(.entry(entry, stamp: stamp, isReusable: isReusable))
     }
 
-    /// Adds content of the latest file that is already stored.
+    /// Adds an already stored extent to the latest file.
     func add(_ extent: Extent) throws {
         try enqueue(.extent(extent))
     }
@@ -55,7 +55,7 @@ final class TreeBuilder {
     func addToPack(_ content: UnsafeRawBufferPointer, path: TreePath) throws {
         waiting.append(.packed(pack.count..<pack.count + content.count))
         pack.append(contentsOf: content)
-        // The path's hash decides, weighted by size, so the same files end packs in every upload.
+        // A size-weighted hash of the path ends a pack, so every upload cuts at the same files.
         let endsPack = Int(path.stableHash >> 8) % Self.packSizeBytesMin < content.count
         let isFull = pack.count > TreeLimits.contentSizeBytesMax - Self.packedSizeBytesMax
         if isFull || (endsPack && pack.count >= Self.packSizeBytesMin) { try seal() }

@@ -32,7 +32,7 @@ package enum TreePacker {
             looseLinks: packer.links?.looseLinks ?? [], reusedSizeBytes: packer.reusedSizeBytes)
     }
 
-    /// The totals that `pack` would reach, without reading any file; also finds clashes and limits.
+    /// The totals that `pack` would reach, reading no file; throws on clashes and limits.
     package static func measure(
         _ sources: [PackSource], options: PackOptions = PackOptions()
     ) throws -> TreeProgress {
@@ -151,7 +151,7 @@ private final class EntryPacker {
         return true
     }
 
-    /// Reads no more than the file had at first, so that a growing file ends and a task's limits hold.
+    /// Reads a file only up to its initial size, so a growing file ends and task limits hold.
     private func read(_ item: WalkItem, as entry: TreeEntry) throws {
         guard let file = item.folder.openFile(item.name, follows: item.follows) else {
             return try skip(item)
@@ -163,7 +163,7 @@ private final class EntryPacker {
         let status = isUntrusted ? item.status : opened
         var entry = entry
         (entry.mode, entry.modifiedNanoseconds) = (status.mode, status.modifiedNanoseconds)
-        // An edit in the tick of the last one would leave the status as it is (Git's "racily clean").
+        // A second edit in the same clock tick would keep the status (Git's "racily clean").
         let isReusable =
             FileClock.hasPassed(status.changedNanoseconds) && !uncachedPaths.contains(item.path)
         let sizeBytes = status.sizeBytes
@@ -196,13 +196,13 @@ private final class EntryPacker {
         }
     }
 
-    /// What was read of a file, in the form that costs least to keep.
+    /// A piece that was read: the bytes of a small file, or a stored blob's digest.
     private enum Piece: Equatable {
         case packed([UInt8])
         case blob(BlobDigest, sizeBytes: Int)
     }
 
-    /// Reads a file again: its size does not tell one that was appended to from one that was rewritten.
+    /// Rereads a file to tell an append from a rewrite, which its size alone cannot.
     private func begins(
         _ file: Descriptor, with pieces: [Piece], sizeBytes: UInt64, _ item: WalkItem
     ) throws -> Bool {

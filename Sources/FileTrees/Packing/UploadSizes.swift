@@ -1,13 +1,13 @@
-/// How large an upload is, by the entries at its top; found without reading any file.
+/// An upload's size, broken down by top-level entry; computed without reading any file.
 package struct UploadSizes: Sendable {
     /// The totals that packing would reach.
     package let total: TreeProgress
-    /// The size of the files that the options' cache does not know, the largest entry first.
+    /// The size of the uncached files in each top-level entry, largest first.
     package let parts: [(path: TreePath, sizeBytes: UInt64)]
     /// The links whose targets are not in the tree, if the options ask for them.
     package let looseLinks: [LooseLink]
 
-    /// Walks the sources; also finds clashes and limits.
+    /// Walks the sources; throws on clashes and exceeded limits.
     package init(of sources: [PackSource], options: PackOptions = PackOptions()) throws {
         let walk = try SelectedWalk(sources, options: options)
         let cache = options.cache.map { StampReader(path: $0.path) }

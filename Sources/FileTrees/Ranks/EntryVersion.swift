@@ -1,12 +1,12 @@
 import Model
 
-/// What tells whether a rank has changed an entry.
+/// The metadata that is compared to detect whether a rank changed an entry.
 package struct EntryVersion: Hashable, Sendable {
     private var kind: TreeEntryKind
     private var mode: UInt32
     private var sizeBytes: UInt64
     private var modifiedNanoseconds: Int64
-    /// The identity of its content; `nil` for a folder, and for what the rank began with.
+    /// The content digest; `nil` for a folder, and for an entry that the rank started with.
     var content: BlobDigest?
 
     /// The version of a local entry; `nil` for a socket, FIFO or device.

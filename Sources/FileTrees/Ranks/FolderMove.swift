@@ -1,14 +1,14 @@
 import Model
 
-/// A rank has renamed or removed a folder.
+/// A rank's rename or removal of a folder.
 package struct FolderMove: Hashable, Sendable {
-    /// Rises with each move of the rank, from 1.
+    /// The rank's sequence number for this move, from 1.
     package var number: UInt64
     /// The folder.
     package var source: TreePath
     /// Its new path; `nil` when it was removed.
     package var destination: TreePath?
-    /// When the node noticed it, since 1970.
+    /// When the node noticed the move, since 1970.
     package var nanoseconds: Int64
 
     /// How many of its latest moves a rank remembers.
@@ -22,10 +22,10 @@ package struct FolderMove: Hashable, Sendable {
         self.nanoseconds = nanoseconds
     }
 
-    /// Whether all that is known is that the folder has come from somewhere: `source` is its new path.
+    /// Whether the folder's old path is unknown; `source` is then its new path.
     var isUnseen: Bool { source == destination }
 
-    /// Where a path is afterwards; `nil` when it is gone.
+    /// Where a path is after the move; `nil` if it was removed.
     package func place(of path: TreePath) -> TreePath? {
         guard source.contains(path) else { return path }
         return destination.flatMap {

@@ -1,47 +1,47 @@
 package import Model
 
-/// One reading of a rank's checkpoint folder, with what it takes to merge it with the others.
+/// A snapshot of one rank's checkpoint folder, with notes for merging it with other ranks'.
 ///
 /// It is stored as a tree, with the notes as one more file.
 package struct RankPart {
-    /// What the files alone do not tell.
+    /// Metadata that the merge needs besides the files.
     package struct Notes: Hashable, Sendable {
         /// What the folder held at the start; `nil` when an older release started the container.
         package var initial: [TreePath: EntryVersion]?
-        /// Those entries that are unchanged, and were left out because rank 0 has them too.
+        /// Unchanged initial entries, left out because rank 0 has them too.
         package var omitted: Set<TreePath> = []
         /// The rank's latest moves, oldest first.
         package var moves: [FolderMove] = []
         /// The folders beside the checkpoint in which the rank has written.
         package var outside: Set<TreePath> = []
-        /// How the program has left the folder; `nil` while it runs.
+        /// How the program ended; `nil` while it runs.
         package var end: End?
 
         /// Notes nothing.
         package init() {}
     }
 
-    /// What an ended program was doing to its folder.
+    /// How a rank's program ended, and the state of its folder then.
     package struct End: Hashable, Sendable {
-        /// How far the exit vouches for the folder; the raw values are stored.
+        /// How far the folder can be trusted, given the exit; the raw values are stored.
         package enum Trust: UInt8, Hashable, Sendable {
-            /// It was killed.
+            /// The program was killed.
             case none = 0
-            /// It chose to fail.
+            /// The program exited with an error.
             case failure = 1
-            /// It succeeded.
+            /// The program succeeded.
             case success = 2
         }
 
-        /// How far the exit vouches for the folder.
+        /// How far the folder can be trusted, given the exit.
         package var trust: Trust
-        /// When its work was cut short, or else ended.
+        /// When the program was interrupted, or else when it ended.
         package var cut: WallTime
-        /// Whether its node had asked it to end.
+        /// Whether the node had asked the program to stop.
         package var wasStopped = false
         /// When the folder last changed, logs aside.
         package var changed: WallTime
-        /// What it may have left half-written.
+        /// A file that the program may have left half-written.
         package var doubtfulFile: TreePath?
 
         /// Describes an end.
@@ -53,11 +53,11 @@ package struct RankPart {
 
     /// The files.
     package var listing: FileListing
-    /// The rest.
+    /// The merge metadata.
     package var notes: Notes
 
     private static let notesPath = TreePath(unchecked: Array(".magpie-rank-notes".utf8))
-    /// The notes of a folder with the most entries, if their paths are of ordinary length.
+    /// The notes' size limit: enough for the most entries, at ordinary path lengths.
     private static let notesSizeBytesMax: UInt64 = 512 << 20
 
     /// Puts a part together.

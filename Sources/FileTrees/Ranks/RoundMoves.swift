@@ -1,29 +1,29 @@
-/// The folders that ranks have renamed or removed since the last round, and what that does to the
-/// files that other ranks have written meanwhile.
+/// The folders that ranks renamed or removed since the last merge round, and the effect on files
+/// that other ranks wrote meanwhile.
 ///
-/// Only the nodes' clocks tell whether a file was written before a move. In doubt a file is not removed,
-/// and does go with a rename: programs write, wait for each other, and rename at once.
+/// Only node clocks order a write and a move. In doubt, a file survives a removal but follows a
+/// rename: programs write, synchronize, and rename at once.
 struct RoundMoves {
     /// What has become of a file.
     enum Fate: Equatable {
         case lies(at: TreePath)
         case removed
-        /// It was written again after the last rename of its folder, which took a version that is lost.
+        /// The file was rewritten after its folder's last rename; the renamed version is lost.
         case overtook(rank: Int)
     }
 
     private struct Shared {
         var move: FolderMove
-        /// Those that made it, lowest first; on a shared disk it would have happened once.
+        /// The ranks that made this move, lowest first; on a shared disk it would happen once.
         var ranks: [Int]
-        /// Whether the first of them has the folder again, and files in it.
+        /// Whether the first rank recreated the folder, and (`isRefilled`) has files in it.
         let isRemade: Bool
         let isRefilled: Bool
 
         /// How far the nodes' clocks, and the time at which a move is noticed, may be off.
         private static let toleranceNanoseconds: UInt64 = 1_000_000_000
 
-        /// Whether it takes a file along that was written at this time.
+        /// Whether the move applies to a file that was written at this time.
         func follows(_ time: Int64) -> Bool {
             time <= move.nanoseconds && (move.destination != nil || !isRemade && !isNear(time))
         }
@@ -38,7 +38,7 @@ struct RoundMoves {
 
     var isEmpty: Bool { shared.isEmpty }
 
-    /// Takes the moves of the next rank, which now has these files.
+    /// Adds the next rank's moves; `listing` has its files afterwards.
     mutating func add(_ moves: [FolderMove], of rank: Int, leaving listing: FileListing) {
         for move in moves {
             if let same = shared.firstIndex(where: {
@@ -63,12 +63,12 @@ struct RoundMoves {
         }
     }
 
-    /// Makes the moves in the last round's folder.
+    /// Applies the moves to the last round's folder.
     func apply(to listing: inout FileListing) {
         for entry in shared { entry.move.apply(to: &listing.items) }
     }
 
-    /// The renames of these folders that another rank has made.
+    /// The first rename of one of these folders that another rank made.
     func rename(among folders: Set<TreePath>, notBy rank: Int) -> FolderMove? {
         shared.first {
             !$0.ranks.contains(rank) && $0.move.destination != nil
@@ -76,7 +76,7 @@ struct RoundMoves {
         }?.move
     }
 
-    /// Where versions of a rank's file would be that other ranks' renames took before the last one did.
+    /// Where other ranks' renames, except the last, would have put earlier versions of a file.
     func earlierPlaces(of path: TreePath, of rank: Int) -> [TreePath] {
         let foreign = shared.filter { !$0.ranks.contains(rank) }.map(\.move)
         let renames = foreign.indices.filter {
@@ -87,7 +87,7 @@ struct RoundMoves {
         }
     }
 
-    /// Follows a rank's file through the other ranks' moves; without a time it was there before all.
+    /// Traces a rank's file through other ranks' moves; a `nil` time means before all of them.
     func fate(of path: TreePath, of rank: Int, written time: Int64?) -> Fate {
         let foreign = shared.filter { !$0.ranks.contains(rank) }
         let hits = foreign.indices.filter { foreign[$0].move.source.contains(path) }

@@ -2,8 +2,8 @@ package import Model
 
 /// Merges the checkpoint folders of ranks into what a shared disk would hold.
 ///
-/// Each round applies every rank's changes since the last round: first the moves of folders, then removed
-/// files, then written ones. No data is read but that of small files.
+/// Each round applies every rank's changes since the last round: folder moves, then removed files,
+/// then written ones. Only small files' data is read.
 package struct SharedFolder {
     /// What each rank's folder held at the last round.
     package struct Memory: Hashable, Sendable {
@@ -19,9 +19,9 @@ package struct SharedFolder {
     package enum Obstacle: Hashable, Sendable {
         /// A rank has written a file again after another rank renamed its folder.
         case overtaken(TreePath, writer: Int, renamer: Int)
-        /// A rank has written into a folder outside the checkpoint, which another one then moved into it.
+        /// A rank wrote to a folder outside the checkpoint, and another rank moved that folder in.
         case movedIn(TreePath, writer: Int)
-        /// A rank has renamed a folder to this unseen, and another's files may belong in it.
+        /// A rank renamed an unknown folder to this path; other ranks' files may belong in it.
         case unseenRename(to: TreePath, renamer: Int)
     }
 
@@ -43,12 +43,12 @@ package struct SharedFolder {
     package private(set) var writers: Set<Int> = []
     /// A path to which ranks have written different content.
     package private(set) var conflict: TreePath?
-    /// A renamed folder that lacks a rank's files, because that rank has written them again since.
+    /// A renamed folder that lacks a rank's files, because that rank has since overwritten them.
     package private(set) var incomplete: TreePath?
     /// Why the folder must not count as a checkpoint.
     package private(set) var obstacle: Obstacle?
 
-    /// Whether there is no last round, so that rank 0 supplies what all began with.
+    /// Whether this is the first round, in which rank 0 supplies the initial files.
     private let isFirst: Bool
     private var moves = RoundMoves()
     private var written: [Change] = []
@@ -57,10 +57,10 @@ package struct SharedFolder {
     private var carried: [FileListing.Item] = []
     private var removed: [TreePath] = []
     private var outside: [(rank: Int, folders: Set<TreePath>)] = []
-    /// The ranks whose last rename was not seen, with the paths that they have.
+    /// The ranks whose last rename has an unknown source, with their current paths.
     private var unseen: [(rank: Int, destination: TreePath, paths: Set<TreePath>)] = []
 
-    /// Begins a round, after the one that gave this folder.
+    /// Begins a round from the last round's result, if any.
     package init(after last: (listing: FileListing, memory: Memory)?) {
         (listing, memory) = last ?? (FileListing(), Memory())
         isFirst = last == nil
@@ -174,7 +174,7 @@ extension SharedFolder.Memory: WireCodable {
         }
     }
 
-    /// Reads them, within their bounds.
+    /// Reads the ranks, within their bounds.
     package init(from reader: inout ByteReader) throws(CodecError) {
         let countMax = RankSpec.counts.upperBound
         let pairs = try reader.list(max: countMax) { (reader) throws(CodecError) in

@@ -3,19 +3,19 @@ import Model
 
 /// Remembers the files that downloads wrote on this machine, wherever they are.
 ///
-/// A file's record is the fingerprint of its status, which any change makes obsolete, and a hash of its
-/// author. An extent's record is the checksum of its content. Records are appended to one of several files,
-/// so downloads can run side by side and each reads only what it needs. Without its records a file counts
-/// as the user's own, and is fetched again, which is safe.
+/// A file's record is its status fingerprint, which any change invalidates, and a hash of its
+/// author. An extent's record is its content checksum. Records are appended to shard files, so
+/// downloads can run concurrently and read only what they need. Losing records is safe: the file
+/// counts as the user's own, and is fetched again.
 final class DownloadLedger {
     private let folder: String?
-    /// The records of the files that were read, and those of this process.
+    /// The records from the loaded shards, and those that this process added.
     private var values: [UInt64: UInt64] = [:]
     private var loadedShards: Set<UInt64> = []
     private var unsaved: [UInt64: ByteWriter] = [:]
     private var unsavedCount = 0
 
-    /// A full file loses its older half; together they hold two million records of each kind.
+    /// A full shard drops its older half; all shards hold two million records of each kind.
     static let shardSizeBytesMax = 512 << 10
     private static let shardCount: UInt64 = 64
     private static let recordSizeBytes = 16
@@ -40,7 +40,7 @@ final class DownloadLedger {
 
     func add(_ extent: Extent, checksum: UInt64) {
         add(Self.key(of: extent), checksum, to: Self.shard(of: extent))
-        // After each blob, for a download that is killed.
+        // Save after each blob, in case the download is killed.
         if extent.offset + extent.length == extent.blobSizeBytes { save() }
     }
 
@@ -92,7 +92,7 @@ final class DownloadLedger {
     private static func append(_ records: [UInt8], to path: String) {
         let sizeBytes = Int(Descriptor.workingDirectory.status(of: FileName(path))?.sizeBytes ?? 0)
         var kept: ArraySlice<UInt8> = []
-        // A write that was cut off would shift all later records.
+        // Rewrite a full shard, or one with a torn write, which would misalign later records.
         if sizeBytes + records.count > shardSizeBytesMax || sizeBytes % recordSizeBytes != 0 {
             kept = self.records(in: path).suffix(shardSizeBytesMax / 2)
             unlink(path)
@@ -102,7 +102,7 @@ final class DownloadLedger {
 }
 
 extension FileStatus {
-    /// A hash that any change of the file changes, and that is the same in every process.
+    /// A hash of the status that changes with the file, and is the same in every process.
     var fingerprint: UInt64 {
         let times = [modifiedNanoseconds, changedNanoseconds].map { UInt64(bitPattern: $0) }
         return ([inode, sizeBytes, UInt64(mode)] + times).reduce(0) { Self.mixed($0 ^ $1) }

@@ -1,6 +1,6 @@
-/// Tells the local files that a task was sent, or that a download wrote, from the user's other files.
+/// Distinguishes local files that were sent to a task or downloaded from the user's other files.
 ///
-/// It knows a file by its status, so only until anything changes it.
+/// A file is recognised by its status, so only until it changes.
 package final class FileOrigins {
     /// A local file that is newer than the copy that was sent.
     package struct Edit: Hashable, Sendable {
@@ -43,7 +43,7 @@ package final class FileOrigins {
         return first
     }
 
-    /// All sent files that the user has changed in such a folder.
+    /// All sent files that the user has since edited in the local folder.
     package func edits(in path: String) -> PathTally {
         var files = PathTally()
         forEachEdit(in: path, includesIgnored: true) { stamp, _ in
@@ -74,17 +74,17 @@ package final class FileOrigins {
         wasDownloaded(status) || sent[status.fingerprint] == false
     }
 
-    /// Whether a download wrote the file; with an author, one of that author's files.
+    /// Whether a download wrote the file, and from `author` if one is given.
     func wasDownloaded(_ status: FileStatus, by author: String? = nil) -> Bool {
         guard let recorded = ledger.author(of: status) else { return false }
         return author.map { Self.hash($0) == recorded } ?? true
     }
 
-    /// Whether the file's content has been somewhere else than on this machine.
+    /// Whether the file is unchanged since it was sent or downloaded.
     func isKnown(_ status: FileStatus) -> Bool { wasDownloaded(status) || wasSent(status) }
 
     func recordDownload(_ status: FileStatus, by author: String) {
-        // An edit within this tick would leave both times as they are.
+        // With equal mtime and ctime, an edit in the same clock tick would go unnoticed.
         guard status.kind == .link || status.modifiedNanoseconds != status.changedNanoseconds
         else { return }
         ledger.add(status, author: Self.hash(author))
@@ -116,7 +116,7 @@ package final class FileOrigins {
         while let stamp = reader.next() { body(stamp) }
     }
 
-    /// Logs grow while a task runs, often with its own output, and nothing is built from them.
+    /// Whether a file is a log: logs grow while a task runs, and nothing is built from them.
     private static func isLog(_ path: TreePath) -> Bool {
         [".log", ".out", ".err"].contains { path.bytes.suffix(4).elementsEqual($0.utf8) }
     }

@@ -51,7 +51,7 @@ final class StampReader {
 
 /// Writes stamps to a temporary file, which replaces the real one on `commit`.
 ///
-/// Failures are held back until then, since they do not matter to a cache.
+/// Errors are deferred until then, since a cache can ignore them.
 final class StampWriter {
     private let path: String
     private let temporary: FileName

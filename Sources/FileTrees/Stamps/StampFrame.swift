@@ -4,12 +4,12 @@ import Model
 struct Stamp: Hashable, Sendable {
     var path: TreePath
     var status: FileStatus
-    /// Empty in a baseline, and when an edit might have left the status as it is.
+    /// Where the content is stored; empty in a baseline, or if an edit could go unnoticed.
     var extents: [Extent] = []
-    /// Whether it went with a project although Git ignores it, so that it may have no other copy.
+    /// Whether the file was sent although Git-ignored, so it may have no other copy.
     var isIgnored = false
 
-    /// Files with more extents, which is some 80 GiB, are read again by every upload.
+    /// Files with more extents (about 80 GiB) are read again by every upload.
     static let extentCountMax = 65_536
 
     /// Adds the next extent of the file; one beyond the bound makes the stamp incomplete.
@@ -27,7 +27,7 @@ struct StampFrame {
     private var extents = ExtentEncoder()
 
     static let sizeBytesMax = 4 << 20
-    /// A bit of the mode; an older client takes such a file for changed.
+    /// Stores `isIgnored` in the mode; an older client treats such a file as changed.
     private static let ignoredBit: UInt32 = 1 << 20
 
     var content: [UInt8] { writer.bytes }

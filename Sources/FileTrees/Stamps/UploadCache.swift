@@ -8,7 +8,7 @@ package import Model
 package struct UploadCache: Sendable {
     let path: String
 
-    /// Files in further blobs are read again.
+    /// The most blobs that are reused; files in other blobs are read again.
     private static let blobCountMax = 262_144
 
     /// Names the file, whose folder must exist.
@@ -16,10 +16,10 @@ package struct UploadCache: Sendable {
         self.path = path
     }
 
-    /// Lets another cache hold what this one holds now; later uploads and downloads leave that as it is.
+    /// Snapshots this cache as `other`, which later uploads and downloads do not affect.
     package func freeze(as other: UploadCache) {
         let temporary = "\(other.path)\(String(UInt64.random(in: 0 ... .max), radix: 36)).tmp"
-        // Writers replace the file, and never change it.
+        // A hard link suffices: writers replace the file, and never modify it.
         guard link(path, temporary) == 0 else { return }
         rename(temporary, other.path)
         unlink(temporary)

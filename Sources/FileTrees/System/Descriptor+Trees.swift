@@ -7,7 +7,7 @@ extension FileName {
     }
 }
 
-/// What packing and unpacking need of files and folders.
+/// File and folder operations for packing and unpacking.
 extension Descriptor {
     // MARK: Folders
 
@@ -16,12 +16,12 @@ extension Descriptor {
         open(name, O_RDONLY | O_NONBLOCK | O_NOCTTY | (follows ? 0 : O_NOFOLLOW))
     }
 
-    /// Opens a folder only to look up names in it, which takes no right to read it.
+    /// Opens a folder only for lookups, which needs no read permission.
     func enterFolder(_ name: FileName) -> Descriptor? {
         open(name, Self.pathOnly | O_DIRECTORY | O_NOFOLLOW)
     }
 
-    /// Opens a file that several processes add to; it is created as a private one if it is missing.
+    /// Opens a file that several processes append to; creates it with mode 0600.
     func openToAppend(_ name: FileName) -> Descriptor? {
         open(name, O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW | O_NONBLOCK, mode: 0o600)
     }

@@ -2,7 +2,7 @@ import Glibc
 
 /// What `stat` says about a local file, folder or link.
 package struct FileStatus: Hashable, Sendable {
-    /// What it is; `nil` for a socket, FIFO or device.
+    /// The file type; `nil` for a socket, FIFO or device.
     package var kind: TreeEntryKind?
     /// Its permissions and sticky bit.
     package var mode: UInt32
@@ -12,7 +12,7 @@ package struct FileStatus: Hashable, Sendable {
     package var modifiedNanoseconds: Int64
     /// Its ctime, since 1970; every change sets it, and no program can set it back.
     package var changedNanoseconds: Int64
-    /// Its number in its file system.
+    /// The inode number.
     package var inode: UInt64
 }
 
@@ -42,7 +42,7 @@ enum FileClock {
         return nanoseconds(time)
     }
 
-    /// The coarsest step that the file system which made this timestamp is likely to use.
+    /// The coarsest timestamp resolution that this timestamp's file system is likely to have.
     static func resolution(of timestamp: Int64) -> Int64 {
         if timestamp % second == 0 { return 2 * second }
         return timestamp % (second / 100) == 0 ? second / 100 : 1

@@ -22,7 +22,7 @@ struct FolderListing {
 
     var count: Int { starts.count }
 
-    /// The next name; never the same twice, which a folder that is changing can list.
+    /// The next name, skipping duplicates, which a changing folder can list.
     mutating func next() -> ArraySlice<UInt8>? {
         guard position < starts.count else { return nil }
         let name = name(at: position)

@@ -30,7 +30,7 @@ final class FreshWriter {
         try folders.closeAll()
         guard let baseline else { return }
         try baseline.commit()
-        // From the next tick on, any edit gives a file another ctime than the baseline has.
+        // Wait a clock tick, so that any later edit gets a ctime other than the baseline's.
         FileClock.waitUntilPassed(latestChangeNanoseconds)
     }
 

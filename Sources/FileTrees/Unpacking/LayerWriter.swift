@@ -2,8 +2,8 @@ import Glibc
 
 /// Writes a tree into a folder that holds other trees and that nobody else uses yet.
 ///
-/// What is there stays. Folders are merged, and equal files count as one. A journal shares the fate of its
-/// database.
+/// Existing entries stay. Folders are merged, and equal files count as one. A journal is renamed or
+/// left out with its database.
 final class LayerWriter {
     private let folders: FolderStack
     private let owner: FileOwner?
@@ -12,10 +12,10 @@ final class LayerWriter {
     private var current: (new: NewEntry, isNameTaken: Bool)?
     /// A folder that is left out with all below it.
     private var skipped: TreePath?
-    /// The names of the files that could not have their own; empty for one that was left out.
+    /// The alternative names of files whose own were taken; empty if the file was left out.
     private var otherNames: [TreePath: [UInt8]] = [:]
 
-    /// How many names beside an entry are tried.
+    /// How many alternative names are tried per entry.
     private static let besideCountMax = 10_000
 
     /// Prepares to write.
@@ -104,7 +104,7 @@ final class LayerWriter {
         try leaveOut(new.entry, in: parent)
     }
 
-    /// The name itself, and then those that a merge on the user's machine would try.
+    /// The name itself, then the alternatives that a merge on the user's machine would try.
     private func names(for name: [UInt8]) -> some Sequence<[UInt8]> {
         (0...(suffix == nil ? 0 : Self.besideCountMax)).lazy.map { [suffix] number -> [UInt8] in
             guard number > 0, let suffix else { return name }

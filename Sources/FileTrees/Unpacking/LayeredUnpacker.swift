@@ -5,11 +5,11 @@ import Model
 /// Folders are merged, and the first tree to bring a name keeps it. As with `TreeUnpacker`, no link is
 /// followed, so a link of one tree cannot lead a later tree out of the folder.
 package final class LayeredUnpacker {
-    /// The paths that entries have got because their own were taken.
+    /// The new paths of entries whose own paths were taken.
     package private(set) var renamed = PathTally()
     /// The entries that were left out because their paths were taken.
     package private(set) var displaced = PathTally()
-    /// The entries that were left out because `add` was told so.
+    /// The entries that were left out as `exclusions` of `add`.
     package private(set) var excluded = PathTally()
 
     private let folder: String
@@ -84,7 +84,7 @@ package final class LayeredUnpacker {
         return true
     }
 
-    /// Whether a tree has brought something at a path.
+    /// Whether any tree has put an entry at a path.
     package func has(_ path: TreePath) -> Bool { MergeHistory.exists(path, in: folder) }
 
     /// Writes the baseline of all that is in the folder, if the options ask for one.
@@ -98,11 +98,11 @@ package final class LayeredUnpacker {
             latestChangeNanoseconds = max(latestChangeNanoseconds, item.status.changedNanoseconds)
         }
         try baseline.commit()
-        // From the next tick on, any edit gives a file another ctime than the baseline has.
+        // Wait a clock tick, so that any later edit gets a ctime other than the baseline's.
         FileClock.waitUntilPassed(latestChangeNanoseconds)
     }
 
-    /// Unpacks those of some files of a tree whose paths are free, after `add` has left them out.
+    /// Unpacks files that `add` deferred, if their paths are still free.
     package func fill(
         with files: Set<TreePath>, of manifest: TreeManifest, from source: some BlobSource
     ) throws {

@@ -47,7 +47,8 @@ final class NewEntry {
 
     /// Writes the next bytes.
     ///
-    /// A large file with a `target` name is written only once it differs from that, and then as a `PartialFile`.
+    /// A large file is written only once it differs from the local `target`, and then as a
+    /// `PartialFile`.
     func write(_ bytes: ArraySlice<UInt8>, for target: [UInt8]? = nil) throws(FileTreeError) {
         if let target, sizeBytes == 0, bytes.count >= PartialFile.sizeBytesMin {
             matching = MatchingFile(named: target, in: folder.file)
@@ -76,7 +77,7 @@ final class NewEntry {
             partial?.write(bytes, at: sizeBytes) ?? file?.writeSparsely(bytes, at: sizeBytes)
                 == true
         else {
-            // It must not keep a disk full.
+            // Remove the partial file, so that it does not keep the disk full.
             defer { partial.take().map { folder.file.remove($0.name) } }
             throw failure
         }
@@ -133,7 +134,7 @@ final class NewEntry {
         if let file, fsync(file.number) != 0 { throw failure }
     }
 
-    /// Leaves the entry in place, or notes that it was renamed.
+    /// Prevents removal on deinit, because the entry stays or was renamed.
     func keep() {
         isKept = true
     }

@@ -2,14 +2,14 @@ import Glibc
 
 /// An open folder into which entries are unpacked.
 struct OutputFolder {
-    /// What is left to do once all below it is written.
+    /// What is left to do once the folder's content is written.
     enum Closing {
         case nothing
-        /// It was created, and stays private and writable until then.
+        /// Set a new folder's owner, mode and mtime; it is private and writable until then.
         case apply(TreeEntry, FileOwner?)
-        /// It was created among a user's files, with the mode that their umask gives it.
+        /// Finish a new folder among a user's files, with the mode that their umask gives.
         case settle(TreeEntry)
-        /// It existed, and was made writable.
+        /// Restore the mode of an existing folder that was made writable.
         case restore(mode: mode_t)
     }
 
@@ -31,7 +31,7 @@ struct OutputFolder {
         return OutputFolder(file: file, path: .root, localPath: path)
     }
 
-    /// Opens the folder that has a path below a destination; follows no link on the way.
+    /// Opens the parent of a path below `folder`, following no link on the way.
     static func parent(of path: TreePath, in folder: String) -> OutputFolder? {
         path.parent.names.map(Array.init).reduce(try? destination(folder)) { outer, name in
             guard let outer, let file = outer.file.enterFolder(FileName(name)) else { return nil }

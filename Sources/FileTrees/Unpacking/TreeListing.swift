@@ -10,7 +10,7 @@ package struct TreeListing: Sendable {
     /// Trees that share most of their content share most of their samples (weighted bottom-k sampling).
     package private(set) var sample: [UInt64: UInt64] = [:]
 
-    /// overlayfs cannot rename what has a longer path, with room for a slash and a suffix.
+    /// overlayfs cannot rename longer paths; this leaves room for a slash and a suffix.
     private static let pathSizeBytesUsual = 224
     private static let sampleCount = 64
 
@@ -33,7 +33,7 @@ package struct TreeListing: Sendable {
                 $0.loadUnaligned(as: (UInt64, Int64).self)
             }
             content = BlobHasher()
-            // The fingerprint stands where a local file has its inode and ctime: both tell its version.
+            // Store the fingerprint in inode and ctime, the fields that identify a file's version.
             let status = FileStatus(
                 kind: entry.kind, mode: entry.mode, sizeBytes: entry.sizeBytes,
                 modifiedNanoseconds: entry.modifiedNanoseconds, changedNanoseconds: halves.1,
@@ -52,18 +52,18 @@ package struct TreeListing: Sendable {
     }
 }
 
-/// What must lie over one unpacked tree, as a layer of overlayfs, to give another.
+/// The overlayfs layer that turns one unpacked tree into another.
 package struct TreeDelta {
-    /// The entries that the layer has.
+    /// The layer's entry count and size.
     package private(set) var size = TreeProgress()
-    /// Whether the trees share enough that it pays to keep the old one for the new.
+    /// Whether the trees share enough to make reusing the old one worthwhile.
     package private(set) var isWorthwhile = false
     /// For each entry of the new tree in order, whether the layer has it.
     private(set) var isWritten: [Bool] = []
     /// The topmost of the paths that only the old tree has, in order.
     private(set) var removed: [TreePath] = []
 
-    /// The least weight that the trees must share; it must also be a quarter of the old one.
+    /// The least shared `weight` for reuse; it must also be a quarter of the old tree's.
     private static let sharedWeightMin: UInt64 = 1 << 20
 
     /// Compares two files that `TreeListing` wrote.
@@ -72,7 +72,7 @@ package struct TreeDelta {
         var (oldWeight, sharedWeight): (UInt64, UInt64) = (0, 0)
         /// The new tree's folders above the current path.
         var above: [(path: TreePath, index: Int)] = []
-        /// What hides all that the old tree has below it.
+        /// The latest removed or non-folder path, which hides the old tree's entries below it.
         var hiding: TreePath?
         func writeFolders(above path: TreePath) {
             for folder in above where folder.path.contains(path) { isWritten[folder.index] = true }

@@ -2,8 +2,8 @@ package import Model
 
 /// Turns a tree into local files.
 ///
-/// Every entry is created by one name in an open folder, and no link of a tree is followed, so a tree cannot
-/// lead out of the destination.
+/// Every entry is created relative to an open folder, and no link of a tree is followed, so a tree
+/// cannot escape the destination.
 package enum TreeUnpacker {
     /// Unpacks into an existing folder that has none of the tree's names.
     ///

@@ -24,7 +24,7 @@ package struct UnpackOptions {
     package var delta: TreeDelta?
     /// Called for each entry, and about once per MiB.
     package var progress: (TreeProgress) -> Void = { _ in }
-    /// Asked as often as `progress` is called.
+    /// Polled as often as `progress` is called.
     package var isCanceled: () -> Bool = { false }
 
     /// Unpacks as the calling user, without a baseline.

@@ -1,16 +1,16 @@
 package import Model
 
-/// The certificate that makes a node a member; descends from the founder through its admitter.
+/// The certificate that makes a node a member; it chains back to the bootstrap node.
 package struct Admission: Hashable, Sendable {
     /// The new member's key.
     var nodeKey: PublicKey
-    /// The invitation that it showed.
+    /// The invitation that the joiner presented.
     var invitation: JoinToken.Invitation
     /// The token key's signature over the node key: the joiner knew the token's secret.
     var tokenSignature: [UInt8]
-    /// The member that checked the invitation when it was still good.
+    /// The sponsor, which checked the invitation while it was valid.
     var admitter: NodeID
-    /// The admitter's signature over all of this.
+    /// The sponsor's signature over the other fields.
     var signature: [UInt8] = []
 
     /// What the token's key signs.

@@ -1,12 +1,12 @@
 import Model
 
-/// Detects another daemon with this node's key (a copied data directory, or a thief), and decides which
-/// one stops.
+/// Detects another daemon with this node's key (a copied data directory, or a stolen key), and
+/// decides which one stops.
 ///
-/// The younger process stops, once a member that knew the other first has refused it, and the other has
-/// answered directly that it is older. So neither a member nor a thief alone can stop a node. The older
-/// process stops, too, when every member refuses it. A node that reaches no member asks at the address
-/// that its own disk names.
+/// The younger process stops once a member has refused it in favour of the other, and the other has
+/// replied directly that it is older. So neither a member nor a thief alone can stop a node. The
+/// older process also stops if every member refuses it. A node that reaches no member queries the
+/// address stored on its disk.
 struct DuplicateDetector: Sendable {
     /// What `Membership` does next; actions are performed in order.
     enum Action {
@@ -16,11 +16,11 @@ struct DuplicateDetector: Sendable {
         case answer(nonce: UInt64, PeerAddress)
         /// No earlier process has answered at the former address: start normal work.
         case start
-        /// Stop for good, in favour of this process.
+        /// Stop permanently, in favour of the given process.
         case stop(Duplicate)
     }
 
-    /// Another process with this node's key, as it answered last.
+    /// Another process with this node's key, as of its last reply.
     struct Duplicate: Hashable, Sendable {
         var boot: BootID
         var address: PeerAddress
@@ -40,16 +40,16 @@ struct DuplicateDetector: Sendable {
     /// The address on this node's disk, if it differs from `ownAddress`.
     private var formerAddress: PeerAddress?
     private var startupCheck: StartupCheck?
-    /// The other process that has answered.
+    /// The duplicate process that has replied, if any.
     private(set) var duplicate: Duplicate?
-    /// The members that believe another process; bounded by the number of members.
+    /// The members that accept another process as this node; bounded by the cluster size.
     private(set) var refusers: Set<NodeID> = []
-    /// Where the last of them said that process is.
+    /// The other process's address, as reported in the latest refusal.
     private var reportedAddress: PeerAddress?
     /// Limits queries and answers together.
     private var messageLimit: RateLimit
 
-    /// Greater ages are reported as this one: a century.
+    /// The cap on reported process ages: a century.
     private static let ageMillisecondsMax: UInt64 = 3_155_760_000_000
 
     init(ownAddress: PeerAddress, at now: Instant) {
@@ -106,7 +106,7 @@ struct DuplicateDetector: Sendable {
         }
         emit(.dropped(reason: "own key under another boot"))
         guard packet.channel == .datagram else { return [] }
-        // It may be a replay, so its sender is queried. The query goes before the answer, because a
+        // The packet may be a replay, so query its sender. Query before answering, because a
         // process that stops on the answer sends nothing more.
         var actions: [Action] = []
         if sessions.isChallengeDue(for: packet, at: context.now) {
@@ -118,7 +118,7 @@ struct DuplicateDetector: Sendable {
         return actions
     }
 
-    /// Handles a member's report that it believes another process, at `address`, and refuses `boot`.
+    /// Handles a member's refusal of `boot` in favour of another process at `address`.
     mutating func refused(
         _ boot: BootID, by member: NodeID, for address: PeerAddress, table: MemberTable,
         context: NodeContext, emit: (GossipEffect) -> Void
@@ -139,7 +139,7 @@ struct DuplicateDetector: Sendable {
     /// Forgets the refusal of a member that has answered a probe or was evicted.
     mutating func forgetRefusal(by member: NodeID) { refusers.remove(member) }
 
-    /// Queries again, once per probe round, where a duplicate may be: it may have been unreachable.
+    /// Queries a possible duplicate again each probe round, in case it was unreachable.
     func recheck(table: MemberTable) -> [Action] {
         let address = refusers.isEmpty ? (table.isAlone ? formerAddress : nil) : reportedAddress
         return address.map { [.query($0)] } ?? []

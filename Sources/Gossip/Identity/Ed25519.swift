@@ -38,7 +38,7 @@ package final class Ed25519: SignatureScheme {
             Array(signature), message, UInt64(message.count), key.bytes) == 0
     }
 
-    /// X25519 of the two keys, taken to the other form of the curve.
+    /// The X25519 shared secret, after converting both keys to Curve25519.
     ///
     /// Source: RFC 7748, sections 4.1 and 5.
     package func agree(secret: [UInt8], with key: PublicKey) -> [UInt8]? {
@@ -62,7 +62,7 @@ package final class Ed25519: SignatureScheme {
         return sealed
     }
 
-    /// The message under XChaCha20-Poly1305; `nil` when it was not made with this key and nonce.
+    /// Decrypts XChaCha20-Poly1305; `nil` if authentication fails.
     package func decrypt(
         _ sealed: ArraySlice<UInt8>, key: [UInt8], nonce: [UInt8]
     ) -> [UInt8]? {

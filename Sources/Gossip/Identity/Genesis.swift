@@ -1,10 +1,10 @@
 package import Model
 
-/// The founding of a cluster; its hash is the cluster's identity.
+/// The record that bootstraps a cluster; its hash is the cluster ID.
 package struct Genesis: Hashable, Sendable {
-    /// The first member, from whom every admission descends.
+    /// The first member, the root of every chain of admissions.
     package var bootstrapNode: PublicKey
-    /// Makes clusters of one founder differ.
+    /// Distinguishes clusters with the same bootstrap node.
     package var nonce: UInt64
 
     /// Makes a genesis record.
@@ -21,14 +21,14 @@ package struct Genesis: Hashable, Sendable {
 }
 
 extension Genesis: WireCodable {
-    /// Writes founder and nonce.
+    /// Writes the key and nonce.
     package func encode(into writer: inout ByteWriter) {
         writer.raw("magpie-genesis-1".utf8)
         bootstrapNode.encode(into: &writer)
         writer.fixed64(nonce)
     }
 
-    /// Reads founder and nonce.
+    /// Reads the key and nonce.
     package init(from reader: inout ByteReader) throws(CodecError) {
         guard try reader.raw(16).elementsEqual("magpie-genesis-1".utf8) else { throw .malformed }
         let bootstrapNode = try PublicKey(from: &reader)

@@ -1,6 +1,6 @@
 import Model
 
-/// What follows from the key and the key ring: who is a member, and who has signed what.
+/// Membership and signature checks against the key ring.
 extension Identity {
     /// The cluster; `nil` until this node belongs to one.
     var cluster: ClusterID? { ring?.cluster }
@@ -14,11 +14,11 @@ extension Identity {
     /// Whether a committed eviction names the node.
     func isEvicted(_ node: NodeID) -> Bool { ring?.isEvicted(node) ?? false }
 
-    /// Whether a node's statements are passed on; not when its admission is void.
+    /// Whether a node's statements are gossiped; not if its admission is void.
     func sharesStatements(of node: NodeID) -> Bool { key(of: node) != nil || isEvicted(node) }
 
-    /// The eviction of a node: with a cascade it names everybody whom the node has admitted, directly or
-    /// not; without one it spares those whom it has admitted directly.
+    /// Plans a node's eviction: a cascade includes all nodes that it admitted, directly or not;
+    /// otherwise the nodes that it admitted directly are spared.
     func planEviction(of node: NodeID, isCascading: Bool, time: WallTime) -> Eviction {
         let cascade = isCascading ? ring?.letIn(by: [node], isTransitive: true) ?? [] : []
         let nodes = [node] + cascade.filter { !isEvicted($0) }
@@ -26,9 +26,9 @@ extension Identity {
         return Eviction(nodes: nodes, spared: spared, author: id, time: time)
     }
 
-    /// Classifies the other end of a stream by the ID of the key that it has proven.
+    /// Classifies a stream's peer by the ID of the key that it authenticated with.
     func standing(ofKey key: NodeID) -> StreamStanding {
-        // A joiner knows nobody yet, and the reply to its request is long.
+        // A joiner has no key ring yet, and must accept the large join reply.
         guard let ring else {
             return .unauthenticated(key, frameSizeBytesMax: Channel.frameSizeBytesMax)
         }
@@ -56,9 +56,9 @@ extension Identity {
             byFormer: statement.author)
     }
 
-    /// Whether a statement is signed with a key that its author has rotated since.
+    /// Whether a statement is signed with a key that its author has since rotated.
     ///
-    /// That is no forgery, but it does not count: a thief of the old key could have signed it, too.
+    /// It is not treated as forged, but is ignored: a thief of the old key could have signed it.
     func isSignedWithRetiredKey(_ rumour: Rumour) -> Bool {
         switch rumour {
         case .admission, .ringChange: false

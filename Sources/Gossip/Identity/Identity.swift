@@ -17,9 +17,9 @@ struct Identity: Sendable {
 
     /// What a key-ring change did.
     enum Change {
-        /// This node is out of the cluster.
+        /// This node was evicted.
         case evictedSelf
-        /// The change is in force; these nodes, sorted, have lost their membership by it.
+        /// The change is in force, and removed these members (sorted).
         case applied(removed: [NodeID])
     }
 
@@ -36,9 +36,9 @@ struct Identity: Sendable {
     let scheme: any SignatureScheme
     /// The key with which this node signs.
     private(set) var key: NodeKey
-    /// The key that replaces it once the lock has committed the rotation.
+    /// The key that replaces `key` once the lock has committed the rotation.
     private var nextKey: NodeKey?
-    /// Until then nobody is admitted: a rotation was requested, or may have been before a restart.
+    /// No joiner is admitted before this time, because a key rotation may be pending.
     private var admissionsPausedUntil: Instant = .zero
     /// Whether a rotation was completed at startup and the driver has not been told.
     private var isRotationUnreported = false
@@ -85,7 +85,7 @@ struct Identity: Sendable {
         }
     }
 
-    /// Takes the key ring of the cluster that this node enters.
+    /// Adopts the key ring of the cluster that this node joins.
     mutating func adopt(_ ring: KeyRing) {
         self.ring = ring
         fingerprint = ring.ringChanges.reduce(0) { $0 ^ $1.ringChange.fingerprint }
@@ -95,7 +95,7 @@ struct Identity: Sendable {
 
     /// Whether this node may admit a joiner.
     ///
-    /// Not during a rotation: the request lists whom the old key has admitted, and would lack this one.
+    /// Not during a key rotation: its list of the old key's admissions would lack the joiner.
     func mayAdmit(at now: Instant) -> Bool { admissionsPausedUntil <= now }
 
     /// Signs a joiner's admission and adds it to the ring; `nil` when the ring refuses it.
@@ -130,10 +130,10 @@ struct Identity: Sendable {
         return certificate
     }
 
-    /// The certificates of a node's key rotations and eviction, to show to a peer.
+    /// The certificates of a node's key rotations and eviction, to send to a peer.
     ///
-    /// A voter that still has its first key, which everybody knows, signs those about others again: a
-    /// peer that was away may not know the original signer.
+    /// A voter that still has its first key, which all nodes know, re-signs certificates about
+    /// other nodes: a peer that was offline may not know the original signer.
     func certificates(about node: NodeID) -> [KeyRingChangeCertificate] {
         guard let ring else { return [] }
         let known = ring.certificates(about: node)
@@ -143,10 +143,10 @@ struct Identity: Sendable {
         return known.map { certify($0.ringChange) ?? $0 }
     }
 
-    /// Decides whether to believe a change that a peer has sent.
+    /// Decides whether to accept a change that a peer has sent.
     ///
-    /// Each node learns the voters from the lock's leader. A change whose signer is not a known voter
-    /// is ignored, because the leader will send it again.
+    /// Each node learns the voters from the lock's leader. A change whose signer is not a known
+    /// voter is ignored, because the leader will send it again.
     func check(_ certificate: KeyRingChangeCertificate, context: NodeContext) -> Verdict {
         guard let ring, !ring.knows(certificate.ringChange.mark) else { return .ignore }
         if isOwnRotation(certificate.ringChange) { return .apply }
@@ -170,7 +170,7 @@ struct Identity: Sendable {
         guard let voided = ring?.changeRing(certificate) else { return nil }
         fingerprint ^= ringChange.fingerprint
         let isEvicted = evictsSelf(ringChange, voiding: voided)
-        // One write: the disk alone must tell a node its ID under a later key, and whether it is out.
+        // One atomic write, so a restart finds the node's ID after a rotation, or its eviction.
         let owner = ringChange.renewed == id ? [MembershipRows.owner(id)] : []
         let eviction = isEvicted ? [MembershipRows.ownEviction(by: ringChange.mark)] : []
         emit(.persist(owner + eviction + [MembershipRows.ringChange(certificate)]))
@@ -181,8 +181,8 @@ struct Identity: Sendable {
 
     /// Whether this node has never learned the voters, and this change evicts it.
     ///
-    /// No leader contacts a node that is evicted before its first lease, so any member may tell it. That
-    /// member could keep a newcomer out anyway, and no other change is accepted this way.
+    /// No leader contacts a node that is evicted before its first lease, so any member may notify
+    /// it. That member could block a joiner anyway, and no other change is accepted this way.
     private func evictsThisJoiner(_ certificate: KeyRingChangeCertificate) -> Bool {
         guard voters.isEmpty, var ring, let voided = ring.changeRing(certificate) else {
             return false
@@ -192,7 +192,7 @@ struct Identity: Sendable {
 
     /// Whether a change names this node or voids its admission.
     ///
-    /// That the ring lacks this node is no proof: the disk may have lost an admission.
+    /// Absence from the ring proves nothing: the disk may have lost an admission.
     private func evictsSelf(_ ringChange: KeyRingChange, voiding voided: [NodeID]) -> Bool {
         ringChange.evicted.contains(id) || voided.contains(id)
     }

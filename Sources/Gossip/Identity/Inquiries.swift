@@ -1,49 +1,49 @@
 import Model
 
-/// A question to the known life of a node: whether it is still there, now that another one is.
+/// A liveness check of a node's known process instance, begun when a second one appears.
 ///
-/// Its number is drawn when the other has shown itself, so an answer proves that both are alive at
-/// once: each was heard of before that instant, and answers something that was asked after it.
+/// The nonce is drawn after the second appears, so a reply proves that both ran at once: each was
+/// seen before that instant, and replies to a later request.
 struct Inquiry: Sendable {
     let node: NodeID
-    /// The life that is known, and asked.
+    /// The known process instance, which is queried.
     let boot: BootID
     let address: PeerAddress
-    /// Comes back in the answer.
+    /// The nonce that the reply must echo.
     let number: UInt64
     let begun: Instant
     var endsAt: Instant
     var nextAsk: Instant
-    /// How often it was asked.
+    /// How many queries were sent.
     var asked = 0
-    /// What the other life says of itself, to be taken in when the known one is silent.
+    /// The new instance's alive message, applied if the known one does not reply.
     var contender: AliveStatement?
 
-    /// How often the known life is asked at most.
+    /// The most queries per inquiry.
     static let asksMax = 3
 
     var due: Instant { min(nextAsk, endsAt) }
 }
 
-/// The inquiries that are under way, one for a node.
+/// The inquiries in progress, at most one per node.
 struct Inquiries: Sendable {
     private var active: [NodeID: Inquiry] = [:]
 
-    /// How many are under way at most; newcomers beyond that wait until they are heard again.
+    /// The most concurrent inquiries; further new instances wait for their next message.
     static let activeMax = 256
 
     var count: Int { active.count }
 
     subscript(node: NodeID) -> Inquiry? { active[node] }
 
-    /// Begins an inquiry; returns whether there was room for it, and none about this node.
+    /// Begins an inquiry; `false` if the limit is reached or the node already has one.
     mutating func begin(_ inquiry: Inquiry) -> Bool {
         guard active[inquiry.node] == nil, active.count < Inquiries.activeMax else { return false }
         active[inquiry.node] = inquiry
         return true
     }
 
-    /// Keeps the newest of what others say in the node's name.
+    /// Keeps the newest alive message from the node's competing instances.
     mutating func contend(_ alive: AliveStatement) {
         guard let known = active[alive.subject]?.contender else {
             active[alive.subject]?.contender = alive
@@ -52,7 +52,7 @@ struct Inquiries: Sendable {
         if alive.isNewer(than: known) { active[alive.subject]?.contender = alive }
     }
 
-    /// Takes note that the question is sent once more.
+    /// Records that the query was sent, and schedules the next.
     mutating func ask(_ node: NodeID, at now: Instant, interval: Duration) {
         guard var inquiry = active[node] else { return }
         inquiry.asked += 1
@@ -61,23 +61,23 @@ struct Inquiries: Sendable {
         active[node] = inquiry
     }
 
-    /// Ends an inquiry, whatever came of it.
+    /// Ends an inquiry, whatever its outcome.
     @discardableResult
     mutating func end(_ node: NodeID) -> Inquiry? { active.removeValue(forKey: node) }
 
-    /// Those that want attention, in order of the nodes.
+    /// The inquiries that are due for a retry or timeout, sorted by node.
     func due(at now: Instant) -> [Inquiry] {
         active.values.filter { $0.due <= now }.sorted { $0.node < $1.node }
     }
 
-    /// When one next wants attention.
+    /// The earliest retry or timeout.
     var nextDue: Instant? {
         var next: Instant?
         for inquiry in active.values { next.bringForward(to: inquiry.due) }
         return next
     }
 
-    /// This node stood still: answers may have come that it has not read.
+    /// Extends all deadlines after this node stalled, since replies may be waiting unread.
     mutating func prolong(until end: Instant) {
         for node in active.keys { active[node]?.endsAt = end }
     }

@@ -1,12 +1,12 @@
 import Model
 
-/// Decides which of two process instances of a peer is believed: the original, as long as it runs.
+/// Decides which of two process instances of a peer is accepted: the original, while it runs.
 ///
-/// A new instance that answers from the original's own address replaces it, since two cannot share an
-/// address. Otherwise the original is challenged and has `instanceTimeout` to answer. If it does, the new
-/// instance is a duplicate and is told so. If not, the new instance takes over.
+/// A new instance that replies from the original's address replaces it, since two cannot share an
+/// address. Otherwise the original is challenged. If it replies within `instanceTimeout`, the new
+/// instance is refused as a duplicate. If not, the new instance takes over.
 struct InstanceArbiter: Sendable {
-    /// Whether a new instance is believed.
+    /// Whether a new instance is accepted.
     enum Decision {
         case accept
         /// Not yet; send these challenges, if any.
@@ -18,15 +18,15 @@ struct InstanceArbiter: Sendable {
     /// They are performed in order. `accept` releases held packets, which may change what later steps find.
     enum Action {
         case send(Outgoing)
-        /// Believe this instance of the node.
+        /// Accept this process instance of the node.
         case accept(BootID, of: NodeID, PeerSession.Proof)
         /// Record the original's answer, and forget the other instances.
         case confirm(AuthenticPacket)
         /// Count a duplicate, and send it `refusal` if it has answered from an address.
         case reject(BootID, of: NodeID, at: PeerAddress?)
-        /// Take in the alive message that was waiting for the inquiry.
+        /// Apply the alive message that was waiting for the inquiry.
         case adopt(AliveStatement)
-        /// Ask the node for its alive message, if the table has that of another instance.
+        /// Request the node's alive message, if the table's is from another instance.
         case refresh(NodeID)
     }
 
@@ -38,7 +38,7 @@ struct InstanceArbiter: Sendable {
 
     // MARK: New instances
 
-    /// Decides on an instance that has proven that it runs.
+    /// Decides whether to accept an instance that has proven that it runs.
     mutating func arbitrate(
         _ boot: BootID, of node: NodeID, _ proof: PeerSession.Proof, sessions: inout PeerSessions,
         table: MemberTable, context: inout NodeContext, emit: (GossipEffect) -> Void
@@ -69,7 +69,7 @@ struct InstanceArbiter: Sendable {
             original.boot != alive.boot, table.boot(of: node) != alive.boot
         else { return .accept }
         if sessions[node]?.isRetired(alive.boot) == true {
-            // That instance was known first, and may still be running.
+            // A retired instance was known first and may still be running, so challenge it.
             let challenge = sessions.challengeRetired(
                 alive.boot, of: node, at: alive.address, key: key, context: context)
             return .wait(challenge.map { [$0] } ?? [])
@@ -105,7 +105,7 @@ struct InstanceArbiter: Sendable {
             actions.append(.reject(pending.boot, of: node, at: address))
         }
         if let contender = inquiry.contender {
-            // So that the original overrides what was said in its name.
+            // Forward the duplicate's alive message, so that the original overrides it.
             actions.append(.send(.toMember(.rumours([.alive(contender)]), node, via: .datagram)))
         }
         return actions
@@ -138,9 +138,9 @@ struct InstanceArbiter: Sendable {
         inquiries.prolong(until: context.now + context.configuration.instanceTimeout)
     }
 
-    /// Tells a duplicate that the original is running; `nil` when it is itself the believed instance.
+    /// The refusal to send to a duplicate; `nil` if it is in fact the accepted instance.
     ///
-    /// `address` must be one from which it has answered, so that nobody else is flooded.
+    /// The duplicate must have replied from `address`, so that no third party is flooded.
     func refusal(
         of duplicate: BootID, _ node: NodeID, at address: PeerAddress, sessions: PeerSessions,
         table: MemberTable, context: NodeContext
@@ -177,7 +177,7 @@ struct InstanceArbiter: Sendable {
         inquiries.ask(
             inquiry.node, at: context.now,
             interval: context.configuration.instanceTimeout / Inquiry.asksMax)
-        // The first goes by stream, too, in case only datagrams are lost.
+        // The first challenge also goes by stream, in case only datagrams are lost.
         let channels: [Channel] = inquiry.asked == 0 ? [.datagram, .stream] : [.datagram]
         return channels.map {
             .toAddress(

@@ -6,7 +6,7 @@ import Model
 /// a datagram, this node may not know the peer's key, and credentials are no secret.
 struct Introducer: Sendable {
     private var seeds = SeedContacts()
-    /// Limits the notices to all rejected nodes together.
+    /// Rate-limits rejection notices, across all nodes.
     private var noticeLimit: RateLimit
 
     /// The size of an introduction's envelope, kind, key and count.
@@ -19,7 +19,7 @@ struct Introducer: Sendable {
     /// Sets the addresses to contact while members are missing.
     mutating func useSeeds(_ addresses: [PeerAddress]) { seeds = SeedContacts(addresses) }
 
-    /// Shows a member this node's key rotations, if any, and on request its admissions.
+    /// Sends a member this node's key rotations, if any, and optionally its admissions.
     func introduce(
         to member: NodeID, withAdmissions: Bool, table: MemberTable, identity: Identity
     ) -> Outgoing? {
@@ -56,10 +56,10 @@ struct Introducer: Sendable {
         return due.map { .toAnyKey(message, .none, at: $0, cluster: cluster) }
     }
 
-    /// Shows a rejected node the key-ring changes about it and about its `sponsors`; it would retry forever.
+    /// Sends a rejected node the key-ring changes about it and its `sponsors`, to stop its retries.
     ///
-    /// The notice goes only to an address that the node has signed, so packets forged in its name cannot
-    /// direct a flood elsewhere.
+    /// The notice goes only to an address that the node has signed, so packets forged in its name
+    /// cannot direct a flood elsewhere.
     mutating func rejectionNotice(
         to node: NodeID, sponsors: [NodeID], answering envelope: Envelope?, table: MemberTable,
         identity: Identity, at now: Instant
@@ -73,10 +73,10 @@ struct Introducer: Sendable {
         return .toAnyKey(message, node, at: address, cluster: cluster)
     }
 
-    /// The credentials of a node; `nil` when there are none to show.
+    /// An introduction with a node's credentials; `nil` if there are none.
     ///
-    /// First come the newest key-ring changes about it and its `sponsors` that fit, then on request its
-    /// nearest admissions and its alive message.
+    /// It has the newest key-ring changes about the node and its `sponsors` that fit, then
+    /// optionally its nearest admissions and its alive message.
     static func message(
         about node: NodeID, sponsors: [NodeID] = [], withAdmissions: Bool = false,
         table: MemberTable, identity: Identity
@@ -104,10 +104,10 @@ struct Introducer: Sendable {
         return credentials.isEmpty ? nil : .introduction(key: identity.key.publicKey, credentials)
     }
 
-    /// The address in the alive message of a rejected node's introduction, if the node has signed it.
+    /// The address in a rejected node's introduction, if the node has signed it.
     ///
-    /// The member table may not have it: a copied disk can run elsewhere, and a node that joined too late
-    /// was never heard of.
+    /// The member table may lack it: a copied disk can run elsewhere, and a node that joined too
+    /// late was never added.
     private static func signedAddress(in envelope: Envelope, identity: Identity) -> PeerAddress? {
         guard let cluster = identity.cluster, GossipMessage.isIntroduction(envelope.payload),
             case .introduction(let key, let credentials)? = try? GossipMessage(

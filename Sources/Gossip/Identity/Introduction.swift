@@ -10,7 +10,7 @@ struct Introduction {
     let key: PublicKey
     let credentials: [Rumour]
 
-    /// Whether it holds only admissions, up to the limit, key-ring changes and the sender's alive message.
+    /// Whether it has only admissions (bounded), ring changes and the sender's alive message.
     var isWellFormed: Bool {
         let areCredentials = credentials.allSatisfy { rumour in
             switch rumour {

@@ -2,20 +2,20 @@ package import Model
 
 /// An expiring invitation: whoever holds it may join the cluster.
 ///
-/// It holds the seed of a key pair of its own, which never travels: the joiner signs its node key
-/// with it, and shows the token's public half with the inviter's signature over it.
+/// It holds the seed of its own key pair, which is never transmitted. The joiner signs its node key
+/// with that pair, and presents the public key, signed by the issuer.
 package struct JoinToken: Hashable, Sendable {
-    /// What every member can check of a token without knowing its secret.
+    /// The public part of a token, which every member can verify.
     package struct Invitation: Hashable, Sendable {
         /// The cluster that is joined.
         var cluster: ClusterID
         /// The token's own public key.
         var tokenKey: PublicKey
-        /// The member that made the token.
+        /// The member that issued the token.
         var inviter: NodeID
         /// When it expires, by wall clocks.
         var expiry: WallTime
-        /// The inviter's signature over all of this.
+        /// The issuer's signature over the other fields.
         var signature: [UInt8]
 
         /// What the inviter signs.
@@ -36,7 +36,7 @@ package struct JoinToken: Hashable, Sendable {
     /// The cluster that is joined.
     package var cluster: ClusterID { invitation.cluster }
 
-    /// What people call it by; not secret.
+    /// The token's display name; not secret.
     package var name: String { TokenRecord.name(of: invitation.tokenKey) }
 
     private static let prefix = "mgp1-"
@@ -55,7 +55,7 @@ package struct JoinToken: Hashable, Sendable {
         self.invitation = invitation
     }
 
-    /// Reads what `text` gave, with white space around it; `nil` for anything else.
+    /// Parses the `text` form, ignoring surrounding white space; `nil` if invalid.
     package init?(_ text: String) {
         let trimmed = text.drop { $0.isWhitespace }.prefix { !$0.isWhitespace }
         guard trimmed.hasPrefix(JoinToken.prefix), trimmed.utf8.count <= JoinToken.textCountMax,

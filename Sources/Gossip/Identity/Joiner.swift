@@ -1,6 +1,6 @@
 import Model
 
-/// The joining node's side of a join: shows a token to one seed after another, and verifies the reply.
+/// The joiner's side of a join: presents a token to each seed in turn, and verifies the reply.
 struct Joiner: Sendable {
     /// What to do when `nextDeadline` has come.
     enum Step {
@@ -21,7 +21,7 @@ struct Joiner: Sendable {
         /// The key-ring changes and admissions in `ring`, in the order in which they were added.
         var ringChanges: [KeyRingChangeCertificate]
         var admissions: [Admission]
-        /// The first page of the sponsor's view.
+        /// The first page of the sponsor's member list.
         var memberList: [Rumour]
         /// The reply's envelope, which names the sponsor.
         var envelope: Envelope
@@ -29,7 +29,7 @@ struct Joiner: Sendable {
 
     private let seeds: [PeerAddress]
     private let token: JoinToken
-    /// The reply must repeat it, so that a recorded reply has no effect.
+    /// The reply must echo this nonce, so that a replayed reply has no effect.
     private let nonce: UInt64
     /// How many requests were sent.
     private(set) var attemptCount = 0
@@ -90,7 +90,7 @@ struct Joiner: Sendable {
             emit(.dropped(reason: "bad join reply"))
         case .joinRefused(_, nonce, let refusal):
             guard refusal.isProvisional else { return .refused(refusal) }
-            // This seed or another may learn of the issuer in a moment, or the issuer may reply.
+            // Keep trying: a seed may soon learn of the issuer, or the issuer may reply.
             self.refusal = refusal
         default:
             emit(.dropped(reason: "not a member yet"))
@@ -103,12 +103,12 @@ struct Joiner: Sendable {
         _ genesis: Genesis, _ memberList: [Rumour], _ envelope: Envelope, by sponsor: PublicKey,
         scheme: any SignatureScheme, context: NodeContext
     ) -> Welcome? {
-        // The token names the cluster by the hash of its genesis, so no other can be substituted.
+        // The token has the hash of the cluster's genesis, so no other genesis can be substituted.
         guard genesis.clusterID == token.cluster else { return nil }
         var ring = KeyRing(genesis: genesis, scheme: scheme)
         ring.mutation = context.mutation
-        // A joiner cannot know who voted when. It takes key-ring changes from its token's issuer,
-        // whom it trusts already.
+        // A joiner cannot know who the voters were, so it takes key-ring changes only from its
+        // token's issuer, which it already trusts.
         var ringChanges: [KeyRingChangeCertificate] = []
         if envelope.sender == token.invitation.inviter {
             for case .ringChange(let certificate) in memberList

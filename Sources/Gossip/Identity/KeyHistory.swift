@@ -1,17 +1,17 @@
 import Model
 
-/// The keys that a node has had: the first one makes its identity, each signs for the next.
+/// A node's keys over time: the first determines its ID, and each signs the next.
 struct KeyHistory: Sendable {
-    /// All of them, the newest last.
+    /// All keys, the newest last.
     private(set) var all: [PublicKey]
-    /// The IDs that they make, in the same order.
+    /// The ID derived from each key in `all`.
     private(set) var ids: [NodeID]
-    /// The one under which the node speaks.
+    /// The key that the node signs with now.
     private(set) var current: PublicKey
-    /// Whom each retired key has let in.
+    /// For each retired key, the nodes that it admitted.
     private var spared: [Set<NodeID>] = []
 
-    /// Follows the successions, sorted by their serials, as far as each is signed by the key before.
+    /// Applies the rotations, sorted by serial, as long as each is signed by the previous key.
     init(
         _ first: PublicKey, _ rotations: [RotationStatement], in cluster: ClusterID,
         scheme: any SignatureScheme
@@ -31,7 +31,7 @@ struct KeyHistory: Sendable {
         }
     }
 
-    /// Whether a node that was let in under one of these keys stays.
+    /// Whether a node's admission, signed by the key at `index`, is still valid.
     func stands(_ node: NodeID, signedBy index: Int) -> Bool {
         index < spared.count ? spared[index].contains(node) : index < all.count
     }

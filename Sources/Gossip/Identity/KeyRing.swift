@@ -1,20 +1,20 @@
 import Model
 
-/// The keys of all members, each certified by a chain that begins with the founder.
+/// The keys of all members, each certified by a chain that starts at the bootstrap node.
 ///
-/// Admissions are kept in the order in which they were certified: whoever reads them in this
-/// order never meets one whose admitter or inviter comes later. What the lock has agreed on since
-/// takes away: whoever is shut out, and whom it let in without being named as spared.
+/// Admissions are kept in certification order, so each follows those of its sponsor and token
+/// issuer. An eviction removes the evicted node, and the nodes that it admitted unless they are
+/// listed as spared.
 struct KeyRing: Sendable {
-    /// What became of an admission that was shown.
+    /// The result of adding an admission.
     enum Verdict: Hashable, Sendable {
-        /// The node is certified now, and was not before.
+        /// The node is newly certified.
         case added
         /// The node was certified already.
         case known
-        /// Its admitter or its inviter is not certified here, at least not yet.
+        /// The sponsor or token issuer is not certified here yet.
         case orphan
-        /// Its admitter or its inviter was shut out, and it was not spared.
+        /// The sponsor or token issuer was evicted, and the node was not spared.
         case void
         /// A signature is wrong, or it is for another cluster.
         case forged
@@ -26,24 +26,24 @@ struct KeyRing: Sendable {
     let cluster: ClusterID
     private let scheme: any SignatureScheme
     var mutation: GossipMutation?
-    /// Of those who were shut out, too: whom they let in earlier is certified by them.
+    /// Each node's keys; evicted nodes stay, since they certify their earlier admissions.
     private var keys = NodeMap<KeyHistory>()
     private var positions = NodeMap<Int>()
     private var shared: [Shared<Admission>] = []
-    /// Under which keys each of them was signed.
+    /// Which keys signed each admission in `shared`.
     private var signers: [Signers] = []
-    /// How many nodes each token has let in.
+    /// How many nodes each token has admitted.
     private(set) var uses: [PublicKey: Int] = [:]
-    /// What the lock has changed, in the order of their marks.
+    /// The committed key-ring changes, sorted by mark.
     private(set) var ringChanges: [KeyRingChangeCertificate] = []
-    /// Who is shut out, by which amendment, and who is spared of those that it let in.
+    /// For each evicted node, the evicting change and which nodes it admitted are spared.
     private var evictions: [NodeID: (ringChange: KeyRingChange, spared: Set<NodeID>)] = [:]
-    /// The successions of each node's key, by their serial.
+    /// Each node's key rotations, sorted by serial.
     private var rotations: [NodeID: [RotationStatement]] = [:]
-    /// Whose each renewed key is, by the ID that the key would make.
+    /// The owner of each rotated-in key, by the ID derived from that key.
     private var owners: [NodeID: NodeID] = [:]
 
-    /// The most members that a cluster ever admits, whatever became of them.
+    /// The most members that a cluster can ever admit, including former ones.
     static let membersMax = 16_384
 
     init(genesis: Genesis, scheme: any SignatureScheme) {
@@ -56,17 +56,17 @@ struct KeyRing: Sendable {
     /// Every admission, ancestors first.
     var admissions: [Admission] { shared.map(\.value) }
 
-    /// The key under which a node may speak.
+    /// A node's current key; `nil` if it is unknown or evicted.
     subscript(node: NodeID) -> PublicKey? {
         isEvicted(node) ? nil : keys[node]?.current
     }
 
-    /// How many nodes were admitted, the founder included.
+    /// How many nodes were admitted, including the bootstrap node.
     var count: Int { keys.count }
 
     var isFull: Bool { count >= KeyRing.membersMax }
 
-    /// Takes in an admission whose admitter and inviter are certified already.
+    /// Adds an admission whose sponsor and token issuer are already certified.
     mutating func add(_ admission: Admission) -> Verdict {
         let id = admission.nodeKey.id
         guard keys[id] == nil else { return .known }
@@ -91,10 +91,9 @@ struct KeyRing: Sendable {
         uses[admission.value.invitation.tokenKey, default: 0] += 1
     }
 
-    /// Takes in admissions in whatever order, up to the first forged one; those whose chain is incomplete
-    /// are left out.
+    /// Adds admissions in any order, up to the first forged one; skips incomplete chains.
     ///
-    /// - Returns: Those that were added, ancestors first, and whether one of the list was forged.
+    /// - Returns: The added admissions, ancestors first, and whether any was forged.
     mutating func add(contentsOf list: [Admission]) -> (added: [Admission], isForged: Bool) {
         var rest = list
         var added: [Admission] = []
@@ -109,14 +108,13 @@ struct KeyRing: Sendable {
                 case .known, .void, .full: break
                 }
             }
-            // Only orphans are looked at again, and only as long as there are new parents: no
-            // signature is verified twice.
+            // Retry only orphans, and only after progress, so no signature is verified twice.
             guard added.count > before, !orphans.isEmpty else { return (added, false) }
             rest = orphans
         }
     }
 
-    /// The admission of a node, after all those that it hangs on.
+    /// A node's admission and all admissions that it depends on, ancestors first.
     func chain(of node: NodeID) -> [Admission] {
         var found: Set<Int> = []
         var open = [node]
@@ -128,20 +126,19 @@ struct KeyRing: Sendable {
         return found.sorted().map { shared[$0].value }
     }
 
-    /// Whether a certified member made this invitation to this cluster; its expiry is another
-    /// question.
+    /// Whether a certified member issued this invitation to this cluster; ignores expiry.
     func isInvitationValid(_ invitation: JoinToken.Invitation) -> Bool {
         guard invitation.cluster == cluster, let inviter = keys[invitation.inviter] else {
             return false
         }
-        // Under a key that was retired since, too: its maker alone lets in by it, under its newest.
+        // A retired key counts too: only the issuer admits by the token, with its newest key.
         return inviter.all.contains { key in
             scheme.verify(invitation.signature[...], of: invitation.statement, by: key)
         }
     }
 
-    /// Under which of its keys, counted from the first, the admitter has signed an admission; and the
-    /// inviter its invitation, if it has not let in by that itself.
+    /// Indices into key histories: the sponsor's key that signed an admission, and the issuer's key
+    /// that signed the invitation (`nil` if the issuer is the sponsor).
     private struct Signers: Sendable {
         var admitter: Int
         var inviter: Int?
@@ -166,7 +163,7 @@ struct KeyRing: Sendable {
         return Signers(admitter: signer, inviter: inviter)
     }
 
-    /// Whether those who signed are certified, and under keys that count for this.
+    /// Whether the signers are certified, and their keys are valid for this admission.
     private func areKnown(_ signers: Signers, of admission: Admission) -> Bool {
         let node = admission.nodeKey.id
         guard let admitter = keys[admission.admitter],
@@ -180,46 +177,45 @@ struct KeyRing: Sendable {
         KeyHistory(first, rotations[first.id] ?? [], in: cluster, scheme: scheme)
     }
 
-    /// How many times a node's key was renewed.
+    /// How many times a node's key was rotated.
     func serial(of node: NodeID) -> UInt32 {
         UInt32(clamping: (keys[node]?.all.count ?? 1) - 1)
     }
 
-    /// Who speaks under a key, by the ID that the key makes: its node, which may have retired it, or a
-    /// stranger for itself.
+    /// The node that owns a key, and whether it retired it; an unknown key maps to its own ID.
     func speaker(under key: NodeID) -> (node: NodeID, isRetired: Bool) {
         let node = owners[key] ?? key
         guard let history = keys[node], history.ids.contains(key) else { return (key, false) }
         return (node, history.ids.last != key)
     }
 
-    /// Whether a member signed this.
+    /// Whether a member signed the message with its current key.
     func verify(_ signature: [UInt8], of message: [UInt8], by node: NodeID) -> Bool {
         guard let key = self[node] else { return false }
         return scheme.verify(signature[...], of: message, by: key)
     }
 
-    /// Whether somebody signed this who is certified, or was once.
+    /// Whether a node, even an evicted one, signed the message with any of its keys.
     func verify(_ signature: [UInt8], of message: [UInt8], byFormer node: NodeID) -> Bool {
         keys[node]?.all.contains { scheme.verify(signature[...], of: message, by: $0) } ?? false
     }
 
-    // MARK: Amendments
+    // MARK: Key-ring changes
 
-    /// Whether a node is shut out for good.
+    /// Whether a node is permanently evicted.
     func isEvicted(_ node: NodeID) -> Bool {
         evictions[node] != nil && !mutation.isOn(.hearsEvicted)
     }
 
-    /// What has shut a node out.
+    /// The change that evicted a node.
     func eviction(of node: NodeID) -> KeyRingChange? { evictions[node]?.ringChange }
 
     func knows(_ mark: FencingToken) -> Bool { ringChanges.contains { $0.ringChange.mark == mark } }
 
-    /// Takes in a change on which the lock has agreed; whether that is so was seen to before.
+    /// Applies a change that the lock has committed; the caller must have verified that.
     ///
-    /// - Returns: Those who were certified and are not any more, sorted, besides those who are shut
-    ///   out themselves; `nil` when the change was known.
+    /// - Returns: The nodes whose admissions it voids, sorted, not counting the evicted ones; `nil`
+    ///   if the change was known.
     mutating func changeRing(_ certificate: KeyRingChangeCertificate) -> [NodeID]? {
         let mark = certificate.ringChange.mark
         guard !knows(mark) else { return nil }
@@ -240,7 +236,7 @@ struct KeyRing: Sendable {
         return drop()
     }
 
-    /// Drops what does not stand any more; each signature was verified when it came.
+    /// Drops and returns the nodes with void admissions; signatures were verified on arrival.
     private mutating func drop() -> [NodeID] {
         let former = keys
         let known = zip(shared, signers)
@@ -257,14 +253,14 @@ struct KeyRing: Sendable {
         return former.nodes.filter { keys[$0] == nil && !isEvicted($0) }
     }
 
-    /// Whether nobody who was shut out has let the node in, or it was spared.
+    /// Whether neither the sponsor nor the issuer was evicted, or the node was spared.
     private func stands(_ admission: Admission) -> Bool {
         [admission.admitter, admission.invitation.inviter].allSatisfy { node in
             evictions[node].map { $0.spared.contains(admission.nodeKey.id) } ?? true
         }
     }
 
-    /// Whom these have let in, sorted: directly, or by way of others whom they let in.
+    /// The nodes that these nodes admitted, sorted; if `isTransitive`, indirectly too.
     func letIn(by nodes: [NodeID], isTransitive: Bool) -> [NodeID] {
         var parents = Set(nodes)
         var found: Set<NodeID> = []
@@ -278,12 +274,12 @@ struct KeyRing: Sendable {
         return found.subtracting(nodes).sorted()
     }
 
-    /// What concerns a node: what has shut it out, and its keys.
+    /// The certificates of a node's eviction and key rotations.
     func certificates(about node: NodeID) -> [KeyRingChangeCertificate] {
         ringChanges.filter { $0.ringChange.evicted.contains(node) || $0.ringChange.renewed == node }
     }
 
-    /// Whether a key of the node's that was retired has signed this.
+    /// Whether `isSigner` holds for one of the node's retired keys.
     func isRetiredKey(of node: NodeID, _ isSigner: (PublicKey) -> Bool) -> Bool {
         keys[node]?.all.dropLast().contains(where: isSigner) ?? false
     }

@@ -1,8 +1,8 @@
 import Model
 
-/// An amendment of the ring of keys, and the signature of a voter in whose log it stands.
+/// A key-ring change, signed by a voter that has it in its log.
 ///
-/// It is for members that don't vote: they believe it when they know that its signer does.
+/// Non-voters accept it if they know that the signer is a voter.
 struct KeyRingChangeCertificate: Hashable, Sendable {
     var ringChange: KeyRingChange
     var signer: NodeID

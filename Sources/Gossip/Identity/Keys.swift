@@ -20,7 +20,7 @@ package struct PublicKey: Hashable, Comparable, Sendable {
         return NodeID(Wide128(bytes: digest.prefix(16)) ?? Wide128(high: 0, low: 0))
     }
 
-    /// Hashes the first eight bytes: nobody finds many keys that have these in common.
+    /// Hashes only the first eight bytes; finding many keys that share them is infeasible.
     package func hash(into hasher: inout Hasher) {
         hasher.combine(
             bytes.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: 0, as: UInt64.self) })
@@ -41,11 +41,10 @@ extension PublicKey: WireCodable {
     }
 }
 
-/// How packets and statements are signed, and packets encrypted; an argument, so that simulations can
-/// bring a cheap one.
+/// Signing and encryption primitives; injected, so that simulations can use cheap ones.
 ///
-/// Always a class: values that hold an existential of any other kind are often copied as a whole for a
-/// look at one of their parts, and almost everything holds a scheme.
+/// It must be a class: a value that holds any other existential is often copied whole to read one
+/// field, and almost everything holds a scheme.
 package protocol SignatureScheme: AnyObject, Sendable {
     /// The key pair that belongs to a 32-byte seed.
     func keyPair(seed: [UInt8]) -> (publicKey: PublicKey, secret: [UInt8])
@@ -53,13 +52,11 @@ package protocol SignatureScheme: AnyObject, Sendable {
     func sign(_ message: [UInt8], secret: [UInt8]) -> [UInt8]
     /// Tells whether the owner of `key` signed the message.
     func verify(_ signature: ArraySlice<UInt8>, of message: [UInt8], by key: PublicKey) -> Bool
-    /// A secret that the owners of two keys have in common, and nobody else can compute; `nil` when
-    /// nobody can own `key`.
+    /// The Diffie-Hellman shared secret of two keys; `nil` if `key` is invalid.
     func agree(secret: [UInt8], with key: PublicKey) -> [UInt8]?
-    /// Encrypts a message with a key of 32 bytes and a nonce of 24 that never comes twice with it;
-    /// adds 16 bytes, by which `decrypt` knows it.
+    /// Encrypts with a 32-byte key and a 24-byte nonce that is never reused; adds a 16-byte tag.
     func encrypt(_ message: [UInt8], key: [UInt8], nonce: [UInt8]) -> [UInt8]
-    /// What was encrypted with this key and nonce; `nil` for all else.
+    /// Decrypts a message; `nil` if authentication fails.
     func decrypt(_ sealed: ArraySlice<UInt8>, key: [UInt8], nonce: [UInt8]) -> [UInt8]?
 }
 
@@ -81,8 +78,7 @@ package struct NodeKey: Sendable {
     /// The size of a seed, in bytes.
     package static let seedSizeBytes = 32
 
-    /// Makes the pair that belongs to a seed of 32 random bytes; a later key of the node `owner`, or
-    /// a first one.
+    /// Derives a key pair from 32 random bytes; `owner` is set unless it is a node's first key.
     package init(
         seed: [UInt8], scheme: any SignatureScheme = Ed25519(), of owner: NodeID? = nil
     ) {
@@ -92,7 +88,7 @@ package struct NodeKey: Sendable {
         id = owner ?? publicKey.id
     }
 
-    /// The same pair as a key of another node: of the one that has renewed its key to this.
+    /// The same key pair with the ID of the node that rotated to it.
     package func owned(by node: NodeID) -> NodeKey {
         NodeKey(publicKey: publicKey, secret: secret, scheme: scheme, id: node)
     }
@@ -111,16 +107,15 @@ package struct NodeKey: Sendable {
         scheme.sign(message, secret: secret)
     }
 
-    /// What this key's owner and another's have in common, and nobody else can compute; `nil` when
-    /// nobody can own the other key.
+    /// The Diffie-Hellman shared secret with another key; `nil` if that key is invalid.
     func secret(with other: PublicKey) -> [UInt8]? {
         scheme.agree(secret: secret, with: other)
     }
 
-    /// Thirty-two bytes that only the owner of this key can derive from a label.
+    /// Derives 32 secret bytes from this key and a label.
     ///
-    /// The core's generator is no source of secrets: what it draws travels in packets, and its
-    /// state can be computed from that. Labels must never repeat for secrets that must differ.
+    /// The core's random generator is unfit for secrets: its output appears in packets, which
+    /// reveals its state. Secrets that must differ need different labels.
     func derive(_ label: [UInt8]) -> [UInt8] {
         var writer = ByteWriter(reservingBytes: secret.count + label.count + 16)
         writer.raw("magpie-derive-1".utf8)

@@ -3,14 +3,14 @@ import Model
 /// The member's side of one join: admits the joiner, forwards its request to the token's issuer, or
 /// refuses it.
 struct Sponsor {
-    /// A step of the answer; they are performed in order.
+    /// A step in answering a join request; steps are performed in order.
     enum Action {
         case send(Outgoing)
         /// Ask other members for this node's admission.
         case lookUp(NodeID)
         /// Gossip the new admission.
         case spread(Admission)
-        /// Take in the joiner's alive message, then send it `welcome`.
+        /// Apply the joiner's alive message, then send it `welcome`.
         case welcome
         /// Send the joiner `refusal`.
         case refuse(JoinRefusal)
@@ -49,7 +49,7 @@ struct Sponsor {
         }
         guard metadata.features >= level else {
             emit(.olderJoinerRefused(name: metadata.name, release: metadata.release))
-            // A node without a level can't decode `olderVersion`, and would wait for another answer.
+            // A node without feature levels can't decode `olderVersion`, and would keep waiting.
             return [.refuse(metadata.features == .initial ? .malformed : .olderVersion)]
         }
         guard let admission = identity.admit(request) else { return [.refuse(.badToken)] }
@@ -57,9 +57,9 @@ struct Sponsor {
         return [.spread(admission), .welcome]
     }
 
-    /// The whole view for the joiner.
+    /// The join reply, with the whole member list.
     ///
-    /// The first page certifies both the joiner and this node; the others follow as to any member.
+    /// The first page certifies both the joiner and this node; the rest are normal list pages.
     func welcome(table: MemberTable, identity: Identity) -> [Outgoing] {
         guard let ring = identity.ring else { return [] }
         let joiner = request.key.id
@@ -78,7 +78,7 @@ struct Sponsor {
 
     /// The message that tells the joiner why it is not admitted.
     ///
-    /// It is sealed for the cluster that the joiner asked for, which is the only one that it listens to.
+    /// It is sealed for the cluster that the joiner asked for, since the joiner accepts no other.
     /// Any key may receive it: the joiner's may be retired, and a refusal is no secret.
     func refusal(_ reason: JoinRefusal, identity: Identity) -> Outgoing {
         .toAnyKey(
@@ -127,7 +127,7 @@ struct Sponsor {
 
     /// Forwards the request to the token's issuer, which answers the joiner directly.
     ///
-    /// Only a holder of the token's secret gets this far, so nobody else can make this node load another.
+    /// Only a holder of the token's secret gets this far, so nobody else can flood the issuer.
     private func forward(then next: Action) -> [Action] {
         guard packet.count <= GossipMessage.joinRequestSizeBytesMax else {
             return [.refuse(.malformed)]

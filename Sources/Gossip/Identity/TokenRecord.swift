@@ -1,17 +1,17 @@
 package import Model
 
-/// What the member that made a token keeps of it: everything but its secret.
+/// The issuer's record of a join token: everything but the secret.
 package struct TokenRecord: Hashable, Sendable {
     /// The token's public key.
     package var tokenKey: PublicKey
     /// When it expires, by this node's wall clock.
     package var expiry: WallTime
-    /// How many nodes it lets in; `nil` for any number.
+    /// How many nodes the token may admit; `nil` for no limit.
     package var usesMax: UInt32?
-    /// Whether it was taken back.
+    /// Whether the token was revoked.
     package var isRevoked = false
 
-    /// What people call the token by, which gives nothing of its secret away.
+    /// The token's display name, which reveals nothing of its secret.
     package var name: String { TokenRecord.name(of: tokenKey) }
 
     static func name(of tokenKey: PublicKey) -> String {
@@ -23,7 +23,7 @@ package struct TokenRecord: Hashable, Sendable {
 }
 
 extension TokenRecord: WireCodable {
-    /// Writes all fields; the bound of its uses is one more than it says, 0 for none.
+    /// Writes all fields; `usesMax` is stored plus one, with 0 for no limit.
     package func encode(into writer: inout ByteWriter) {
         tokenKey.encode(into: &writer)
         expiry.encode(into: &writer)
@@ -42,32 +42,32 @@ extension TokenRecord: WireCodable {
     }
 }
 
-/// A token that was just made, and what must be on disk before anybody is told of it.
+/// A newly issued token, and the rows to persist before it is handed out.
 package struct IssuedToken: Sendable {
     /// The token; its secret is kept nowhere.
     package var token: JoinToken
-    /// The name by which it is taken back.
+    /// The name by which the token can be revoked.
     package var name: String
-    /// What this node keeps of it.
+    /// The rows that this node must persist.
     package var rows: [DurableWrite]
 }
 
-/// A token as the member that made it sees it.
+/// A token's status at its issuer.
 package struct TokenStatus: Hashable, Sendable {
-    /// What is kept of it.
+    /// The stored record.
     package var record: TokenRecord
-    /// How many nodes it has let in, as far as this node has heard.
+    /// How many nodes the token has admitted, as far as this node knows.
     package var uses: Int
 }
 
-/// Why no token was made or taken back.
+/// Why a token could not be issued or revoked.
 package enum TokenFailure: Error, Hashable, Sendable {
     /// This node does not belong to a cluster.
     case notMember
-    /// As many of this node's tokens are good as can be; take some back.
+    /// This node has reached its limit of unexpired tokens.
     case tooMany
-    /// None of this node's tokens is called so.
+    /// None of this node's tokens has that name.
     case unknown
-    /// Several are.
+    /// Several tokens match the name prefix.
     case ambiguous
 }

@@ -63,7 +63,7 @@ struct TokenStore: Sendable {
         }
     }
 
-    /// Why a token of this node admits no further node; `nil` when it does.
+    /// Why one of this node's tokens cannot admit another node; `nil` if it can.
     func refusal(
         of invitation: JoinToken.Invitation, at wall: WallTime, identity: Identity
     ) -> JoinRefusal? {

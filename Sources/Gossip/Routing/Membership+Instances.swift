@@ -1,10 +1,10 @@
 import Model
 
-/// Routes between the sessions, the arbiter and the duplicate detector: which process speaks for a key.
+/// Routes between sessions, arbiter and duplicate detector, which pick one process per key.
 extension Membership {
     // MARK: Instances of peers
 
-    /// Whether a packet comes from its sender's believed instance; if not, it is dealt with here.
+    /// Whether a packet is from its sender's accepted instance; other packets are handled here.
     mutating func verifyInstance(of packet: AuthenticPacket, emit: (GossipEffect) -> Void) -> Bool {
         if let actions = arbiter.originalAnswered(packet, sessions: sessions, at: context.now) {
             perform(actions, emit: emit)
@@ -27,7 +27,7 @@ extension Membership {
         case .revived(let proof, let successor):
             accept(packet.boot, of: node, proof, emit: emit)
             if let successor { refuse(successor.boot, of: node, at: successor.address, emit: emit) }
-            // Its alive message may have been rejected earlier.
+            // Fetch the revived instance's alive message, which may have been rejected.
             if table.boot(of: node) != packet.boot {
                 lookUp(node, asking: node, source: packet.source, emit: emit)
             }
@@ -37,25 +37,26 @@ extension Membership {
         return false
     }
 
-    /// Handles a packet of a new instance; returns whether it has made that instance the believed one.
+    /// Handles a packet from a new instance; returns whether the instance is now accepted.
     private mutating func receiveUnproven(
         _ packet: AuthenticPacket, emit: (GossipEffect) -> Void
     ) -> Bool {
         switch packet.message {
         case .ack(let number, _, _, _)
         where packet.channel == .datagram && detector.awaitsAck(number, from: packet.sender):
-            // A probe's number is as fresh as a challenge. Packets before this one may be replays.
+            // An ack of a probe proves freshness like a challenge. Earlier packets may be replays.
             return arbitrate(packet, packet.proof(above: .max, at: context.now), emit: emit)
         case .ping(let number, fingerprint, [], piggyback)
         where disseminator.isEmpty && sessions.recordGreeting(packet, table: table):
-            // Neither side has news, so a first probe needs no challenge (`Docs/Internals/Decisions/0034`).
-            // It may be a replay: nothing in it is believed, and the ack has the same size.
+            // Neither side has news, so a first probe needs no challenge
+            // (`Docs/Internals/Decisions/0034`). It may be a replay, so its content is ignored, and
+            // the ack is no larger.
             let ack = GossipMessage.ack(
                 number: number, memberList: fingerprint, [], piggyback: piggyback)
             send(ack, to: packet.sender, via: .datagram, emit: emit)
         case .challengeAnswer:
-            // It is too late. Another challenge would start a loop that lasts as long as queues are long,
-            // and keeps them so. The sender's next packet is challenged instead.
+            // The answer is too late. Challenging again would loop while queues are long, and keep
+            // them long. The sender's next packet is challenged instead.
             emit(.dropped(reason: "unproven boot"))
         default:
             let (challenge, isHeld) = sessions.hold(
@@ -66,7 +67,7 @@ extension Membership {
         return false
     }
 
-    /// Believes a proven instance unless the arbiter must ask the original first; returns whether it does.
+    /// Accepts a proven instance unless the original must be asked first; `true` if accepted.
     private mutating func arbitrate(
         _ packet: AuthenticPacket, _ proof: PeerSession.Proof, emit: (GossipEffect) -> Void
     ) -> Bool {
@@ -81,7 +82,7 @@ extension Membership {
         return true
     }
 
-    /// Believes an instance, and handles the packets that were held for it.
+    /// Accepts an instance, and handles the packets that were held for it.
     private mutating func accept(
         _ boot: BootID, of node: NodeID, _ proof: PeerSession.Proof, emit: (GossipEffect) -> Void
     ) {

@@ -2,7 +2,7 @@ import Model
 
 /// Routes key-ring changes to the components that they affect, and introductions to and from peers.
 extension Membership {
-    /// How many members each node tells of a key-ring change; fingerprints and the lock reach the rest.
+    /// To how many members each node relays a ring change; fingerprints and the lock do the rest.
     private static let changeFanout = 6
 
     // MARK: Key-ring changes
@@ -12,7 +12,7 @@ extension Membership {
         guard identity.ring?.knows(ringChange.mark) == false,
             let certificate = identity.certify(ringChange)
         else { return }
-        // The affected nodes are told first: afterwards nothing is sent to an evicted one.
+        // Notify the affected nodes first: afterwards nothing is sent to an evicted node.
         let affected = ringChange.evicted + [ringChange.renewed].compactMap { $0 }
         for node in affected where identity.key(of: node) != nil {
             send(.rumours([.ringChange(certificate)]), to: node, via: .stream, emit: emit)

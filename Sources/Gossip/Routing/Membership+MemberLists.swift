@@ -1,6 +1,6 @@
 import Model
 
-/// Routes anti-entropy: exchanges of whole views, and lookups of single members.
+/// Routes anti-entropy: exchanges of whole member lists, and lookups of single members.
 extension Membership {
     /// Compares the fingerprint in a ping or ack with this node's.
     mutating func compareMemberLists(
@@ -9,7 +9,7 @@ extension Membership {
         guard memberList != fingerprint else { return antiEntropy.memberListsAgreed() }
         let sender = packet.sender
         if table.state(of: sender) == nil, packet.channel == .datagram {
-            // Its admission came without its alive message.
+            // The sender's admission arrived without its alive message.
             lookUp(sender, asking: sender, source: packet.source, emit: emit)
         }
         guard !detector.isCongested(at: context.now) else { return }
@@ -18,7 +18,7 @@ extension Membership {
         if isDue { sendMemberList(to: sender, wantsReply: true, emit: emit) }
     }
 
-    /// Sends the whole view to a member, in as many frames as it takes.
+    /// Sends the whole member list to a member, in as many frames as it takes.
     mutating func sendMemberList(to member: NodeID, wantsReply: Bool, emit: (GossipEffect) -> Void)
     {
         let pages = MemberListPages.all(table: table, identity: identity)
@@ -47,12 +47,12 @@ extension Membership {
         send(antiEntropy.lookUp(node, asking: member, source: source, at: context.now), emit: emit)
     }
 
-    /// Asks for a node that this one cannot authenticate: gossip reaches most members, not all.
+    /// Looks up a sender that cannot be authenticated, since gossip can miss a member.
     ///
-    /// Messages go only to addresses that are known already, so an unknown sender gets no answer.
+    /// Requests go only to known addresses, so an unknown sender gets no reply.
     mutating func lookUpSender(_ node: NodeID, emit: (GossipEffect) -> Void) {
         guard antiEntropy.admitsSenderLookup(at: context.now) else { return }
-        // A member with a new key can show it itself, and may not know this node's.
+        // Ask the sender too: it can prove a rotated key, and may not know this node's.
         send(.wantAdmission(node), to: node, via: .datagram, emit: emit)
         introduce(to: node, emit: emit)
         guard let member = table.drawOther(using: &context.random) else { return }

@@ -27,7 +27,7 @@ extension Membership {
             notifyRejected(envelope.sender, answering: envelope, emit: emit)
         case .retiredKey(let node):
             emit(.dropped(reason: "retired key"))
-            // It may have crashed before it learned of its own rotation.
+            // The node may have crashed before it learned of its own key rotation.
             if node != id, packet.channel == .stream { notifyRejected(node, emit: emit) }
         case .badSignature(let node):
             emit(.dropped(reason: "bad signature"))
@@ -45,7 +45,7 @@ extension Membership {
             return emit(.dropped(reason: "not begun yet"))
         }
         if case .wantAdmission(id) = packet.message, sessions[packet.sender]?.boot != packet.boot {
-            // It may be unable to answer a challenge until it knows this node's key.
+            // The sender may be unable to answer a challenge until it knows this node's key.
             introduce(to: packet.sender, emit: emit)
         }
         guard packet.sender != id else { return receiveUnderOwnKey(packet, emit: emit) }
@@ -55,7 +55,7 @@ extension Membership {
         dispatch(packet, emit: emit)
     }
 
-    /// Handles the message of a peer's believed instance.
+    /// Handles a message from a peer's accepted process instance.
     private mutating func dispatch(_ packet: AuthenticPacket, emit: (GossipEffect) -> Void) {
         let (sender, now) = (packet.sender, context.now)
         switch packet.message {
@@ -107,7 +107,7 @@ extension Membership {
 
     // MARK: Sending
 
-    /// Whether members get no messages: the node is stopped, or checks for a duplicate at startup.
+    /// Whether sends to members are suppressed: when stopped, or in the startup duplicate check.
     var isSilent: Bool { isStopped || isProving }
 
     /// Sends a message to a member.

@@ -47,7 +47,7 @@ extension Membership {
         }
     }
 
-    /// Looks for missing members: at the seeds, and for one dead member at its last and an earlier address.
+    /// Looks for missing members: contacts seeds, and a dead member's last and earlier addresses.
     mutating func reconnect(emit: (GossipEffect) -> Void) {
         let introductions = introducer.contactSeeds(
             isLeaving: local.isLeaving, table: table, identity: identity)
@@ -70,8 +70,8 @@ extension Membership {
 
     private mutating func ping(_ probe: Probe, via channel: Channel, emit: (GossipEffect) -> Void) {
         let node = probe.target
-        // A member that has never spoken to this node, or has stopped, may not know it: this node's
-        // sponsor may have gone before the admission spread.
+        // A member that was never in contact, or has stopped, may not know this node: the sponsor
+        // may have gone before the admission spread.
         if channel == .stream, sessions[node]?.boot == nil || table.state(of: node) != .alive {
             introduce(to: node, withAdmissions: true, emit: emit)
         }

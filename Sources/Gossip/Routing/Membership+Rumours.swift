@@ -1,17 +1,17 @@
 import Model
 
-/// Routes rumours to the components that judge them, and what these accept to the disseminator.
+/// Routes rumours to the components that check them, and accepted ones to the disseminator.
 extension Membership {
-    /// A digest of the view: what the members have said about themselves, and the key-ring changes.
+    /// A digest of the members' own statements and the key-ring changes.
     var fingerprint: UInt64 { table.fingerprint ^ identity.fingerprint }
 
     mutating func spread(_ rumour: Rumour) { disseminator.spread(rumour, context: context) }
 
     // MARK: Incoming rumours
 
-    /// Takes in rumours: first key-ring changes, then admissions, then the statements that depend on them.
+    /// Merges rumours: key-ring changes, then admissions, then the statements that depend on them.
     ///
-    /// Members pass on only what they have verified. So the first forged rumour ends the reading, and its
+    /// Members forward only what they have verified, so the first forged rumour ends the merge. Its
     /// sender cannot make this node verify thousands.
     mutating func merge(
         _ rumours: [Rumour], from sender: NodeID?, isMemberList: Bool = false,
@@ -57,7 +57,7 @@ extension Membership {
         }
     }
 
-    /// Returns `false` when the signature is wrong, as do the two functions below.
+    /// Merges an alive message; like the next two overloads, returns `false` if it is forged.
     private mutating func merge(
         _ alive: AliveStatement, leave: LeaveStatement?, from sender: NodeID?,
         emit: (GossipEffect) -> Void
@@ -114,7 +114,7 @@ extension Membership {
         return actions != nil
     }
 
-    /// Hands another member's verified alive message to every component that follows the members.
+    /// Passes another member's verified alive message to each component that tracks members.
     mutating func apply(
         _ alive: AliveStatement, _ metadata: NodeMetadata, leave: LeaveStatement?,
         emit: (GossipEffect) -> Void
@@ -141,7 +141,7 @@ extension Membership {
         case .refute(let incarnation):
             detector.wasSuspected()
             announce(above: incarnation, emit: emit)
-            // The timers are running everywhere, so the refutation gets a head start.
+            // Suspicion timers are running everywhere, so also send the refutation directly.
             if !detector.isCongested(at: context.now), local.admitsDirectRefutation(at: context.now)
             {
                 tellDirectly(.alive(local.alive), emit: emit)

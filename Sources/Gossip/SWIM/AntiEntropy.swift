@@ -1,6 +1,6 @@
 import Model
 
-/// Repairs what gossip has missed: decides when to exchange whole views, and when to look up one member.
+/// Repairs what gossip missed: decides when to exchange member lists or look up one member.
 ///
 /// Source: SWIM leaves this out; the exchange follows memberlist's push/pull.
 struct AntiEntropy: Sendable {
@@ -8,16 +8,16 @@ struct AntiEntropy: Sendable {
     private(set) var nextDeadline: Instant
     /// Since when every fingerprint received has differed from this node's.
     private var divergedSince: Instant?
-    /// How many exchanges that has started.
+    /// How many exchanges the current divergence has triggered.
     private var repairCount = 0
     /// How many periodic exchanges in a row were skipped; the first one after a start never is.
     private var skippedCount = GossipConfiguration.exchangesSparedMax
-    /// Limits lookups of what a member has mentioned and not sent.
+    /// Rate-limits lookups of nodes that a member mentioned without their admission.
     private var lookupLimit: RateLimit
     /// When the next unknown sender may be looked up.
     private var nextSenderLookup: Instant = .zero
 
-    /// How often the wait between exchanges doubles while the fingerprints keep differing.
+    /// How many times the wait between exchanges can double while fingerprints differ.
     private static let doublingsMax = 3
     /// The least time between two lookups of unknown senders.
     private static let senderLookupInterval: Duration = .milliseconds(50)
@@ -35,7 +35,7 @@ struct AntiEntropy: Sendable {
         if table.count > 0 { nextDeadline = now }
     }
 
-    /// Counts the sponsor's view as an exchange; fingerprints show what it lacks.
+    /// Counts the sponsor's member list as an exchange; fingerprints reveal any gaps.
     mutating func didJoin(context: NodeContext) {
         nextDeadline = context.now + context.configuration.exchangeInterval
         skippedCount = 0
@@ -47,12 +47,12 @@ struct AntiEntropy: Sendable {
         nextDeadline = context.now + context.random.duration(upTo: interval)
     }
 
-    /// Moves an overdue exchange to `now`, after a wait that was no stall.
+    /// Moves an overdue exchange to `now`, so that the startup check is not taken for a stall.
     mutating func resume(at now: Instant) { nextDeadline = max(nextDeadline, now) }
 
-    // MARK: Whole views
+    // MARK: Whole member lists
 
-    /// A random member to exchange views with, if an exchange is due.
+    /// A random member to exchange member lists with, if an exchange is due.
     ///
     /// While the fingerprints agree, most exchanges are skipped to save connections.
     mutating func duePartner(table: MemberTable, context: inout NodeContext) -> NodeID? {
@@ -73,10 +73,10 @@ struct AntiEntropy: Sendable {
         repairCount = 0
     }
 
-    /// Notes a fingerprint that differs; returns whether to exchange views with its sender.
+    /// Notes a differing fingerprint; returns whether to exchange member lists with its sender.
     ///
-    /// When all fingerprints differ for a probe interval, this node has missed something. Rumours that are
-    /// still spreading delay the exchange, but not forever. While members keep changing, no exchange ends
+    /// If all fingerprints differ for a probe interval, this node has missed something. Rumours
+    /// that are still spreading delay the exchange, but not forever. Under churn no exchange ends
     /// the difference, so each one doubles the wait.
     mutating func memberListsDiffered(
         from sender: NodeID, isGossiping: Bool, table: MemberTable, context: NodeContext
@@ -113,8 +113,8 @@ struct AntiEntropy: Sendable {
 
     /// The mean time between exchanges.
     ///
-    /// A view grows with the members, former ones included. The interval grows with it, so that the cost
-    /// per node does not.
+    /// It grows with the member list, former members included, so that the cost per node stays
+    /// constant.
     private static func interval(table: MemberTable, context: NodeContext) -> Duration {
         let scale = max(1, Double(table.count) / Double(GossipConfiguration.smallMembersMax))
         return context.configuration.exchangeInterval * scale

@@ -8,17 +8,16 @@ struct Disseminator: Sendable {
     private var joiners = RecentJoiners()
     /// When the next gossip packets go out, if rumours wait.
     private var nextGossip: Instant = .distantFuture
-    /// When the last ones went out.
+    /// When the last gossip packets went out.
     private var lastGossip: Instant = .zero
-    /// The last member that sent an accusation which this node had refuted; the next packet to it carries
-    /// the refutation.
+    /// The last member to send an already refuted accusation; its next packet gets the refutation.
     private var uninformed: NodeID?
-    /// What probes and acks carry for another part of the node.
+    /// Another component's payload, piggybacked on probes and acks.
     private(set) var payload: [UInt8] = []
 
-    /// How many bytes of rumours fit a datagram, beside the head of a probe.
+    /// How many bytes of rumours fit in a datagram after a probe's header.
     static let newsSizeBytesMax = GossipConfiguration.datagramPayloadSizeBytesMax - 32
-    /// More waiting rumours than this, which is what two packets hold, are a backlog.
+    /// More queued rumours than this (two packets' worth) count as a backlog.
     private static let backlogCount = 10
 
     // MARK: Queries
@@ -59,12 +58,12 @@ struct Disseminator: Sendable {
         nextGossip = min(nextGossip, now + Disseminator.eagerInterval(context))
     }
 
-    /// Queues an alive message that the table has taken, or the leave message that overrides it.
+    /// Queues an accepted alive message, or the leave message that overrides it.
     mutating func spread(
         _ alive: AliveStatement, leave: LeaveStatement?, isNewMember: Bool, context: NodeContext
     ) {
         if let leave {
-            // A member that joined and left unseen is no news. Fingerprints show who else has missed it.
+            // Don't gossip a member that joined and left unseen; fingerprints reveal the gap.
             if !isNewMember { spread(.leave(leave), context: context) }
             return
         }
@@ -75,35 +74,35 @@ struct Disseminator: Sendable {
         spread(.alive(alive), context: context)
     }
 
-    /// Drops rumours that a sponsor has sent by stream: it also tells everybody whom gossip skips.
+    /// Dequeues rumours that a sponsor sent by stream; it also updates the nodes gossip skips.
     mutating func forget(_ rumours: [Rumour]) { queue.drop(rumours) }
 
     /// Notes a member that has missed this node's refutation.
     mutating func repeatRefutation(to member: NodeID?) { uninformed = member }
 
-    /// Starts to keep updates for a joiner to which this node has sent its whole view.
+    /// Starts to collect updates for a joiner that was sent the whole member list.
     mutating func sponsor(_ joiner: NodeID, context: NodeContext) {
         joiners.welcome(joiner, until: Disseminator.sponsorshipEnd(context), at: context.now)
     }
 
-    /// Drops what this node has queued from its sponsor's view: the others know it, or hear it elsewhere.
+    /// Drops the rumours queued from the sponsor's member list; others get them elsewhere.
     mutating func didJoin(at now: Instant) {
         queue = RumourQueue()
         joiners = RecentJoiners()
         nextGossip = now
     }
 
-    /// Moves overdue gossip to `now`, after a wait that was no stall.
+    /// Moves overdue gossip to `now`, so that the startup check is not taken for a stall.
     mutating func resume(at now: Instant) { nextGossip = max(nextGossip, now) }
 
-    /// Delays gossip that is due until `pause` after the last; probes and acks still carry the rumours.
+    /// Delays due gossip until `pause` after the last round; probes and acks still carry rumours.
     mutating func pace(_ pause: Duration, at now: Instant) {
         if nextGossip <= now { nextGossip = max(nextGossip, lastGossip + pause) }
     }
 
     // MARK: Output
 
-    /// What a probe or ack carries: rumours, and the payload if the rumours about the receiver leave room.
+    /// The rumours for a probe or ack, and the payload if rumours about the receiver leave room.
     mutating func load(
         for receiver: NodeID, own: AliveStatement, table: MemberTable, sessions: PeerSessions,
         context: NodeContext
@@ -135,7 +134,7 @@ struct Disseminator: Sendable {
             rumours.append(.suspect(accusation))
         }
         if sessions.isOutdated(receiver, in: table), let alive = table[receiver]?.alive {
-            // So that it can override its earlier alive message, or notice a duplicate.
+            // Lets the receiver override its earlier alive message, or notice a duplicate.
             rumours.append(.alive(alive))
         }
         if uninformed == receiver {
@@ -185,7 +184,7 @@ struct Disseminator: Sendable {
 
     // MARK: Helpers
 
-    /// A few members that no sponsor keeps up to date.
+    /// Draws a few gossip targets, skipping joiners that a sponsor keeps up to date.
     private mutating func drawTargets(table: MemberTable, context: inout NodeContext) -> [NodeID] {
         let (fanout, now) = (context.configuration.rumourFanout, context.now)
         guard joiners.areSponsored(at: now) else {
@@ -204,12 +203,12 @@ struct Disseminator: Sendable {
         context.configuration.rumourInterval / 8
     }
 
-    /// Until when the sponsor of a node that joins at this moment keeps it up to date.
+    /// The time until which a sponsor keeps a node that joins now up to date.
     private static func sponsorshipEnd(_ context: NodeContext) -> Instant {
         context.now + context.configuration.rumourInterval * 20
     }
 
-    /// How often each rumour is sent.
+    /// How many times each rumour is sent.
     private static func retransmitLimit(
         _ livingCount: Int, _ configuration: GossipConfiguration
     ) -> Int {

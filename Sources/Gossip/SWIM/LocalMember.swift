@@ -8,7 +8,7 @@ struct LocalMember: Sendable {
     enum Verdict {
         case ignore
         case forged
-        /// Announce a higher incarnation than this one, and look for a duplicate at the address, if any.
+        /// Announce an incarnation above the given one; check the address, if any, for a duplicate.
         case override(UInt64, duplicateAt: PeerAddress?)
         /// Announce a higher incarnation than the suspected one.
         case refute(UInt64)
@@ -26,7 +26,7 @@ struct LocalMember: Sendable {
     private var refutationLimit: RateLimit
     private var directRefutationLimit: RateLimit
 
-    /// How many members a node that leaves, refutes or has a new key tells directly.
+    /// How many members are notified directly of a leave, a refutation or a new key.
     static let directRecipientsMax = 64
 
     init(alive: AliveStatement, metadata: NodeMetadata, at now: Instant) {
@@ -41,7 +41,7 @@ struct LocalMember: Sendable {
 
     // MARK: Announcements
 
-    /// Continues above the incarnation on disk.
+    /// Resumes with an incarnation above the one on disk.
     mutating func restore(_ rows: MembershipRows) {
         isUnsaved = true
         for stored in rows.members where stored.subject == alive.subject {
@@ -131,7 +131,7 @@ struct LocalMember: Sendable {
         guard other.boot != alive.boot else {
             return .override(other.incarnation, duplicateAt: nil)
         }
-        // It is from an earlier process whose rows are lost, or from a running one with the same key.
+        // The message is from an earlier process whose rows are lost, or from a running duplicate.
         // The limit bounds how fast two such processes override each other.
         guard admitsRefutation(at: now, emit: emit) else { return .ignore }
         return .override(other.incarnation, duplicateAt: other.address)
@@ -143,10 +143,10 @@ struct LocalMember: Sendable {
         return identity.verifies(leave) ? .override(leave.incarnation, duplicateAt: nil) : .forged
     }
 
-    /// Checks an accusation of this node.
+    /// Checks an accusation against this node.
     ///
-    /// Only one that names the current incarnation counts. Nobody else may raise the incarnation, least of
-    /// all to its maximum.
+    /// Only one for the current incarnation counts, so that no other node can drive the incarnation
+    /// up to its maximum.
     mutating func check(
         _ accusation: SuspectStatement, identity: Identity, context: NodeContext,
         emit: (GossipEffect) -> Void
@@ -165,7 +165,7 @@ struct LocalMember: Sendable {
         !isLeaving && accusation.incarnation < alive.incarnation
     }
 
-    /// Whether a refutation is sent to some members directly; a flood of accusations gets gossip only.
+    /// Rate-limits direct refutations; under a flood of accusations they are only gossiped.
     mutating func admitsDirectRefutation(at now: Instant) -> Bool {
         directRefutationLimit.admits(at: now)
     }

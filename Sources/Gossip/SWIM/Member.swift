@@ -2,22 +2,21 @@ import Model
 
 /// What this node keeps about another member.
 struct Member: Sendable {
-    /// The newest thing that it said of itself.
+    /// The member's latest alive message.
     var alive: AliveStatement
     var metadata: NodeMetadata
     var state: MembershipState
     var stateSince: Instant
-    /// Its goodbye, once it has said one; it holds until the member says that it is alive again,
-    /// with a higher incarnation.
+    /// The member's leave message; an alive message with a higher incarnation overrides it.
     var leave: LeaveStatement?
-    /// Why it is suspect or dead.
+    /// Why the member is suspect or dead.
     var accusations = Accusations()
-    /// Runs from the first accusation; a single foreign one leaves the state alive.
+    /// The timer since the first accusation; a single one by another node leaves the state alive.
     var suspicion: Suspicion?
 
     var aliveMessageLimit: RateLimit?
 
-    /// Whether one more change of its word is taken in now; asked once it is known to be genuine.
+    /// Rate-limits the member's alive and leave messages; call it after verifying one.
     mutating func admitsAliveMessage(at now: Instant) -> Bool {
         var current =
             aliveMessageLimit
@@ -26,7 +25,7 @@ struct Member: Sendable {
         return current.admits(at: now)
     }
 
-    /// Takes over what does not depend on what it said last.
+    /// Keeps the former entry's rate limit, and its `stateSince` if the state is the same.
     mutating func inherit(from former: Member) {
         aliveMessageLimit = former.aliveMessageLimit
         if former.state == state { stateSince = former.stateSince }
@@ -38,18 +37,18 @@ struct Member: Sendable {
         accusations = Accusations()
     }
 
-    /// The accusation that tells other nodes of its death; the node's own if there is one.
+    /// The accusation to pass on as evidence of the member's death, preferably `node`'s own.
     ///
-    /// A death that nobody has confirmed is not passed on: more likely this node was cut off.
+    /// An unconfirmed death is not passed on: more likely this node was cut off.
     func evidenceOfDeath(for node: NodeID) -> SuspectStatement? {
         guard state == .dead, accusations.count > 1 else { return nil }
         return accusations[node] ?? accusations.statements.first
     }
 
-    /// The accusation that it is shown, so that it refutes (Lifeguard §IV.C, buddy system).
+    /// The accusation to send the member so that it refutes (Lifeguard §IV.C, buddy system).
     ///
-    /// A refutation is gossiped to every node and written to every disk. While only a few nodes suspect the
-    /// member, its acks are enough.
+    /// A refutation is gossiped to every node and written to every disk. While only a few nodes
+    /// suspect the member, its acks are enough.
     func accusationToRefute(for node: NodeID) -> SuspectStatement? {
         guard suspicion?.needsRefutation == true else { return evidenceOfDeath(for: node) }
         return accusations[node] ?? accusations.statements.first
@@ -64,14 +63,14 @@ struct Member: Sendable {
             bootID: alive.boot, state: state, stateSince: stateSince)
     }
 
-    /// Whether its goodbye is newer than everything else that it said.
+    /// Whether the member's leave message overrides its alive message.
     var hasLeft: Bool { leave.map { $0.incarnation >= incarnation } ?? false }
 
-    /// A number that two nodes share for this member when both have heard the same from it.
+    /// A hash of the member's own statements, equal on nodes that have the same ones.
     ///
-    /// Opinions of single nodes, like suspicion, are no part of it.
+    /// Local judgements, such as suspicion, are not included.
     var fingerprint: UInt64 {
-        // Nobody hears from it any more: each keeps what it has heard last.
+        // Evicted members are left out: nodes may have different last messages from them.
         guard state != .evicted else { return 0 }
         var mixer = SeededGenerator(
             seed: alive.subject.value.high ^ alive.subject.value.low &* 0x9E37_79B9_7F4A_7C15)

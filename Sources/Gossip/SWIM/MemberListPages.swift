@@ -1,12 +1,11 @@
 import Model
 
-/// Turns this node's view, or a part of it, into rumours that fit stream frames.
+/// Turns this node's member list, or a part of it, into rumours that fit stream frames.
 enum MemberListPages {
-    /// The whole view: every admission, key-ring change and alive message, and an accusation of each
-    /// dead member.
+    /// The member list: all admissions, ring changes, alive messages, and an accusation per death.
     ///
-    /// No page depends on a later one. Members that have left come last, each with all its statements on
-    /// one page (`Docs/Internals/Decisions/0038`).
+    /// No page depends on a later one. Members that have left come last, each with all its
+    /// statements on one page (`Docs/Internals/Decisions/0038`).
     static func all(
         beginningWith first: [Admission] = [], table: MemberTable, identity: Identity
     ) -> [[Rumour]] {
@@ -61,7 +60,7 @@ enum MemberListPages {
         return pages
     }
 
-    /// The members that have left, except those on whose admission a remaining member's depends.
+    /// The members that have left, except those in a remaining member's admission chain.
     private static func departed(
         among admitted: [(node: NodeID, admission: Admission)], table: MemberTable
     ) -> Set<NodeID> {

@@ -5,9 +5,9 @@ extension MemberTable {
     /// What to do with an alive or leave message about another member.
     enum Verdict<Accepted> {
         case accepted(Accepted)
-        /// It is old, over the member's rate limit, or needs nothing more.
+        /// The message is old, over the member's rate limit, or already handled.
         case ignored
-        /// Its subject's admission is missing, so it cannot be verified.
+        /// The subject's admission is missing, so the message cannot be verified.
         case unknownSubject
         case forged
     }

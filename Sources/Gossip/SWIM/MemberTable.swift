@@ -1,19 +1,19 @@
 import Model
 
-/// The membership view: all members, this node included, and the figures that follow from them.
+/// The member list: all members, this node included, with derived counts.
 struct MemberTable: Sendable {
-    /// The node whose view this is.
+    /// The node that keeps this table.
     private(set) var owner: NodeID
     private var members = NodeMap<Shared<Member>>()
-    /// Those whose state is dead, in order of their IDs.
+    /// The dead members, sorted by ID.
     private(set) var dead: [NodeID] = []
-    /// How many are alive or suspect.
+    /// How many members are alive or suspect.
     private(set) var livingCount = 0
-    /// How many are alive.
+    /// How many members are alive.
     private(set) var aliveCount = 0
-    /// Those with a running suspicion timer.
+    /// The members with a running suspicion timer.
     private(set) var suspects: Set<NodeID> = []
-    /// Rises with each change of a member, so that readers need not compare them all.
+    /// A counter that rises whenever a member changes, for cheap change detection.
     private(set) var revision: UInt64 = 0
     /// A digest of what the members have said about themselves.
     private(set) var fingerprint: UInt64 = 0
@@ -22,7 +22,7 @@ struct MemberTable: Sendable {
         self.owner = owner
     }
 
-    /// The same members as another node's initial view; the storage is shared until it changes.
+    /// A copy for use as another node's initial table; storage is copy-on-write.
     func copy(for node: NodeID) -> MemberTable {
         var copy = self
         copy.owner = node
@@ -40,10 +40,10 @@ struct MemberTable: Sendable {
     /// Where a member listens.
     func address(of node: NodeID) -> PeerAddress? { members[node]?.value.alive.address }
 
-    /// How a member looks.
+    /// A member's state, as this node sees it.
     func state(of node: NodeID) -> MembershipState? { members[node]?.value.state }
 
-    /// The life in which a member last said something of itself.
+    /// The boot ID in a member's latest alive message.
     func boot(of node: NodeID) -> BootID? { members[node]?.value.alive.boot }
 
     /// All members, in order of their IDs.
@@ -54,7 +54,7 @@ struct MemberTable: Sendable {
         members.forEach { body($0.value) }
     }
 
-    /// The other members in such a state, in order of their IDs.
+    /// The other members whose state matches, sorted by ID.
     func others(where isWanted: (MembershipState) -> Bool) -> [NodeID] {
         var nodes: [NodeID] = []
         members.forEach {
@@ -66,7 +66,7 @@ struct MemberTable: Sendable {
     /// Whether no other member is alive or suspect.
     var isAlone: Bool { livingOthersCount == 0 }
 
-    /// Whether there are too many members to look at all of them for one choice.
+    /// Whether there are too many members to scan them all for each random draw.
     var isLarge: Bool { count > GossipConfiguration.smallMembersMax }
 
     private var livingOthersCount: Int {
@@ -160,7 +160,7 @@ struct MemberTable: Sendable {
 }
 
 extension MembershipState {
-    /// Whether such a member is probed in the rounds.
+    /// Whether a member in this state is probed in the rounds.
     var isProbed: Bool {
         switch self {
         case .alive, .suspect: true

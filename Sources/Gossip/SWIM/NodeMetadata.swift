@@ -1,43 +1,43 @@
 package import Model
 
-/// What a node tells about itself; signed by it, and spread to all.
+/// A node's self-description, which it signs and gossips to all.
 package struct NodeMetadata: Hashable, Sendable {
-    /// Its name, for people.
+    /// The node's display name.
     package var name: String
-    /// What its software calls its version; people are shown `release`.
+    /// The version that the node's software reports; users are shown `release`.
     package var version: String
-    /// What it gives to tasks.
+    /// The resources that the node offers to tasks.
     package var capacity: Resources
-    /// Its labels `K=V`, sorted.
+    /// The node's `K=V` labels, sorted.
     package var labels: [String]
-    /// Whether it takes tasks.
+    /// Whether the node accepts tasks.
     package var isEligible: Bool
-    /// The time-outs that it goes by: those of its cluster, unless somebody has mistaken them; `nil` when
-    /// its version does not say, or says one that this version does not know.
+    /// The node's timeout preset, which should be the cluster's; `nil` if its version sends none,
+    /// or one that this version does not know.
     package var profile: TimingProfile?
-    /// What its software can do.
+    /// The feature level of the node's software.
     package var features = FeatureLevel.initial
-    /// Its drain, while an operator has taken it out of service; `isEligible` is false then.
+    /// Set while an operator has drained the node; `isEligible` is false then.
     package var drain: NodeDrain?
-    /// What it can run, and what is wrong with it; `nil` before `FeatureLevel.release3`.
+    /// The node's abilities and problems; `nil` before `FeatureLevel.release3`.
     package var report: NodeReport?
 
     /// The largest encoding, in bytes: it must fit a datagram beside signatures.
     package static let sizeBytesMax = 512
     /// The longest name and the longest version, in bytes.
     package static let nameSizeBytesMax = 64
-    /// The most labels.
+    /// The maximum label count.
     package static let labelsMax = 64
     /// The longest label, in bytes.
     package static let labelSizeBytesMax = 256
 
-    /// Whether others can read it; a node whose metadata is too large would be invisible.
+    /// Whether peers can decode this; a node with oversized metadata would be invisible.
     package var isWithinBounds: Bool { (try? NodeMetadata(decoding: encoded)) != nil }
 
-    /// The release that it runs: 0.2.0 calls itself 0.1.0, and differs by its feature level.
+    /// The node's release; 0.2.0 reports 0.1.0, and is recognised by its feature level.
     package var release: String { version == "0.1.0" && features >= .schedules ? "0.2.0" : version }
 
-    /// Adds a fault to the report: without its subject if room is short, and not at all without room.
+    /// Adds a fault to the report; if space is short, without its subject or not at all.
     package mutating func add(_ fault: MachineFault) {
         for subject in [fault.subject.cut(toBytes: MachineFault.subjectSizeBytesMax), ""] {
             report?.faults.append(MachineFault(fault.kind, subject))
@@ -98,8 +98,7 @@ extension NodeMetadata: WireCodable {
         writer.blob(fields.bytes)
     }
 
-    /// Reads all fields; those of newer versions are passed over, since the signature is over the
-    /// bytes as they came.
+    /// Reads all fields; newer ones can be skipped, since the signature covers the raw bytes.
     package init(from reader: inout ByteReader) throws(CodecError) {
         self.init(
             name: "", version: "", capacity: .zero, labels: [], isEligible: false)

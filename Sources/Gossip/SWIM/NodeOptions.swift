@@ -1,6 +1,6 @@
 package import Model
 
-/// A daemon's values of the options in which nodes usually agree.
+/// A daemon's values for the options that are usually the same on all nodes.
 ///
 /// Peers only compare and show them (`Docs/Internals/Decisions/0103`).
 package struct NodeOptions: Hashable, Sendable {
@@ -25,7 +25,7 @@ package struct NodeOptions: Hashable, Sendable {
 
     /// The longest value, in bytes.
     package static let valueSizeBytesMax = 40
-    /// The metadata that options must leave free: enough for kept room and all missing files.
+    /// Metadata bytes that options must leave free for `keptRoom` and `missingFiles`.
     package static let headroomBytes = 128
 
     /// Makes the options of a daemon that has every default.

@@ -1,27 +1,26 @@
 package import Model
 
-/// What a node tells its peers about the tasks that it can run, and about what is wrong with it.
+/// A node's report to its peers of which tasks it can run, and of its problems.
 ///
-/// Membership only carries it. The bits have a fixed size, so that new troubles always fit where the
-/// report did.
+/// Membership only carries it. The bit fields have a fixed size, so a new problem always fits.
 package struct NodeReport: Hashable, Sendable {
     /// One bit for each thing that the node can do for a task.
     package var abilities: UInt8
     /// One bit for each thing that is wrong with the node now.
     package var troubles: UInt16 = 0
-    /// Fingerprints of the directories and capabilities that it allows; `nil` when they did not fit.
+    /// Fingerprints of the allowed directories and capabilities; `nil` if they did not fit.
     package var grants: [UInt32]?
-    /// Its machine, as `uname -m` prints it.
+    /// The CPU architecture, as `uname -m` prints it.
     package var architecture: String?
-    /// Fingerprints of system files that it lacks and that queued tasks need, as many as fit.
+    /// Fingerprints of system files that queued tasks need and the node lacks, as many as fit.
     package var missingFiles: [UInt32] = []
-    /// The task or array for which it keeps room.
+    /// The task or array for which the node keeps room.
     package var keptRoom: TaskID?
-    /// A task on several nodes for which it has no room, although its tasks' reservations leave some.
+    /// A multi-node task that does not fit here, although the reservations suggest it would.
     package var shortOf: TaskID?
-    /// Its daemon's options; `nil` before `FeatureLevel.release4`, and when they did not fit.
+    /// The daemon's options; `nil` before `FeatureLevel.release4`, and if they did not fit.
     package var options: NodeOptions?
-    /// What its machine lacks at the moment, as far as that fits.
+    /// The machine's current faults, as many as fit.
     package var faults: [MachineFault] = []
 
     /// The most `missingFiles` that a node announces.

@@ -1,18 +1,18 @@
 import Model
 
-/// The signed accusations of one member at its current incarnation, each by another accuser.
+/// The signed accusations against one member's current incarnation, one per accuser.
 struct Accusations: Sendable {
     /// In order of arrival; at most `quorum`.
     private(set) var statements: [SuspectStatement] = []
 
-    /// How many distinct accusers a node believes without a failed probe of its own.
+    /// How many distinct accusers confirm a suspicion without a failed probe by this node.
     ///
-    /// It does not shrink with the cluster: a node that sees few others alive must not trust one of them.
+    /// It does not shrink with the cluster: a node that sees few peers must not trust just one.
     static let quorum = 3
 
     var count: Int { statements.count }
 
-    /// Whether enough members have accused it.
+    /// Whether the accusations have reached the quorum.
     var isConfirmed: Bool { count >= Accusations.quorum }
 
     /// Whether one more accuser would count; asked before its signature is verified.

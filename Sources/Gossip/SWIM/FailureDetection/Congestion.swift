@@ -1,13 +1,14 @@
 import Model
 
-/// Tells delay from loss: a reply to a probe that has already failed has waited in a queue.
+/// Distinguishes delay from packet loss: a reply to an already failed probe was queued.
 ///
-/// Repeated pings, helpers and witnesses overcome loss, but only lengthen queues. Local health cannot tell
-/// the two apart. One late member is merely slow; two mean that this node or the whole cluster is behind.
+/// Repeated pings, helpers and witnesses overcome loss, but only lengthen queues. Local health
+/// cannot tell the two apart. One late member is merely slow; two mean that this node or the whole
+/// cluster is behind.
 struct Congestion: Sendable {
     /// The latest failed probes that have had no reply, the oldest first.
     private var failed: [Probe] = []
-    /// The member that was late last, and until when a second one shows congestion.
+    /// The last member to reply late, and until when a second one would indicate congestion.
     private var lastLate: (member: NodeID, until: Instant)?
     /// When the congestion counts as over, unless more replies are late.
     private(set) var end: Instant = .zero
@@ -29,7 +30,7 @@ struct Congestion: Sendable {
         return true
     }
 
-    /// Forgets the probes of dead members: what these send after a partition has not waited in a queue.
+    /// Forgets dead members' probes: their replies after a partition do not mean congestion.
     mutating func forgetDead(in table: MemberTable) {
         failed.removeAll { table.state(of: $0.target) == .dead }
     }

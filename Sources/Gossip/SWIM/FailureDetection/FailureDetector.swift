@@ -22,12 +22,12 @@ struct FailureDetector: Sendable {
 
     /// How many more dead members are tried when one has answered.
     private static let reconnectionFanout = 2
-    /// For how many probe intervals after a failed probe a challenge counts as its reply.
+    /// For how many probe intervals a challenge counts as a late reply to a failed probe.
     private static let lateIntervalsMax = 60
 
     /// The probes in flight, and the suspects that wait for one.
     private(set) var probes = Probes()
-    /// The members left in this round; the last one is next.
+    /// The members still to be probed in this round; the last one is next.
     private var round: [NodeID] = []
     private var health: LocalHealth
     private var congestion = Congestion()
@@ -78,7 +78,7 @@ struct FailureDetector: Sendable {
 
     /// Fills the table with the other members on disk.
     ///
-    /// A disk proves neither life nor death, so each is a suspect until it answers, and all are probed at
+    /// Their liveness is unknown, so each is a suspect until it answers, and all are probed at
     /// once.
     mutating func restore(
         _ rows: MembershipRows, into table: inout MemberTable, identity: Identity,
@@ -119,7 +119,7 @@ struct FailureDetector: Sendable {
         nextReconnection = now + context.random.duration(upTo: configuration.reconnectInterval)
     }
 
-    /// Moves overdue work to `now`, after a wait that was no stall.
+    /// Moves overdue work to `now`, so that the startup check is not taken for a stall.
     mutating func resume(at now: Instant) {
         nextRoundProbe = max(nextRoundProbe, now)
         nextReconnection = max(nextReconnection, now)
@@ -162,10 +162,10 @@ struct FailureDetector: Sendable {
         return actions
     }
 
-    /// Probes a member out of turn because a stream with it has ended; this is not in SWIM.
+    /// Probes a member out of turn because a stream to it has closed; this is not in SWIM.
     ///
-    /// The kernel closes a dead daemon's streams long before its turn may come. But anybody on the path can
-    /// end a stream, so this is a reason to probe and not to suspect.
+    /// The kernel closes a dead daemon's streams long before its next probe. But anybody on the
+    /// path can close a stream, so this is a reason to probe and not to suspect.
     mutating func streamEnded(
         with node: NodeID, table: MemberTable, context: inout NodeContext
     ) -> [Action] {
@@ -177,7 +177,7 @@ struct FailureDetector: Sendable {
         return [.ping(begin(node, .streamEnd, context: &context), via: .datagram)]
     }
 
-    /// Starts a probe of one dead member; this never ends, so partitions heal by themselves.
+    /// Starts a probe of one dead member; such retries never stop, so partitions heal.
     mutating func reconnect(
         table: MemberTable, context: inout NodeContext
     ) -> (probe: Probe, channel: Channel)? {
@@ -265,7 +265,7 @@ struct FailureDetector: Sendable {
             health.improve()
             return probeSuspects(table: table, context: &context)
         }
-        // A partition may have healed. The search grows while dead members answer, and ends when they don't.
+        // A partition may have healed, so probe more dead members for as long as they answer.
         let dead = table.dead.filter { !probes.isProbing($0) }.shuffled(using: &context.random)
         let room = min(FailureDetector.reconnectionFanout, 2 * Probes.activeMax - probes.count)
         return dead.prefix(max(room, 0)).map {
@@ -273,14 +273,14 @@ struct FailureDetector: Sendable {
         }
     }
 
-    /// Looks at any authentic datagram for a reply to a probe that has failed already.
+    /// Checks an authenticated datagram for a late reply to a failed probe.
     ///
     /// A member that has never heard from this node replies with a challenge instead of an ack.
     mutating func noteLateReply(
         _ packet: AuthenticPacket, table: inout MemberTable, context: NodeContext,
         emit: (GossipEffect) -> Void
     ) {
-        // Loss delays a stream, too.
+        // Ignore streams: packet loss delays them too.
         guard packet.channel == .datagram else { return }
         let (node, now, interval) = (
             packet.sender, context.now, context.configuration.probeInterval
@@ -289,7 +289,7 @@ struct FailureDetector: Sendable {
         case .ack(let number, _, _, _):
             guard congestion.takeFailedProbe(where: { $0.target == node && $0.number == number })
             else { return }
-            // It ends a suspicion that only a few nodes hold.
+            // A late ack ends a suspicion that is not yet gossiped.
             if table[node]?.suspicion?.isAccepted == false, table.boot(of: node) == packet.boot {
                 SuspicionRules.probeAnswered(by: node, table: &table, context: context, emit: emit)
             }
@@ -303,10 +303,10 @@ struct FailureDetector: Sendable {
         congestion.noteLateReply(from: node, span: interval * (2 * health.stretch), at: now)
     }
 
-    /// Counts a helper's report that it has had no ack either.
+    /// Counts a helper's nack: it got no ack from the target either.
     mutating func nacked(_ number: UInt64, by helper: NodeID) { probes.nacked(number, by: helper) }
 
-    /// Applies an accusation of another member; `nil` when it is forged.
+    /// Applies an accusation against another member; `nil` if it is forged.
     mutating func accused(
         _ accusation: SuspectStatement, origin: SuspicionRules.Origin, table: inout MemberTable,
         identity: Identity, context: NodeContext, emit: (GossipEffect) -> Void
@@ -326,7 +326,7 @@ struct FailureDetector: Sendable {
         }
     }
 
-    /// Accepts the quorums that are due, and declares the members dead whose suspicion has expired.
+    /// Accepts the quorums that are due, and declares members dead when their suspicion expires.
     mutating func advanceSuspicions(
         table: inout MemberTable, context: NodeContext, emit: (GossipEffect) -> Void
     ) -> [Action] {
@@ -337,7 +337,7 @@ struct FailureDetector: Sendable {
         if table.dead.count > deadCount { congestion.forgetDead(in: table) }
         return quorums.flatMap { quorum -> [Action] in
             probes.cancel(quorum[0].subject)
-            // The suspect should not have to wait for gossip.
+            // Notify the suspect directly, so that it need not wait for gossip.
             return [.accuse(quorum[0], to: quorum[0].subject), .spread(quorum)]
         }
     }
@@ -355,12 +355,12 @@ struct FailureDetector: Sendable {
         delay > context.configuration.probeTimeout * health.stretch
     }
 
-    /// Records by how much an event came after the work that was due.
+    /// Records how long after a deadline an event arrived.
     mutating func noteDelay(_ delay: Duration, context: NodeContext) {
         if isStall(delay, context: context) { stall += delay }
     }
 
-    /// Blames no member for what did not arrive during a stall; returns whether there was one.
+    /// After a stall, restarts probes and extends suspicions; returns whether there was a stall.
     mutating func forgiveStall(table: inout MemberTable, context: NodeContext) -> Bool {
         guard stall > .zero else { return false }
         let duration = stall
@@ -376,7 +376,7 @@ struct FailureDetector: Sendable {
 
     // MARK: Helpers
 
-    /// Whether one more suspect is probed; an unhealthy node probes fewer at once.
+    /// Whether another suspect may be probed; an unhealthy node probes fewer at once.
     private var hasRoomForSuspect: Bool {
         probes.outOfTurnCount < max(1, Probes.activeMax / (1 + health.score))
     }
@@ -405,14 +405,14 @@ struct FailureDetector: Sendable {
     /// stream a handshake. An unhealthy node waits long for acks, but still pings once per probe interval,
     /// so that it notices soon when its link is back.
     private func repeatInterval(_ context: NodeContext) -> Duration {
-        // A little more than an even share, so that no ping is due just as the probe ends.
+        // Slightly more than an even split, so that no ping is due just as the probe ends.
         let share = 1.02 / Double(context.configuration.pingsPerProbe)
         return context.configuration.probeInterval * min(share * health.stretch, 1)
     }
 
-    /// Draws helpers from the members heard from last.
+    /// Draws helpers from the members most recently heard from.
     ///
-    /// A member beyond a partition is no help, and its silence would say nothing about this node's health.
+    /// A member beyond a partition is no help, and its silence would distort this node's health.
     private func drawHelpers(
         _ target: NodeID, table: MemberTable, sessions: PeerSessions, context: inout NodeContext
     ) -> [NodeID] {

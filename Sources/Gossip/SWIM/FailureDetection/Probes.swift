@@ -1,35 +1,35 @@
 import Model
 
-/// One question to one member, and what became of it.
+/// One liveness probe of a member, and its progress.
 ///
 /// Source: SWIM, section 3.1; the nacks are Lifeguard's, section IV.A.
 struct Probe: Hashable, Sendable {
-    /// Why the member is asked.
+    /// Why the member is probed.
     enum Reason: Hashable, Sendable {
-        /// Its turn has come.
+        /// It is the member's turn in the round.
         case round
-        /// It is under suspicion.
+        /// The member is suspect.
         case suspicion
-        /// A stream with it has ended.
+        /// A stream to the member has closed.
         case streamEnd
-        /// It is dead, and may have come back; no answer means nothing.
+        /// The member is dead but may be back; a timeout has no effect.
         case reconnection
     }
 
     let target: NodeID
-    /// Comes back in the answer.
+    /// The nonce that the ack must echo.
     let number: UInt64
     let reason: Reason
-    /// When others are asked to help.
+    /// When helpers are asked for an indirect probe.
     let helpAt: Instant
-    /// When it has failed.
+    /// When the probe times out.
     let endsAt: Instant
     /// When the ping is sent again.
     var repeatsAt: Instant = .distantFuture
     var hasAskedForHelp = false
     /// The helpers that were asked.
     var helpers: [NodeID] = []
-    /// Helpers that have not said yet that they had no answer either.
+    /// The helpers that have not sent a nack yet.
     var silentHelpers: [NodeID] = []
 
     var isOutOfTurn: Bool { reason == .suspicion || reason == .streamEnd }
@@ -38,7 +38,7 @@ struct Probe: Hashable, Sendable {
     /// The helpers that have sent a nack, and so are in reach.
     var reachableHelpers: [NodeID] { helpers.filter { !silentHelpers.contains($0) } }
 
-    /// When it next wants attention.
+    /// The probe's next deadline.
     var due: Instant {
         if reason == .reconnection { return endsAt }
         return min(repeatsAt, hasAskedForHelp ? endsAt : helpAt)
@@ -52,12 +52,12 @@ struct Probes: Sendable {
     /// Suspects that wait for a probe out of turn, each once.
     private(set) var waiting: [NodeID] = []
 
-    /// How many probes out of turn are under way at most.
+    /// The most out-of-turn probes in flight.
     ///
-    /// The round's probe and reconnections go by the clock, and are not counted: however many suspects
-    /// there are, the other members are looked after.
+    /// Round probes and reconnections run on timers and are not counted, so other members are still
+    /// probed however many suspects there are.
     static let activeMax = 16
-    /// How many members wait at most; more than a cluster has.
+    /// The most members waiting for a probe; more than a cluster has.
     static let waitingMax = KeyRing.membersMax
 
     private(set) var outOfTurnCount = 0
@@ -86,17 +86,17 @@ struct Probes: Sendable {
         active[number]?.silentHelpers = helpers
     }
 
-    /// Notes when the question is said again, once it was.
+    /// Schedules the next repeat of a probe's ping.
     mutating func repeated(_ number: UInt64, next: Instant) {
         active[number]?.repeatsAt = next
     }
 
-    /// A helper says that it had no answer either; others and repetitions are not counted.
+    /// Records a helper's nack; repeats and nacks from non-helpers are ignored.
     mutating func nacked(_ number: UInt64, by helper: NodeID) {
         active[number]?.silentHelpers.removeAll { $0 == helper }
     }
 
-    /// Ends a probe, whatever became of it.
+    /// Ends a probe, whatever its outcome.
     @discardableResult
     mutating func end(_ number: UInt64) -> Probe? {
         guard let probe = active.removeValue(forKey: number) else { return nil }
@@ -112,7 +112,7 @@ struct Probes: Sendable {
         outOfTurnCount = 0
     }
 
-    /// Lets a member wait for a probe out of turn, unless it waits or is probed already.
+    /// Queues a member for an out-of-turn probe, unless it is already queued or being probed.
     mutating func enqueue(_ target: NodeID) {
         guard !targets.contains(target), waiting.count < Probes.waitingMax,
             !waiting.contains(target)
@@ -128,12 +128,12 @@ struct Probes: Sendable {
         waiting.isEmpty ? nil : waiting.removeFirst()
     }
 
-    /// The probes that want attention, in the order of their numbers.
+    /// The probes whose deadline has passed, sorted by number.
     func due(at now: Instant) -> [Probe] {
         active.values.filter { $0.due <= now }.sorted { $0.number < $1.number }
     }
 
-    /// When a probe next wants attention.
+    /// The earliest deadline of any probe.
     var nextDue: Instant? {
         var next: Instant?
         for probe in active.values { next.bringForward(to: probe.due) }

@@ -2,8 +2,8 @@ import Model
 
 /// Pings on behalf of other members.
 ///
-/// Bounded in all, and per member: nobody can take away the help of this node from all others, or
-/// use it to flood another member.
+/// They are limited in total and per origin, so that no member can monopolize this node or use it
+/// to flood another.
 struct Relays: Sendable {
     /// A ping on behalf of another member.
     struct Relay: Hashable, Sendable {
@@ -11,7 +11,7 @@ struct Relays: Sendable {
         /// The origin's number for its probe.
         let number: UInt64
         let target: NodeID
-        /// When the origin is told that there is no answer yet.
+        /// When the origin is sent a nack, if there is no ack yet.
         let nackAt: Instant
         let endsAt: Instant
         var isNacked = false
@@ -31,14 +31,14 @@ struct Relays: Sendable {
     private var active: [Key: Relay] = [:]
     private var perOrigin: [NodeID: Int] = [:]
 
-    /// How many pings on behalf of others are under way at most.
+    /// The most relayed pings in flight.
     static let activeMax = 256
-    /// How many of them for one member.
+    /// The most relayed pings in flight for one origin.
     static let perOriginMax = 32
 
     var count: Int { active.count }
 
-    /// Takes on a ping; returns whether there was room for it, and it is not under way already.
+    /// Starts a relay; `false` if a limit is reached or it is already in flight.
     mutating func begin(_ relay: Relay) -> Bool {
         let key = Key(origin: relay.origin, number: relay.number)
         guard active[key] == nil, active.count < Relays.activeMax,
@@ -49,15 +49,14 @@ struct Relays: Sendable {
         return true
     }
 
-    /// Ends a ping whose target has answered; `nil` when nobody asked for this.
+    /// Ends a relay whose target has answered; `nil` if there is no such relay.
     mutating func answered(_ number: UInt64, for origin: NodeID, by target: NodeID) -> Relay? {
         let key = Key(origin: origin, number: number)
         guard active[key]?.target == target else { return nil }
         return end(key)
     }
 
-    /// Ends what has lasted too long; returns those whose origin is to be told that there is no
-    /// answer yet.
+    /// Ends expired relays; returns the relays whose origin is due a nack.
     mutating func expire(at now: Instant) -> [Relay] {
         var silent: [Relay] = []
         for key in active.keys.sorted() {
@@ -71,7 +70,7 @@ struct Relays: Sendable {
         return silent
     }
 
-    /// When a ping next wants attention.
+    /// The earliest deadline of any relay.
     var nextDue: Instant? {
         var next: Instant?
         for relay in active.values { next.bringForward(to: relay.due) }
@@ -91,9 +90,9 @@ struct Relays: Sendable {
 /// The target seals its ack for the origin, and the helper forwards it unchanged. So a helper can neither
 /// vouch for a dead member nor kill a live one.
 extension Relays {
-    /// Takes on a member's request to ping `target`; returns whether to send the ping.
+    /// Accepts a member's request to ping `target`; returns whether to send the ping.
     ///
-    /// Only members are pinged, and only so many, so nobody can use this node against others.
+    /// Only members are pinged, within limits, so nobody can use this node to attack others.
     mutating func accept(
         _ number: UInt64, target: NodeID, origin: NodeID, table: MemberTable, context: NodeContext
     ) -> Bool {
@@ -109,8 +108,8 @@ extension Relays {
 
     /// The nacks that are due; they show their origins that this node is reachable.
     ///
-    /// If the target is dead here, its accusations follow. Gossip misses a member now and then, and one that
-    /// lacks them would wait up to six times as long as the others.
+    /// If this node lists the target as dead, its accusations are sent too: a member that missed
+    /// them in gossip would wait up to six times as long as the others.
     mutating func timeOut(table: MemberTable, at now: Instant) -> [Outgoing] {
         var messages: [Outgoing] = []
         for relay in expire(at: now) {

@@ -2,8 +2,8 @@ import Model
 
 /// The timer of one accused member, and what this node has done about it.
 ///
-/// Each further accuser shortens the wait, from `longest` towards `shortest`. Its end alone kills nobody:
-/// this node's own probe must have failed, or the suspicion must be confirmed.
+/// Each further accuser shortens the wait, from `longest` towards `shortest`. Expiry marks the
+/// member dead only if this node's own probe failed or the suspicion is confirmed.
 ///
 /// Source: Lifeguard, section IV.B, "Local Health Aware Suspicion".
 struct Suspicion: Hashable, Sendable {
@@ -12,18 +12,18 @@ struct Suspicion: Hashable, Sendable {
     let longest: Duration
     /// How many confirmations bring the wait down to `shortest`.
     let confirmationsNeeded: Int
-    /// Whether a probe of this node has failed since the suspicion began.
+    /// Whether a probe by this node has failed since the suspicion began.
     var isProbed = false
-    /// How many of those failures this node has reported to others.
+    /// How many failed probes this node has reported to others.
     var reportCount = 0
     /// Whether this node has accepted a quorum of accusations, and passed them on.
     var isAccepted = false
     /// Whether some member already lists the suspect as dead, so that it must refute.
     var needsRefutation = false
-    /// Moves the deadline when this node itself stood still.
+    /// How long this node has stalled, which extends the deadline.
     var standstill: Duration = .zero
 
-    /// When the wait ends; the first accuser is no confirmation.
+    /// When the timer expires; the first accuser does not count as a confirmation.
     func deadline(accusers: Int) -> Instant {
         let confirmations = max(accusers - 1, 0)
         guard confirmations < confirmationsNeeded else { return started + shortest + standstill }

@@ -15,29 +15,29 @@ import Model
 enum SuspicionRules {
     /// How an accusation has arrived.
     enum Origin {
-        /// Alone: a request to a witness, its reply, a reminder, or gossip of an older version.
+        /// Alone: a request to a witness, its reply, a reminder, or an older release's gossip.
         case single
         /// With enough others about the same member to confirm the suspicion.
         case quorum
-        /// In another member's whole view.
+        /// In another member's full member list.
         case memberList
     }
 
     /// What another member's accusation led to.
     enum Verdict {
-        /// It is old, a repeat, or from an unknown accuser.
+        /// The accusation is old, a repeat, or from an unknown accuser.
         case ignored
         case forged
-        /// It is a reason to probe the member.
+        /// The accusation is new: probe the member.
         case noted
-        /// It has completed a quorum that others have accepted: gossip these.
+        /// The accusation completed a quorum that others accepted: gossip these statements.
         case accepted([SuspectStatement])
     }
 
-    /// Why this node waits longer than a timer says.
+    /// The conditions that extend this node's suspicion timeouts.
     struct Patience {
         var healthScore: Int
-        /// Until then nobody is declared dead: acks and refutations wait in queues.
+        /// No member is declared dead before this time, since acks and refutations are queued.
         var congestionEnd: Instant
     }
 
@@ -74,13 +74,13 @@ enum SuspicionRules {
         }
         var suspicion = member.suspicion ?? suspicion(among: table.livingCount, context: context)
         suspicion.isProbed = true
-        // When no helper has answered either, the fault is probably here, and nobody is troubled with it.
+        // If no helper answered either, the fault is probably local, so don't report it.
         let isCredible = reachable?.isEmpty != true
         if isCredible { suspicion.reportCount += 1 }
         member.suspicion = suspicion
         markSuspect(member, in: &table, at: context.now, emit: emit)
         guard isCredible, !member.accusations.isConfirmed else { return [] }
-        // A witness only replies at first. After the second probe the witnesses' replies are still due.
+        // A witness at first only replies to accusers; at the second failure, replies are pending.
         let count = suspicion.reportCount
         guard count > 2 || count == 1 && accusers.isEmpty else { return accusers }
         let witnesses = Witnesses.choose(
@@ -107,7 +107,7 @@ enum SuspicionRules {
         }
     }
 
-    /// Applies an accusation of another member.
+    /// Applies an accusation against another member.
     static func accused(
         _ accusation: SuspectStatement, origin: Origin, table: inout MemberTable,
         identity: Identity, context: NodeContext, emit: (GossipEffect) -> Void
@@ -133,14 +133,14 @@ enum SuspicionRules {
         var suspicion = member.suspicion ?? suspicion(among: table.livingCount, context: context)
         if origin == .memberList { suspicion.needsRefutation = true }
         if origin == .quorum, member.accusations.isConfirmed {
-            // Its first holder has waited for one probe interval, so all timers end together.
+            // Backdate by the interval that the quorum's collector waited, so all timers align.
             suspicion.started = min(suspicion.started, now - context.configuration.probeInterval)
             member.suspicion = suspicion
             return .accepted(accept(member, in: &table, at: now, emit: emit))
         }
         member.suspicion = suspicion
         if member.stateSince == now {
-            // This node has only just heard of the member, and knows nothing in its favour.
+            // The member was only just added, with no evidence that it is alive.
             markSuspect(member, in: &table, at: now, emit: emit)
         } else {
             table.annotate(member.id) { $0 = member }
@@ -200,10 +200,10 @@ enum SuspicionRules {
         }
     }
 
-    /// The accusations of some recently dead members, for a probe that has no rumours to carry.
+    /// Accusations against some recently dead members, for a probe with no rumours to carry.
     ///
-    /// Fingerprints do not show who has missed a death. That member's own probes do, but only within two
-    /// rounds (SWIM §4.3): half an hour among a thousand. Source: `Docs/Internals/Decisions/0036`.
+    /// Fingerprints do not reveal a missed death. A node's own probes do, but can take two rounds
+    /// (SWIM §4.3): half an hour with 1,000 nodes. Source: `Docs/Internals/Decisions/0036`.
     static func drawReminders(table: MemberTable, context: inout NodeContext) -> [Rumour] {
         let now = context.now
         let twoRounds = context.configuration.probeInterval * (2 * table.livingCount)
@@ -217,7 +217,7 @@ enum SuspicionRules {
 
     // MARK: Helpers
 
-    /// When a quorum that has come in one by one is accepted: this node's own probe gets its time first.
+    /// When to accept a quorum that this node collected, after allowing time for its own probe.
     private static func acceptance(of member: Member, patience: Patience, context: NodeContext)
         -> Instant?
     {
@@ -229,14 +229,14 @@ enum SuspicionRules {
         return max(suspicion.started + wait + suspicion.standstill, patience.congestionEnd)
     }
 
-    /// When the member is dead; `nil` while neither a probe of this node nor a quorum says so.
+    /// When to declare the member dead; `nil` without a failed own probe or an accepted quorum.
     private static func expiry(of member: Member, patience: Patience, context: NodeContext)
         -> Instant?
     {
         guard let suspicion = member.suspicion else { return nil }
         let deadline = suspicion.deadline(accusers: member.accusations.count)
         if suspicion.isProbed { return max(deadline, patience.congestionEnd) }
-        // An unhealthy node may not have read the refutation yet. It waits as long as its probe would.
+        // An unhealthy node may have the refutation unread, so wait as long as its probe would.
         let delay = context.configuration.probeInterval * patience.healthScore
         return suspicion.isAccepted ? max(deadline + delay, patience.congestionEnd) : nil
     }

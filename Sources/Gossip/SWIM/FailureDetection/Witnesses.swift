@@ -2,10 +2,10 @@ import Model
 
 /// Chooses the few members that are asked to probe a suspect.
 ///
-/// Members are ranked by a hash of their ID and the suspect's (rendezvous hashing). So all accusers of one
-/// suspect ask the same members, and a member that only one of two lists has changes at most one witness.
-/// No accuser can influence the hash. Nothing depends on agreement: any member probes when it is asked, and
-/// any member's accusation counts.
+/// Members are ranked by a hash of their ID and the suspect's (rendezvous hashing). So all accusers
+/// of one suspect ask the same members, and each difference between member lists changes at most
+/// one witness. No accuser can influence the hash. Agreement is not required: any member probes
+/// when it is asked, and any member's accusation counts.
 enum Witnesses {
     /// How many members are asked at a time; two must confirm, so two may be out of reach.
     static let count = 4
