@@ -1,6 +1,6 @@
 package import Model
 
-/// What a runner needs to know about its machine and its operator's wishes.
+/// A runner's machine details and operator settings.
 package struct RunnerConfiguration: Sendable {
     /// The node's data directory; logs and writable layers live below it.
     package var dataDirectory: String
@@ -8,7 +8,7 @@ package struct RunnerConfiguration: Sendable {
     package var runDirectory: String
     /// The OCI runtime.
     package var runtime: String
-    /// Whether it is runc, which differs from crun here and there.
+    /// Whether the runtime is runc, which differs from crun in some details.
     var isRunc: Bool { runtime.hasSuffix("runc") }
     /// The container monitor.
     package var conmon: String
@@ -32,10 +32,9 @@ package struct RunnerConfiguration: Sendable {
     package var capabilitiesAllowed: [String] = []
     /// Whether tasks may have the node's own network.
     package var allowsHostNetwork = false
-    /// Whether tasks may have a network of their own with connections out.
+    /// Whether tasks may have a private network with outbound connections.
     package var allowsOutboundNetwork = false
-    /// The CPU and memory that all tasks may use together; with `nil`, only the machine bounds these,
-    /// the disk and the processes.
+    /// The CPU and memory for all tasks together; `nil` also turns off the disk and PID watches.
     package var capacity: Resources?
     /// How many processes and threads all tasks may have; `nil` for a share of the machine's.
     var processCountMax: UInt64?
@@ -45,21 +44,21 @@ package struct RunnerConfiguration: Sendable {
     package var nodeName: String
     /// How much of each task's output is kept, in bytes of its log; older output goes first.
     package var logSizeBytesMax = RunnerConfiguration.logSizeBytesUsual
-    /// How large a log may grow while somebody has yet to read it, in bytes.
+    /// How large a log may grow while a follower has unread output, in bytes.
     var logUnreadSizeBytesMax: UInt64 = 1 << 30
 
-    /// How much unpacked trees may take while no task uses them; `nil` for a quarter of the disk.
+    /// The disk limit for unused unpacked trees; `nil` for a quarter of the disk.
     package var unpackedSizeBytesMax: UInt64?
 
-    /// Whose node it is, when it is not root's.
+    /// The user who runs a rootless node; `nil` for root.
     package var rootlessUser = RootlessUser.current
 
-    /// The cgroup that systemd has delegated to that user.
+    /// The cgroup that systemd has delegated to `rootlessUser`.
     var delegatedGroup = RootlessUser.current == nil ? nil : DelegatedGroup.current
-    /// How long nobody may ask for anything before a call ends by itself.
+    /// How long an exec or attach session may go without requests before it ends.
     var execSilenceMax = ExecSessionCommand.silenceMax
 
-    /// How long the runtime may take to make a container; one that takes longer is as good as hung.
+    /// The timeout for the runtime to create a container.
     var makeTimeMax = Programs.stepTimeMax
 
     /// Where the seccomp profile is.
@@ -71,14 +70,13 @@ package struct RunnerConfiguration: Sendable {
     package static let logSegmentsMax = 4
     /// How large the log of one task grows unless the operator says otherwise, in bytes.
     package static let logSizeBytesUsual: UInt64 = 40 << 20
-    /// How large the log that a chunk's members share grows, unless one task's may be larger.
+    /// The size limit of a chunk's shared log, unless the per-task limit is larger.
     static let chunkLogSizeBytesMax: UInt64 = 1 << 30
     /// The smallest bound that an operator can set for a log, in bytes.
     package static let logSizeBytesMin: UInt64 = 256 << 10
-    /// How much more than usual a log holds for a reader that may never come, in bytes.
+    /// The extra bytes that a log keeps for an expected follower that may never connect.
     static let logAwaitedSizeBytesMax: UInt64 = 24 << 20
-    /// How much of the disk must be free for logs that are larger than usual, in bytes: several times
-    /// what is left of a disk that a node calls full.
+    /// The free bytes required for oversized logs: several times the disk-full threshold.
     static let logRoomBytesMin: UInt64 = 256 << 20
 
     /// Finds the programs on the PATH, and picks the usual directories.
@@ -118,16 +116,16 @@ package struct RunnerConfiguration: Sendable {
             / UInt64(RunnerConfiguration.logSegmentsMax)
     }
 
-    /// Where the containers of a data directory keep what a reboot may wipe out.
+    /// The directory for a node's container state that need not survive a reboot.
     package static func runDirectory(for dataDirectory: String) -> String {
         RootlessUser.current == nil
             ? "/run/magpie/\(hash(Files.realPath(dataDirectory)))"
             : rootlessRunDirectory(for: dataDirectory)
     }
 
-    /// The same for an ordinary user, who has no `/run`: named by the boot of the machine.
+    /// The per-boot run directory of a rootless node, which cannot write to `/run`.
     ///
-    /// Not below `$XDG_RUNTIME_DIR`, which goes when the user logs out while containers run on, and
+    /// Not below `$XDG_RUNTIME_DIR`, which is removed at logout while containers keep running, and
     /// which a daemon that is started another way does not find.
     package static func rootlessRunDirectory(for dataDirectory: String) -> String {
         "\(Files.realPath(dataDirectory))/run/\(hash(Files.bootID))"
@@ -135,7 +133,7 @@ package struct RunnerConfiguration: Sendable {
 
     private static func hash(_ text: String) -> String { String(text.utf8.fnv1a(), radix: 16) }
 
-    /// The name of the node's control group; for root's node that of its directory below `/run`, too.
+    /// The name of the node's cgroup and, for a root daemon, of its directory below `/run`.
     var groupName: String {
         guard rootlessUser == nil else {
             return RunnerConfiguration.hash(Files.realPath(dataDirectory))
@@ -147,9 +145,9 @@ package struct RunnerConfiguration: Sendable {
     var nodeGroup: String { "\(delegatedGroup ?? "")/magpie-\(groupName)" }
     /// Whether containers get cgroups.
     var hasGroups: Bool { rootlessUser == nil || delegatedGroup != nil }
-    /// The cgroup of all tasks that did not name their memory.
+    /// The cgroup of all tasks without `--memory`.
     var sharedGroup: String { "\(nodeGroup)/shared" }
 }
 
-/// Why the runner could not do something: subject, operation and cause, for people.
+/// A runner failure, with a readable message that names the subject, operation and cause.
 package typealias RunnerError = SystemError

@@ -5,11 +5,11 @@ package import Messaging
 package import Model
 package import Table
 
-/// What the components that decide which task starts, and where, ask `Node` to do.
+/// What the scheduling components ask `Node` to do.
 package enum Action: TargetAction {
     case common(CommonAction)
     case timer(SchedulingTimer, due: Instant)
-    /// Call a component back once most clocks show this time; replaces its alarm, and `nil` removes it.
+    /// Set a component's alarm for when most nodes' clocks reach this time; `nil` removes it.
     case alarm(ClockUser, WallTime?)
     case table(TableEvent)
     case lock(LockEvent)
@@ -29,29 +29,29 @@ package enum Action: TargetAction {
 
     // For this target.
     case scheduler(Scheduler.Event)
-    /// Put off an array's new candidates if its data is elsewhere, less the time that it has waited.
+    /// Delay an array's new chunks if its data is on other nodes, minus the time already waited.
     indirect case yieldToData(of: TaskID, [TaskID], waited: Duration)
     /// Have the scheduler look at its candidates again.
     case wakeScheduler
-    /// Enforce the limits that the replica has now.
+    /// Enforce the replica's current limits.
     case limitsChanged
     case gate(StartGate.Command)
     /// Close a rank whose task has ended.
     case closeRank(TaskID, isFirst: Bool)
-    /// Serve a request again that has waited for the clock.
+    /// Retry a request that was waiting for the clock.
     indirect case serve(RequestID, ScheduleRequest)
     /// Look at a task again, after anything about it has changed.
     case reconsider(TaskID)
 }
 
-/// The deadlines of those components.
+/// The timers of the scheduling components.
 package enum SchedulingTimer: Sendable {
-    /// The task's clients have waited long enough for other nodes' disks.
+    /// The wait for other nodes to store a submission or cancel on disk has timed out.
     case ackWaitEnded(TaskID)
-    /// The cancel with this number takes its next step.
+    /// The bulk cancel with this number takes its next step.
     case bulkCancel(UInt64)
     case gate(StartGate.Timer)
     case schedules(Schedules.Timer)
-    /// A task that the table does not show as held counts against limits no longer.
+    /// Stop counting a task against limits if the table does not show it as claimed.
     case limits(TaskID)
 }

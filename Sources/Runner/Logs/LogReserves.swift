@@ -3,21 +3,21 @@ import Glibc
 import Model
 import Synchronization
 
-/// Keeps disk blocks allocated beyond the end of each running log, and notices when output is lost.
+/// Keeps disk blocks allocated beyond the end of each running log, and detects lost output.
 ///
-/// The monitor drops what a full disk refuses, and tells nobody. No write into the reserve fails, so
-/// a quiet task loses nothing. Once the reserve is used up and cannot be renewed, a change of the
-/// file's time shows a write that may have failed.
+/// The monitor silently drops writes that fail on a full disk. Writes into the reserve never fail,
+/// so a quiet task loses nothing. Once the reserve is used up and cannot be renewed, a new
+/// modification time indicates a write that may have failed.
 final class LogReserves: Sendable {
     private struct Log {
         var inode: UInt64 = 0
         /// The offset up to which the file has blocks.
         var reservedEnd: UInt64 = 0
-        /// The file's time at the last look, in nanoseconds.
+        /// The file's modification time at the last check, in nanoseconds.
         var changed: Int64?
-        /// Whether a write could fail at that look.
+        /// Whether a write could have failed at the last check.
         var isExposed = false
-        /// Whether output is lost, and the log does not show it yet.
+        /// Whether output was lost and the log has no gap marker for it yet.
         var hasUnmarkedGap = false
         var hadGap = false
     }
@@ -44,7 +44,7 @@ final class LogReserves: Sendable {
     /// Whether the log has ever lost output.
     func hadGap(_ id: ContainerID) -> Bool { logs.withLock { $0[id]?.hadGap == true } }
 
-    /// The monitor goes on in a new file, which has no reserve yet.
+    /// Records that the monitor switched to a new file, which has no reserve yet.
     func rotated(_ id: ContainerID, hasMarkedGap: Bool) {
         logs.withLock { logs in
             logs[id]?.reservedEnd = 0
@@ -54,7 +54,7 @@ final class LogReserves: Sendable {
 
     /// Renews a log's reserve if it is low; may block.
     ///
-    /// - Returns: Whether output is lost, and the log does not show it yet.
+    /// - Returns: Whether output was lost and the log has no gap marker for it yet.
     func renew(_ paths: ContainerPaths) -> Bool {
         guard var log = logs.withLock({ $0[paths.id] }) else { return false }
         let path = "\(paths.log)/log"
@@ -67,7 +67,7 @@ final class LogReserves: Sendable {
         if size + sizeBytes / 2 > log.reservedEnd {
             let hasRoom = extend(&log, path, from: size)
             log.isExposed = !hasRoom && size + LogReserves.writeSizeBytesMax / 2 > log.reservedEnd
-            // The attempt has changed the file's time, too.
+            // Preallocating also changed the modification time.
             stat(path, &status)
         }
         log.changed = status.modifiedNanoseconds
@@ -96,7 +96,7 @@ final class LogReserves: Sendable {
         truncate(path, status.st_size)
     }
 
-    /// Returns whether the disk takes more.
+    /// Extends the reserve; returns whether the disk has room for more output.
     private func extend(_ log: inout Log, _ path: String, from size: UInt64) -> Bool {
         guard let file = Descriptor(path: path, O_WRONLY) else { return true }
         for length in [sizeBytes, LogReserves.writeSizeBytesMax] {
@@ -104,7 +104,7 @@ final class LogReserves: Sendable {
                 log.reservedEnd = max(log.reservedEnd, size + length)
                 return true
             }
-            // Where nothing can be reserved, the file system's own figure must do.
+            // If preallocation is unsupported, rely on the reported free space.
             guard errno == ENOSPC || errno == EDQUOT else {
                 return DiskSpace(of: path)?.isFull != true || !DiskSpace.isMissing(beside: path)
             }

@@ -4,7 +4,7 @@ import Glibc
 import Model
 import Synchronization
 
-/// Keeps logs within their bound, with what their readers have yet to read, and marks lost output.
+/// Rotates and trims logs, keeps output that followers have not read, and marks lost output.
 final class LogRotator: Sendable {
     private struct SegmentFile {
         let segment: UInt32
@@ -18,7 +18,7 @@ final class LogRotator: Sendable {
     private let reserves: LogReserves
     private let queue = DispatchQueue(label: "magpie.rotation")
     private let followers = Mutex(LogFollowers())
-    /// The large logs that wait for their rotation, each of them once.
+    /// The large logs that are queued for rotation.
     private let due = Mutex<Set<ContainerID>>([])
 
     init(
@@ -29,7 +29,7 @@ final class LogRotator: Sendable {
         reserves = LogReserves(segmentSizeBytes: configuration.logSegmentSizeBytesMax)
     }
 
-    /// Looks after all logs every second: whatever was missed is made up for.
+    /// Starts a timer that checks all logs every second, to catch up on missed events.
     func makeTimer(running: @escaping @Sendable () -> [ContainerID]) -> any DispatchSourceTimer {
         queue.timer(everySeconds: 1) { [self] in
             for id in running() { rotateIfDue(id) }
@@ -37,17 +37,17 @@ final class LogRotator: Sendable {
         }
     }
 
-    /// Reads or changes who follows which log.
+    /// Reads or changes the table of log followers.
     func withFollowers<Value: Sendable>(_ body: (inout LogFollowers) -> Value) -> Value {
         followers.withLock { body(&$0) }
     }
 
-    /// A log has grown.
+    /// Queues a rotation check if a log that grew is too large or low on reserve.
     func changed(_ id: ContainerID) {
         guard let size = Files.size("\(ContainerPaths(id, configuration).log)/log"),
             size > configuration.logSegmentSizeBytesMax || reserves.isLow(id, sizeBytes: size)
         else { return }
-        // One that can't be rotated stays large, and goes on changing.
+        // A log that can't be rotated stays large and keeps changing, so queue it only once.
         guard due.withLock({ $0.insert(id).inserted }) else { return }
         queue.async { [self] in
             _ = due.withLock { $0.remove(id) }
@@ -61,7 +61,7 @@ final class LogRotator: Sendable {
         queue.async { [self] in _ = reserves.renew(ContainerPaths(id, configuration)) }
     }
 
-    /// The monitor has written its last: marks a gap at the end; returns whether the log has any gap.
+    /// Ends a log after its last write, marking a gap at the end; returns whether it has any gap.
     func finish(_ paths: ContainerPaths) -> Bool {
         guard !reserves.isWhole(paths) else { return false }
         let reader = LogReader(directory: paths.log)
@@ -75,7 +75,7 @@ final class LogRotator: Sendable {
         }
     }
 
-    /// This daemon starts: whoever follows a log comes again, which matters where it may be trimmed.
+    /// At daemon start, expects a log's followers to reconnect, so that trimming waits for them.
     func expectFollowersAgain(of paths: ContainerPaths) {
         let reader = LogReader(directory: paths.log)
         let size = reader.files.size(of: "log") ?? 0
@@ -88,7 +88,7 @@ final class LogRotator: Sendable {
         }
     }
 
-    /// Keeps no more room for a log; repeating it is harmless.
+    /// Stops reserving disk space for a log; idempotent.
     func endReserve(of id: ContainerID) { reserves.end(id) }
 
     func trimSoon(_ id: ContainerID) { queue.async { [self] in trim(id) } }
@@ -107,8 +107,8 @@ final class LogRotator: Sendable {
         let paths = ContainerPaths(id, configuration)
         let lifecycle = lifecycle(id)
         guard !lifecycle.isOver else { return }
-        // Once the program is gone its monitor hears no request, and notes the end only when nothing comes
-        // for a moment: what was left behind may write on and on, and ends here.
+        // After the program exits, the monitor ignores requests and records the exit only once
+        // output pauses. Leftover processes could write forever, so kill them.
         if let program = lifecycle.made?.program, kill(program, 0) != 0, errno == ESRCH {
             paths.sandbox?.kill()
             return
@@ -124,8 +124,8 @@ final class LogRotator: Sendable {
         else { return }
         let control = Descriptor(path: "\(paths.bundle)/ctl", O_WRONLY | O_NONBLOCK)
         guard let control else { return }
-        // The monitor dies when it can't make its next file, which it opens by this name: it finds one.
-        // Without it, on a disk that takes in no more files, the log is kept within its bound as it is.
+        // The monitor dies if it can't create its next file, so create that file for it first. If
+        // the disk has no room for another file, trim the log in place instead.
         let hasNext = Descriptor(path: "\(paths.log)/log.tmp", O_WRONLY | O_CREAT) != nil
         guard hasNext else { return trim(id) }
         let segment = reader.segments.current
@@ -135,10 +135,10 @@ final class LogRotator: Sendable {
             return trim(id)
         }
         let request = Array("2 0 0\n".utf8)
-        // The monitor may end just now.
+        // The monitor may exit just now, so block SIGPIPE.
         magpie_block_broken_pipes()
         guard write(control.number, request, request.count) == request.count else {
-            // The monitor was not told, and writes on into the old file.
+            // The request failed, so the monitor keeps writing to the old file.
             if isMarked { unlink("\(paths.log)/log.\(segment + 2)") }
             rename(rotated, "\(paths.log)/log")
             return
@@ -147,14 +147,14 @@ final class LogRotator: Sendable {
         trim(id)
     }
 
-    /// Removes what is more than a log may hold: the oldest output after its beginning.
+    /// Trims a log to its size limit by removing the oldest output after its head.
     private func trim(_ id: ContainerID, toAtMost bound: UInt64 = .max) {
         guard !packer.isPacking(id) else { return }
         let paths = ContainerPaths(id, configuration)
         let reader = LogReader(directory: paths.log)
         let segments = reader.segments
         let segmentSize = configuration.logSegmentSizeBytesMax
-        // The one that the monitor writes has its room beside the others, unless it has outgrown that.
+        // The active segment is exempt from trimming, unless it exceeds the segment size.
         let size = reader.files.size(of: "log") ?? 0
         let isWritten = !lifecycle(id).isOver && size <= segmentSize && bound == .max
         let files = (segments.rotated + (isWritten ? [] : [segments.current])).map { segment in
@@ -177,9 +177,9 @@ final class LogRotator: Sendable {
         keep(last: room, of: files, and: head, segments)
     }
 
-    /// How much of a log's end stays.
+    /// How many bytes to keep at a log's end.
     ///
-    /// What somebody has yet to read stays, as long as that has a bound of its own and the disk room.
+    /// Output that a follower has not read is kept, up to its own limit, if the disk has room.
     private func roomWithUnread(of id: ContainerID, in files: [SegmentFile], usual: UInt64)
         -> UInt64
     {
@@ -193,7 +193,7 @@ final class LogRotator: Sendable {
         return max(usual, min(unread, awaited, configuration.logUnreadSizeBytesMax))
     }
 
-    /// Frees all but a log's beginning and so many bytes at its end.
+    /// Frees all of a log except its head and its last `room` bytes.
     private func keep(
         last room: UInt64, of files: [SegmentFile], and head: LogHead,
         _ segments: LogReader.Segments
@@ -209,11 +209,11 @@ final class LogRotator: Sendable {
                 return
             }
             if left > 0 {
-                // One that is partly too old, or grew while nobody rotated it, begins with a hole.
+                // Punch a hole over the old part of a segment that is only partly kept.
                 if kept < file.sizeBytes { magpie_punch_hole(file.path, 0, file.sizeBytes - kept) }
                 loss.holeBytes += Descriptor(path: file.path)?.firstRecord(from: 0) ?? 0
             } else if file.segment == segments.rotated.last {
-                // Its name gives the current segment its number.
+                // Keep the empty file: the current segment's number is derived from its name.
                 truncate(file.path, 0)
             } else {
                 Files.remove(file.path)
@@ -223,10 +223,10 @@ final class LogRotator: Sendable {
         }
     }
 
-    /// Whether the disk can hold more than a task's share: unread output, or that of many members.
+    /// Whether the disk has room for oversized logs: unread output, or a chunk with many members.
     private var hasRoomForLargeLogs: Bool {
         guard let space = DiskSpace(of: configuration.dataDirectory) else { return false }
-        // Well before a task would be stopped for it.
+        // Stay well above the free space at which a task is stopped.
         let floor = DiskLedger.bytes(total: space.totalSizeBytes).floor
         return space.sizeBytes >= max(RunnerConfiguration.logRoomBytesMin, 2 * floor)
     }

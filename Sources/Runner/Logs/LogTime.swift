@@ -1,8 +1,8 @@
 import Model
 
-/// The times in a container's log.
+/// The timestamps in a container's log.
 enum LogTime {
-    /// The length of a time with its zone.
+    /// The length of a timestamp with its time zone.
     static let sizeBytes = 35
 
     /// Reads `2026-11-24T10:00:00.123456789+01:00`; anything else is the year 1970.

@@ -6,15 +6,14 @@ import Synchronization
 /// The task table lists only a task's newest attempts, so without this index the logs of older
 /// attempts would never be removed.
 final class RetainedLogs: Sendable {
-    /// How many attempts of a task keep their logs here: as many as its record shows
-    /// (`TaskRecord.Rows`).
+    /// How many attempts per task keep their logs here; matches `TaskRecord.Rows`.
     static let attemptsMax = 16
 
     private let tokens = Mutex<[TaskID: [FencingToken]]>([:])
 
-    /// Takes note of an attempt's log.
+    /// Records an attempt's log.
     ///
-    /// - Returns: The oldest attempt of the task when there are too many now; it is forgotten.
+    /// - Returns: The task's oldest attempt, which is dropped from the index, if over the limit.
     func add(_ id: ContainerID) -> ContainerID? {
         tokens.withLock { tokens in
             var known = tokens[id.task] ?? []

@@ -25,7 +25,7 @@ package final class StoredLogs: Sendable {
     }
 }
 
-/// The segments of one stored log, for the time of one reading.
+/// The segments of one stored log, for the duration of one read.
 private final class LogTree: LogFiles {
     /// The most segments of a log: 1 GiB of unread output in segments of the smallest size.
     private static let segmentsMax: UInt64 = 1 << 15
@@ -34,7 +34,7 @@ private final class LogTree: LogFiles {
     private let manifest: TreeManifest
     private let windows: LogWindows
     private let sizes: [String: UInt64]
-    /// Whether a blob could not be read, which a reader would take for the log's end.
+    /// Whether a blob read failed, which a reader would mistake for the log's end.
     private(set) var hasFailed = false
 
     init(_ tree: BlobDigest, _ blobs: BlobStore, _ windows: LogWindows) throws {
@@ -98,7 +98,7 @@ private final class LogTree: LogFiles {
             return bytes
         }
 
-        /// A tree has zeros where the segment had its one hole.
+        /// Skips the segment's single hole, which a tree stores as zeros.
         ///
         /// Output may have zeros too, but never a whole block of them: records are shorter.
         func dataOffset(from offset: UInt64) -> UInt64 {
@@ -117,7 +117,7 @@ private final class LogTree: LogFiles {
     }
 }
 
-/// The parts of stored logs that were read last, so that a blob is not decompressed for each excerpt.
+/// Caches recently read parts of stored logs, to avoid decompressing a blob for each excerpt.
 private final class LogWindows: Sendable {
     struct Key: Equatable {
         let tree: BlobDigest
@@ -128,7 +128,7 @@ private final class LogWindows: Sendable {
     /// The size of one window.
     static let sizeBytes = 1 << 20
     private static let countMax = 12
-    /// How often the cache is emptied while it is in use, so that an idle node holds none.
+    /// How often the cache is emptied, so that an idle node caches nothing.
     private static let lifetime = DispatchTimeInterval.seconds(10)
 
     /// Least recently used first.

@@ -41,7 +41,7 @@ enum LoopbackAddress: CaseIterable, Sendable {
         return connect(address)
     }
 
-    /// The inodes of the sockets in this process's network that could get a connection to a port here.
+    /// The inodes of the sockets in this network namespace that listen on this address and port.
     func listeners(on port: UInt16) -> [Substring] {
         let table = self == .ipv6 ? "tcp6" : "tcp"
         let rows = Files.text("/proc/self/net/\(table)")?.split(separator: "\n") ?? []

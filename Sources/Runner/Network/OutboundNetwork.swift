@@ -1,20 +1,20 @@
 import CShims
 import Glibc
 
-/// Gives a container's network namespace connections out and DNS, through slirp4netns.
+/// Gives a container's network namespace outbound connections and DNS, through slirp4netns.
 package enum OutboundNetwork {
     private static let program = "slirp4netns"
     private static let device = "/dev/net/tun"
     /// A range that is reserved for documentation: the usual 10.0.2.0/24 would hide a real subnet.
     private static let subnet = "198.51.100.0/24"
-    /// Where slirp4netns passes DNS on to the node's first name server.
+    /// The address at which slirp4netns forwards DNS to the node's first name server.
     private static let nameServer = "198.51.100.3"
     /// 169.254.0.0/16, where clouds serve a machine's credentials.
     private static let linkLocal: (address: UInt32, mask: UInt32) = (0xA9FE_0000, 0xFFFF_0000)
     /// How long slirp4netns may take to set the network up.
     private static let startTimeMax: Duration = .seconds(30)
 
-    /// Why this machine cannot give tasks an outbound network, and what to do; `nil` if nothing is missing.
+    /// Why outbound networks are unavailable here, and the remedy; `nil` if they are available.
     package static var obstacle: String? {
         guard Programs.locate(program) != nil else {
             return "\(program) is missing; install it with: apt-get install \(program)"
@@ -44,12 +44,12 @@ package enum OutboundNetwork {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// Connects the namespace of a container that is made, and has not started.
+    /// Connects the network namespace of a container that is created but not yet started.
     ///
     /// - Parameters:
     ///   - process: The container's first process.
-    ///   - lifeline: A pipe whose other end only the container's monitor holds. slirp4netns ends when that
-    ///     closes, so it outlives the daemon and never the container.
+    ///   - lifeline: A pipe whose other end only the monitor holds. slirp4netns exits when
+    ///     it closes, so it outlives the daemon but never the container.
     ///   - paths: The container's paths.
     ///   - launcher: The path of `magpie-launch`.
     /// - Throws: `RunnerError`; the caller ends the container, and slirp4netns with it.
@@ -62,8 +62,8 @@ package enum OutboundNetwork {
         let path = try Programs.find(program, package: program)
         let logPath = "\(paths.bundle)/network.log"
         let log = try Files.open(logPath, O_WRONLY | O_CREAT | O_TRUNC, to: "create")
-        // In a mount namespace of the launcher's: the sandbox of slirp4netns unmounts everything, and
-        // that would spread to the node's shared mounts, which under systemd are all.
+        // Run in a separate mount namespace: the slirp4netns sandbox unmounts everything, which
+        // would propagate to the node's shared mounts (under systemd, all of them).
         let arguments =
             ["--nice", "--detach"] + resolverOptions + [
                 "--", path, "--configure", "--mtu=65520", "--cidr=\(subnet)",
@@ -79,7 +79,7 @@ package enum OutboundNetwork {
         throw RunnerError("\(program) did not start: \(output ?? "")")
     }
 
-    /// The sandbox of slirp4netns has only `/etc` and `/run`, so a link that leaves them gets its file.
+    /// Binds `resolv.conf` if it links outside `/etc` and `/run`, which are all the sandbox sees.
     private static var resolverOptions: [String] {
         let link = "/etc/resolv.conf"
         guard let target = Files.linkTarget(link), Files.exists(link) else { return [] }
@@ -88,7 +88,7 @@ package enum OutboundNetwork {
         return isReached ? [] : ["--cover", real, link]
     }
 
-    /// slirp4netns has no filter, so the task's own routing table refuses these addresses.
+    /// Blocks link-local addresses in the task's routing table, since slirp4netns has no filter.
     private static func blockLinkLocal(in path: String) throws(RunnerError) {
         let namespace = try Files.open(path)
         let socket = Descriptor(magpie_socket_in(namespace.number, AF_INET))

@@ -14,7 +14,7 @@ struct TaskPorts: Sendable {
         self.processes = processes
     }
 
-    /// Returns a connected socket that does not block; it is the caller's to close.
+    /// Returns a connected non-blocking socket, which the caller must close.
     func connect(to port: UInt16, in paths: ContainerPaths) async throws(ForwardReply) -> Int32 {
         for address in LoopbackAddress.allCases {
             let made = await queue.run { makeSocket(for: address, port, in: paths) }
@@ -38,7 +38,7 @@ struct TaskPorts: Sendable {
         guard let program = paths.program else { return .failure(.notRunning) }
         let namespace = Descriptor(path: "/proc/\(program)/ns/net")
         guard let namespace else { return .failure(errno == ENOENT ? .notRunning : .failed) }
-        // Its process ID may have gone to another process meanwhile.
+        // The PID may have been reused meanwhile.
         guard paths.program == program, let status = namespace.rawStatus else {
             return .failure(.notRunning)
         }

@@ -27,7 +27,7 @@ package struct NetworkInterface {
         return all.first { $0.ip == ip } ?? all.first { $0.name == "lo" && $0.isInSubnet(ip) }
     }
 
-    /// As in `10.1.0.0/16`.
+    /// The subnet in CIDR notation, such as `10.1.0.0/16`.
     var subnet: String {
         let length = mask.reduce(0) { $0 + $1.nonzeroBitCount }
         return "\(PeerAddress(ip: masked(ip), port: 0).host)/\(length)"

@@ -5,7 +5,7 @@ struct Rank {
     let number: Int
     let hasLauncher: Bool
     let hosts: RankHosts
-    /// Its `--cpus`, rounded up.
+    /// The rank's `--cpus`, rounded up.
     let slotCount: Int
     let gpuCount: Int
 
@@ -19,10 +19,10 @@ struct Rank {
         gpuCount = Int(spec.resources.counts[ResourceCounts.gpu])
     }
 
-    /// Whether it only waits for the launcher's processes, and does not run the command.
+    /// Whether the rank only hosts the launcher's processes instead of running the command.
     var isIdle: Bool { hasLauncher && number > 0 }
 
-    /// Gives a spec the rank's host name, and its variables above the image's and below the user's.
+    /// Sets the rank's host name and variables, which override the image's but not the user's.
     func describe(in spec: inout TaskSpec, below user: [String], _ notes: inout [String]) {
         let address = hosts.roster.entries[number].address
         let interface = NetworkInterface.holding(address.ip)

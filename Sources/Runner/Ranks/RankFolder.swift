@@ -1,9 +1,9 @@
 import Glibc
 package import Model
 
-/// What each container of a task with a launcher has mounted: host files, the helper and its socket.
+/// The folder mounted in each rank of a task with a launcher: host files, helper and socket.
 ///
-/// The folder is mounted and not the socket, so that a later daemon can listen there again.
+/// The folder is mounted and not the socket, so that a restarted daemon can listen there again.
 package struct RankFolder: Sendable {
     /// The folder's entries; `Sources/Chunk` knows the first three by name.
     enum Item: String {
@@ -13,13 +13,13 @@ package struct RankFolder: Sendable {
         case openMPIHosts = "hostfile"
         case mpichHosts = "machinefile"
 
-        /// Its path in the container.
+        /// The entry's path in the container.
         var path: String { "\(RankFolder.target)/\(rawValue)" }
     }
 
     /// The container that has the folder.
     package let container: ContainerID
-    /// Closed to the node's other users, since any user in the container may open the socket.
+    /// The host path, closed to other users since anyone in the container may open the socket.
     private let directory: String
 
     private static let target = "/dev/.magpie"
@@ -72,7 +72,7 @@ package struct RankFolder: Sendable {
         return (task, RankHosts(roster))
     }
 
-    /// Listens in place of any earlier daemon; the socket is the caller's to close.
+    /// Listens on the folder's socket, replacing any old one; the caller must close the result.
     package func listen() throws(RunnerError) -> Int32 {
         try Files.listenForAll(at: path(of: .socket), draft: "\(directory)/socket")
     }

@@ -4,7 +4,7 @@ package import Model
 package struct RankHosts: Sendable {
     /// Where the ranks run.
     package let roster: Roster
-    /// Each node's name up to its first dot, or `rank0`, `rank1`, … unless all are usable and distinct.
+    /// Each node's short name; `rank0`, `rank1`, … if any name is unusable or duplicated.
     package let names: [String]
 
     /// The longest label of a host name.
@@ -31,9 +31,9 @@ package struct RankHosts: Sendable {
         return addresses.count { $0 == host } == 1 ? addresses.firstIndex(of: host) : nil
     }
 
-    /// A node's `/etc/hosts` in which the ranks' names have their real addresses, and no others.
+    /// Rewrites a node's `/etc/hosts` so that the ranks' names map only to their real addresses.
     ///
-    /// Debian gives a machine's own name 127.0.1.1, and Gloo would tell that to the other ranks.
+    /// Debian maps a machine's own name to 127.0.1.1, which Gloo would send to the other ranks.
     func hostsFile(from own: [UInt8]) -> [UInt8] {
         let taken = Set(names.map { $0.lowercased() })
         let lines = String(decoding: own, as: UTF8.self).split(whereSeparator: \.isNewline)

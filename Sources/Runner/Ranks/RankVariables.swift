@@ -1,6 +1,6 @@
 import Model
 
-/// The variables from which a rank's programs learn where the others are; see `Docs/Reference/MPI.md`.
+/// The environment variables by which ranks find each other; see `Docs/Reference/MPI.md`.
 struct RankVariables {
     let rank: Rank
     /// The interface with the node's address in the cluster.
@@ -34,7 +34,7 @@ struct RankVariables {
 
     private var torch: [String] {
         let (first, count) = (roster.entries[0].address, roster.entries.count)
-        // Programs append ":PORT", which an IPv6 address does not survive.
+        // Programs append ":PORT", which breaks an IPv6 address.
         let master = first.ip.count == 4 ? first.host : rank.hosts.names[0]
         let shared = [
             "MASTER_ADDR=\(master)", "MASTER_PORT=\(roster.port)", "NODE_RANK=\(rank.number)",
@@ -60,7 +60,7 @@ struct RankVariables {
             "MAGPIE_RSH=\(shell)", "MAGPIE_HOSTFILE=\(hosts)",
             "OMPI_MCA_orte_default_hostfile=\(hosts)", "OMPI_MCA_plm_rsh_agent=\(shell)",
             "OMPI_MCA_plm_rsh_no_tree_spawn=1",
-            // Otherwise nodes on one machine count as one.
+            // Otherwise Open MPI treats nodes on the same machine as one.
             "OMPI_MCA_if_base_do_not_resolve=1",
             "PRTE_MCA_prte_default_hostfile=\(hosts)", "PRTE_MCA_plm_ssh_agent=\(shell)",
             "PRTE_MCA_plm_ssh_no_tree_spawn=1",
@@ -73,9 +73,9 @@ struct RankVariables {
         ]
     }
 
-    /// Open MPI gives rank 0's values to all nodes, whose interfaces may have other names.
+    /// Selects Open MPI's interfaces, by subnet if possible, since names may differ between nodes.
     ///
-    /// It refuses to have both a list of interfaces to include and one to exclude.
+    /// Open MPI uses rank 0's values everywhere, and rejects an include list with an exclude list.
     private func openMPIInterfaces(unless given: Set<String>) -> [String] {
         guard let interface else { return [] }
         let isOneSubnet =

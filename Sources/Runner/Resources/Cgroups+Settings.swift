@@ -8,7 +8,7 @@ extension Cgroups {
         ["", "/memory", "/pids"].contains { Files.exists("\(root)\($0)\(group)") }
     }
 
-    /// Whether a container is in a cgroup; a rootless daemon may have made it before it had any.
+    /// Whether a container has a cgroup; a rootless daemon may have created it without one.
     func hold(_ paths: ContainerPaths) -> Bool {
         isUsable && (RootlessUser.current == nil || Self.exists(paths.group))
     }
@@ -28,7 +28,7 @@ extension Cgroups {
         memoryParts(of: group).map { $0.anonymous &+ $0.shared }
     }
 
-    /// The two parts of that: what processes hold, and what is in tmpfs or other shared memory.
+    /// A group's working memory, split into anonymous and shared (including tmpfs) bytes.
     func memoryParts(of group: String) -> (anonymous: UInt64, shared: UInt64)? {
         guard let lines = text(group, "memory", v1: "memory.stat", v2: "memory.stat") else {
             return nil
@@ -48,7 +48,7 @@ extension Cgroups {
         set(group, "pids", "pids.max", to: "\(count)")
     }
 
-    /// Has the kernel kill all of a group when it kills one process for memory; v1 cannot.
+    /// Makes an OOM kill of one process kill the whole group; unsupported on cgroup v1.
     func killAsOne(_ group: String) {
         if isUnified { set(group, "memory", "memory.oom.group", to: "1") }
     }
@@ -59,7 +59,7 @@ extension Cgroups {
         set(group, "cpu", isUnified ? "cpu.weight" : "cpu.shares", to: "\(value)")
     }
 
-    /// Limits a group to thousandths of a core; `nil` lifts the limit.
+    /// Sets a group's CPU limit in thousandths of a core; `nil` lifts the limit.
     func setCPULimit(millis: UInt64?, of group: String) {
         let quota = millis.map { "\($0 * Cgroups.period / 1_000)" }
         if isUnified {
@@ -75,7 +75,7 @@ extension Cgroups {
             set(group, "memory", "memory.swap.max", to: "0")
             return set(group, "memory", "memory.max", to: "\(bytes)")
         }
-        // The limit with swap may never be below the one without.
+        // The memory+swap limit must never be below the memory limit.
         if bytes > current { set(group, "memory", "memory.memsw.limit_in_bytes", to: "\(bytes)") }
         let status = set(group, "memory", "memory.limit_in_bytes", to: "\(bytes)")
         if status == 0, bytes < current {

@@ -3,13 +3,13 @@ import Model
 
 /// The control groups of this machine: pure v2, or v1 with or without v2 beside it.
 ///
-/// A rootless node without a `DelegatedGroup` makes none: nothing is found in them, and nothing enforced.
+/// A rootless node without a `DelegatedGroup` creates no cgroups, and so enforces no limits.
 struct Cgroups: Sendable {
     /// Whether groups can be made for containers.
     let isUsable: Bool
-    /// Whether one unified hierarchy does it all.
+    /// Whether the machine uses only cgroup v2.
     let isUnified: Bool
-    /// The unified hierarchy of a hybrid host, which crun must not see controllers in.
+    /// The v2 hierarchy of a hybrid host, hidden from crun if it has controllers.
     let hidden: String?
     /// Whether swap is counted.
     let countsSwap: Bool
@@ -62,7 +62,7 @@ struct Cgroups: Sendable {
         guard isUnified else {
             return number(group, "memory", v1: "memory.memsw.limit_in_bytes", v2: "")
         }
-        // On v2 swap is counted by itself.
+        // On v2 swap has a separate limit.
         guard let swap = number(group, "memory", v1: "", v2: "memory.swap.max"),
             let memory = memoryLimit(of: group)
         else { return nil }
@@ -74,7 +74,7 @@ struct Cgroups: Sendable {
         number(group, "pids", v1: "pids.max", v2: "pids.max")
     }
 
-    /// Thousandths of a core that the kernel gives a group at most; `nil` when there is no limit.
+    /// A group's CPU limit in thousandths of a core; `nil` when there is no limit.
     func cpuLimit(of group: String) -> UInt64? {
         var numbers: [UInt64?]
         if isUnified {
@@ -93,7 +93,7 @@ struct Cgroups: Sendable {
 
     // MARK: What a group has used
 
-    /// What the processes of a group have used, without their memory; `nil` when there is no such group.
+    /// A group's CPU and I/O usage, without memory; `nil` when there is no such group.
     func usage(of group: String) -> ResourceUsage? {
         guard let cpu = cpuMicroseconds(of: group) else { return nil }
         let (read, written) = bytesMoved(by: group)
@@ -112,14 +112,14 @@ struct Cgroups: Sendable {
         guard let charged = chargedMemory(of: group),
             let lines = text(group, "memory", v1: "memory.stat", v2: "memory.stat")
         else { return nil }
-        // Version 1 does not tell the kernel's caches from the rest of its memory.
+        // v1 does not separate kernel caches from other kernel memory.
         let kernel =
             isUnified ? nil : number(group, "memory", v1: "memory.kmem.usage_in_bytes", v2: "")
         return MemoryReading(
             stat: lines, isUnified: isUnified, charged: charged, peak: peak, kernel: kernel)
     }
 
-    /// How often a process or thread of a group could not start for a limit on their number.
+    /// How many forks in a group failed because of the PID limit.
     func refusedForks(in group: String) -> UInt64 {
         let lines = text(group, "pids", v1: "pids.events", v2: "pids.events")
         return Cgroups.number("max", in: lines ?? "") ?? 0
@@ -173,7 +173,7 @@ struct Cgroups: Sendable {
     func processes(in group: String) -> [pid_t] {
         for hierarchy in hierarchies {
             guard let text = Files.text("\(hierarchy)\(group)/cgroup.procs") else { continue }
-            // One of another PID namespace shows as 0, which `kill` takes for the caller's own group.
+            // A process in another PID namespace shows as 0, and `kill(0)` would hit our own group.
             let found = text.split(separator: "\n").compactMap { pid_t($0) }.filter { $0 > 0 }
             if !found.isEmpty { return found }
         }
@@ -209,11 +209,11 @@ struct Cgroups: Sendable {
             || Files.text("\(root)/freezer\(group)/freezer.state")?.hasPrefix("FR") == true
     }
 
-    /// Ends a frozen group: what is in it runs not one instruction more.
+    /// Kills a frozen group without letting its processes run again.
     ///
-    /// A group that runs is left alone. A frozen process of v1 does not even die before the thaw, and
-    /// whoever kills it along with itself, such as the first process of its PID namespace, may do so
-    /// only after it: so each is killed here before. A fork that was under way may add one.
+    /// Does nothing if the group is not frozen. On v1 a frozen process dies only after the thaw,
+    /// and an indirect kill, as by the exit of its PID namespace's init, may come too late. So
+    /// every process is killed first, in a loop, since a fork in progress may add one.
     func endFrozen(_ group: String, before thaw: () -> Void) {
         guard isUsable, Cgroups.isFrozen(group) else { return }
         thaw()
@@ -226,9 +226,9 @@ struct Cgroups: Sendable {
         Files.send((isUnified ? "0" : "THAWED").utf8, to: freezer(of: group))
     }
 
-    /// Removes the empty directories of a group in every hierarchy, with groups that were made in it.
+    /// Removes a group's empty directories in every hierarchy, including nested groups.
     ///
-    /// - Returns: Whether none is left; processes that have just been killed may keep one.
+    /// - Returns: Whether all are gone; just-killed processes may keep one busy.
     @discardableResult
     func remove(_ group: String) -> Bool {
         hierarchies.reduce(true) { isGone, hierarchy in
@@ -236,7 +236,7 @@ struct Cgroups: Sendable {
         }
     }
 
-    /// How deep groups in a container's group are looked for.
+    /// The maximum depth of nested groups that are removed.
     private static let depthMax = 16
 
     private static func removeTree(_ directory: String, depth: Int) -> Bool {

@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Model
 
-/// Sets resources aside for containers, checks their limits, and has them watched while they run.
+/// Reserves resources for containers, verifies their limits, and monitors them while they run.
 struct ContainerResources {
     let runtime: ContainerRuntime
     let tasks: TaskPool
@@ -12,7 +12,7 @@ struct ContainerResources {
 
     private var cgroups: Cgroups { runtime.processes.cgroups }
 
-    /// Sets a task's memory aside, if it named any.
+    /// Reserves a task's memory if it has `--memory`.
     func reserveMemory(of spec: TaskSpec, for id: ContainerID) throws(EarlyEnd) {
         if spec.unnamedLimits.contains(.memory) { return }
         if tasks.reserve(spec.resources.memoryBytes, for: id) { return }
@@ -35,7 +35,7 @@ struct ContainerResources {
         peaks.begin(paths)
     }
 
-    /// Gives back what a container had; repeating it is harmless.
+    /// Releases a container's resources; idempotent.
     func release(_ id: ContainerID) {
         watch?.end(id)
         peaks.end(id)
@@ -48,9 +48,9 @@ struct ContainerResources {
         peaks.stop()
     }
 
-    /// Refuses a container whose limits don't hold, or says so when its task takes that.
+    /// Fails a container whose limits are not enforced, or adds a note if its task allows that.
     ///
-    /// Limits are read back once a container is made: one that the kernel did not take would be none.
+    /// Limits are read back after creation, since the kernel may not have applied them.
     func checkLimits(_ spec: TaskSpec, _ paths: ContainerPaths, _ notes: inout [String])
         throws(ContainerFailure)
     {
@@ -71,7 +71,7 @@ struct ContainerResources {
         notes.append("\(AttemptFact.limitsUnenforced.rawValue): \(list)")
     }
 
-    /// Begins the error output of a container that is made, and not yet started, with a warning.
+    /// Writes a warning to the stderr log of a container that has not started yet.
     private func warn(_ text: String, in paths: ContainerPaths) {
         let time = Date().ISO8601Format().dropLast() + ".000000000+00:00"
         let line = "\(time) stderr F magpie: \(text)\n"
@@ -87,7 +87,7 @@ struct ContainerResources {
         if spec.unnamedLimits.contains(.memory), cgroups.isUsable {
             do throws(TaskPool.Failure) {
                 try tasks.share(with: paths.id, group: group)
-                // A member of a chunk fails alone.
+                // An OOM kill of one member must not kill the rest of its chunk.
                 if spec.chunk?.hasSeveralMembers != true { cgroups.killAsOne(group) }
             } catch {
                 missing.append("memory")

@@ -1,26 +1,26 @@
 import Model
 
-/// Says who has used up one resource of a disk, its bytes or its inodes, and when to find that out.
+/// Decides when to measure tasks' use of a disk's bytes or inodes, and which task to stop.
 ///
 /// Measuring the tasks is costly, so it is done only when the free amount has changed by a large
 /// share. Tasks are to blame if their growth since the last measurement explains most of the loss.
 struct DiskLedger {
     /// With less than this free, the largest writer is stopped.
     let floor: UInt64
-    /// The floor on a disk that was short already.
+    /// The lowest `threshold`, for a disk that was already nearly full.
     let floorMin: UInt64
-    /// Less than this is no reason to stop a task.
+    /// A task that uses less than this is never stopped.
     let significant: UInt64
     private var baselineFree: UInt64 = 0
     private var baselineUses: [ContainerID: UInt64] = [:]
 
-    /// The ledger of the bytes of a disk of this size.
+    /// A ledger for a disk of `total` bytes.
     static func bytes(total: UInt64) -> DiskLedger {
         let (floor, floorMin, significant) = DiskSpace.thresholds(total: total)
         return DiskLedger(floorMin, headroom: floor - floorMin, significant: significant)
     }
 
-    /// The ledger of the inodes of a disk that has so many.
+    /// A ledger for a disk with `total` inodes.
     static func inodes(total: UInt64) -> DiskLedger {
         DiskLedger(3 * DiskSpace.fileCountMin, headroom: min(total / 32, 1 << 16), significant: 512)
     }
@@ -31,13 +31,13 @@ struct DiskLedger {
         self.significant = significant
     }
 
-    /// Takes a measurement as the one to compare with.
+    /// Makes a measurement the new baseline.
     mutating func rebase(free: UInt64, uses: [ContainerID: UInt64]) {
         baselineFree = free
         baselineUses = uses
     }
 
-    /// With less than this free, somebody may have to stop.
+    /// With less than this free, a task may be stopped.
     ///
     /// On a disk that something else has nearly filled, tasks may use half of what is left.
     var threshold: UInt64 {
@@ -52,12 +52,12 @@ struct DiskLedger {
             || free >= comfortable && free <= baselineFree / 4 * 3
     }
 
-    /// Whether a measurement that found no culprit was due, and did not end in a new shortage.
+    /// Whether to rebase after finding no culprit: the measurement was due, and no shortage began.
     func isSettled(before: UInt64, after: UInt64) -> Bool {
         isDue(free: before) && (before < comfortable || after >= comfortable)
     }
 
-    /// The task to stop, if any; those in `unfinished` use at least what is given.
+    /// The task to stop, if any; `uses` is only a lower bound for tasks in `unfinished`.
     func culprit(
         free: UInt64, uses: [ContainerID: UInt64], unfinished: Set<ContainerID> = []
     ) -> ContainerID? {
@@ -70,6 +70,6 @@ struct DiskLedger {
         return largest.1
     }
 
-    /// A measurement just above the floor is too late to compare with.
+    /// The free amount below which a baseline is too close to `floor` to be useful.
     private var comfortable: UInt64 { floor + floor / 4 }
 }

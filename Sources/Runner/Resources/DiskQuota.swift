@@ -6,16 +6,16 @@ import Model
 struct DiskQuota: Sendable {
     /// The directory of the writable layers.
     let directory: String
-    /// Whether root sets the limits; nobody else may.
+    /// Whether the daemon is root, which setting quotas requires.
     private let isRoot: Bool
-    /// Whether the file system enforces such limits.
+    /// Whether the file system enforces project quotas.
     let isEnforced: Bool
 
-    /// Projects of ours begin here; others number theirs from one.
+    /// Magpie's first project ID; other tools count from 1.
     private static let firstProject: UInt32 = 0x4D00_0000
-    /// How many numbers there are.
+    /// How many project IDs Magpie uses.
     private static let projectCount: UInt32 = 1 << 24
-    /// How many numbers are tried for one layer.
+    /// How many project IDs are tried for one layer.
     private static let triesMax: UInt32 = 256
 
     init(directory: String, isRoot: Bool = true) {
@@ -51,7 +51,7 @@ struct DiskQuota: Sendable {
         throw RunnerError("could not set a disk quota on \(layer): no project ID is free")
     }
 
-    /// Sets the disk limit on the layer while that is empty, since what is made in it inherits the limit.
+    /// Sets a layer's disk limit while it is empty, since only new files inherit the limit.
     func limitLayer(_ spec: TaskSpec, _ paths: ContainerPaths) throws(ContainerFailure) {
         guard let bytes = spec.options.diskBytes, isEnforced || !spec.options.isBestEffort
         else { return }
@@ -63,15 +63,15 @@ struct DiskQuota: Sendable {
         }
     }
 
-    /// The limit of a project in bytes; 0 when it has none and nothing counts for it.
+    /// A project's limit in bytes; 0 when it has no limit and no usage.
     func limit(of project: UInt32) -> Int64 { magpie_project_limit(directory, project) }
 
-    /// Gives a project's number back.
+    /// Frees a project ID.
     func lift(_ project: UInt32) {
         _ = magpie_limit_project(directory, project, 0)
     }
 
-    /// Gives the number of a layer's project back; for whoever removes the layer, which names it.
+    /// Frees a layer's project ID; call this before removing the layer, which stores the ID.
     func lift(of paths: ContainerPaths) {
         if let project: UInt32 = Files.number(paths.projectFile) { lift(project) }
     }

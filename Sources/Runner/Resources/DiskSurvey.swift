@@ -7,26 +7,26 @@ import Model
 /// That is its writable layer, its log, what it has made or changed in `/work`, and deleted files
 /// that it holds open.
 final class DiskSurvey {
-    /// An amount of a disk.
+    /// Disk usage.
     struct Use {
         var bytes: UInt64 = 0
         var inodes: UInt64 = 0
     }
 
-    /// The places that a user may want to keep.
+    /// The locations whose contents a user may want to keep.
     enum Place { case log, work }
 
     /// How many files one step looks at.
     private static let sliceCount = 1_024
 
-    /// What was found so far.
+    /// The usage counted so far.
     private(set) var total = Use()
-    /// The parts of that in those places.
+    /// The share of `total` in each place.
     private(set) var parts: [Place: Use] = [:]
     private(set) var isDone = false
 
     private let paths: ContainerPaths
-    /// Files in `/work` that are older are inputs.
+    /// The container's start time; older files in `/work` are inputs.
     private let startedMilliseconds: Int64
     private var folders: [String]
     private var walk: TreeWalk
@@ -39,13 +39,13 @@ final class DiskSurvey {
         self.processes = processes
         startedMilliseconds = Files.written(paths.startedMark)?.milliseconds ?? 0
         walk = TreeWalk(Array(paths.log.utf8), opensDirectories: false)
-        // overlayfs builds the copy of a file that is about to be changed in `work`.
+        // overlayfs stages copy-ups in its `work` directory.
         folders = [
             paths.work.root, paths.work.overlayWork, "\(paths.layer)/work", "\(paths.layer)/upper",
         ]
     }
 
-    /// What a folder takes of the disk, however deep it is; blocks.
+    /// A folder's recursive disk usage; may block.
     static func sizeBytes(of folder: String) -> UInt64 {
         var walk = TreeWalk(Array(folder.utf8), opensDirectories: false)
         var bytes: UInt64 = 0
@@ -53,7 +53,7 @@ final class DiskSurvey {
         return bytes
     }
 
-    /// Looks at some more files.
+    /// Scans the next batch of files.
     func advance() {
         var left = DiskSurvey.sliceCount
         while left > 0, let process = processes.popLast() { left -= addDeleted(of: process) }
@@ -82,13 +82,13 @@ final class DiskSurvey {
         parts[place, default: Use()].inodes += 1
     }
 
-    /// Adds the deleted files that a process has open or mapped; returns how much work that was.
+    /// Counts the deleted files that a process has open or mapped; returns the steps used.
     private func addDeleted(of process: pid_t) -> Int {
         guard let layer = Files.target(paths.layer) else { return 1 }
         let links = ["fd", "map_files"].flatMap { kind in
             Files.names(in: "/proc/\(process)/\(kind)").map { "/proc/\(process)/\(kind)/\($0)" }
         }
-        // The name first: asking a network volume that is down for more would hang.
+        // Check the link text first: `stat` would hang on a network volume that is down.
         for link in links where Files.linkTarget(link)?.hasSuffix(" (deleted)") == true {
             guard let status = Files.target(link), status.st_nlink == 0,
                 status.st_dev == layer.st_dev || magpie_is_on_overlay(link) != 0,

@@ -7,14 +7,14 @@ final class DiskWatch: Sendable {
     /// A running container.
     struct Writer: Sendable {
         let paths: ContainerPaths
-        /// What was free before it started; `nil` for one of an earlier daemon.
+        /// The free space before the container started; `nil` if it was adopted.
         let spaceAtStart: DiskSpace?
     }
 
-    /// Who must end.
+    /// The container to kill.
     struct Victim {
         var id: ContainerID
-        /// The places that hold a third or more of what it has written.
+        /// The places that hold a third or more of the container's writes.
         var largePlaces: Set<DiskSurvey.Place>
     }
 
@@ -45,15 +45,15 @@ final class DiskWatch: Sendable {
                 inodes: .inodes(total: space?.totalFileCount ?? 0)))
     }
 
-    /// What is free now; `nil` when the file system does not count it.
+    /// The current free space; `nil` when the file system does not report it.
     var space: DiskSpace? { DiskSpace(of: directory).flatMap { $0.totalSizeBytes > 0 ? $0 : nil } }
 
-    /// Looks at the disk, and measures the tasks if it has changed much; may block.
+    /// Checks free space, and measures the tasks if it changed a lot; may block.
     ///
     /// - Parameters:
     ///   - writers: The running containers.
-    ///   - stop: Told the victim before another check can begin, which would find nobody to blame.
-    /// - Returns: How long it is safe not to look again.
+    ///   - stop: Called with the victim before the next check, which would find no culprit.
+    /// - Returns: The safe delay until the next check.
     func check(_ writers: [ContainerID: Writer], stop: (Victim) -> Void) -> Duration {
         state.withLock { state in
             guard let space else { return DiskWatch.intervalMax }
@@ -72,9 +72,9 @@ final class DiskWatch: Sendable {
         }
     }
 
-    /// All writers are new: they have written nothing before their start.
+    /// Resets the baseline to the free space before the writers, which are all new, started.
     private func begin(with writers: [ContainerID: Writer], _ state: inout State) {
-        // Those of an earlier daemon have, so that a survey is due at once.
+        // Adopted containers may have written already; a baseline of 0 forces a survey.
         let isAdopted = writers.values.contains { $0.spaceAtStart == nil }
         let before = isAdopted ? [] : writers.values.compactMap { $0.spaceAtStart?.free }
         state.bytes.rebase(free: before.map(\.bytes).max() ?? 0, uses: [:])
@@ -95,7 +95,7 @@ final class DiskWatch: Sendable {
                 free: before.inodes, uses: inodes, unfinished: unfinished)
             let culprit = byBytes ?? byInodes
             guard culprit != nil || unfinished.isEmpty else { continue }
-            // A fast writer may have used up the rest since this round began: that is for the next check.
+            // A fast writer may have filled the disk meanwhile; the next check handles that.
             let after = space?.free ?? before
             if byBytes != nil || state.bytes.isSettled(before: before.bytes, after: after.bytes) {
                 state.bytes.rebase(free: before.bytes, uses: bytes)
@@ -114,7 +114,7 @@ final class DiskWatch: Sendable {
 }
 
 extension DiskSpace {
-    /// What is free; a file system that does not count inodes has plenty.
+    /// The free bytes and inodes; inodes are unlimited if the file system does not count them.
     fileprivate var free: DiskSurvey.Use {
         DiskSurvey.Use(bytes: sizeBytes, inodes: min(fileCount ?? .max, 1 << 60))
     }
@@ -122,7 +122,7 @@ extension DiskSpace {
     /// Whether so little is free that a task may have to be stopped.
     var isShort: Bool { isShort(margin: 1) }
 
-    /// Whether less than a multiple of that amount is free.
+    /// Whether less than `margin` times `DiskLedger.floor` is free.
     func isShort(margin: UInt64) -> Bool {
         totalSizeBytes > 0
             && (sizeBytes < margin * DiskLedger.bytes(total: totalSizeBytes).floor

@@ -1,12 +1,12 @@
 /// The memory of a cgroup at one moment; all figures are in bytes.
 struct MemoryReading {
-    /// All of it, cache included.
+    /// Total memory, cache included.
     let chargedBytes: UInt64
-    /// The most of that so far; `nil` if the kernel does not tell.
+    /// The peak of `chargedBytes`; `nil` if the kernel does not report it.
     let chargedPeakBytes: UInt64?
-    /// What the kernel can drop: the contents of files on disks, and their names and inodes.
+    /// Reclaimable memory: page cache, dentries and inodes.
     let cacheBytes: UInt64
-    /// What processes hold, and what is in tmpfs or other shared memory.
+    /// Anonymous memory plus shared memory, including tmpfs.
     let workingBytes: UInt64
 
     /// Reads the lines of `memory.stat`; `kernel` is the kernel's own memory under cgroup v1.
@@ -15,7 +15,7 @@ struct MemoryReading {
             (isUnified ? v2 : v1).reduce(0) { $0 &+ (Cgroups.number($1, in: stat) ?? 0) }
         }
         (chargedBytes, chargedPeakBytes) = (charged, peak)
-        // Shared memory is among "cache" and "file", but not on these lists.
+        // Unlike "cache" and "file", these counters exclude shared memory.
         cacheBytes =
             sum(
                 v1: ["total_active_file", "total_inactive_file"],
@@ -23,26 +23,25 @@ struct MemoryReading {
         workingBytes = sum(v1: ["total_rss", "total_shmem"], v2: ["anon", "shmem"])
     }
 
-    /// All but the cache.
+    /// Total memory without cache.
     var usedBytes: UInt64 { max(workingBytes, chargedBytes - min(chargedBytes, cacheBytes)) }
 }
 
-/// The most memory that a container has needed, which is without cache.
+/// A container's peak memory use, excluding cache.
 ///
-/// Readings miss what happens between them, and the kernel's own peak includes cache. So if that peak
-/// has risen since the last reading, it counts without the cache of that time. The container's bundle
-/// keeps the result for a later daemon.
+/// Sampling misses short spikes, and the kernel's own peak includes cache. So if the kernel's peak
+/// rose since the last reading, it is used with the cache subtracted. The result is saved in the
+/// container's bundle, to survive a daemon restart.
 struct MemoryPeak: Equatable {
     /// The peak; 0 before the first reading.
     private(set) var bytes: UInt64 = 0
-    /// Those of the last reading.
+    /// The kernel's peak and the cache size at the last reading.
     private var chargedPeakBytes: UInt64 = 0
     private var cacheBytes: UInt64 = 0
 
-    /// Knows no reading.
     init() {}
 
-    /// Reads what was saved of a container, if anything.
+    /// Loads a container's saved peak, if any.
     init(of paths: ContainerPaths) {
         let numbers = (Files.text(paths.memoryPeakFile) ?? "").split(separator: " ").compactMap {
             UInt64($0)
@@ -51,7 +50,7 @@ struct MemoryPeak: Equatable {
         (bytes, chargedPeakBytes, cacheBytes) = (numbers[0], numbers[1], numbers[2])
     }
 
-    /// Takes in the next reading.
+    /// Updates the peak from a new reading.
     mutating func add(_ reading: MemoryReading) {
         let newPeak = reading.chargedPeakBytes ?? 0
         let highest = max(reading.chargedBytes, newPeak > chargedPeakBytes ? newPeak : 0)
@@ -61,7 +60,7 @@ struct MemoryPeak: Equatable {
         (chargedPeakBytes, cacheBytes) = (newPeak, reading.cacheBytes)
     }
 
-    /// Keeps it in the container's bundle; after a failure the earlier figures stand.
+    /// Saves the peak in the container's bundle; a failure leaves the old file intact.
     func save(for paths: ContainerPaths) {
         let text = "\(bytes) \(chargedPeakBytes) \(cacheBytes)"
         try? Files.replace(paths.memoryPeakFile, with: text.utf8)

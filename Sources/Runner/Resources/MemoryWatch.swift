@@ -3,33 +3,33 @@ import Glibc
 import Model
 import Synchronization
 
-/// Picks the task that must end when the memory of tasks without `--memory` runs out.
+/// Picks the task to kill when the memory of tasks without `--memory` runs out.
 ///
-/// The kernel would pick the largest process, of any task, and would overlook files in a tmpfs.
-/// Its limit still holds, a little higher, for when the daemon is down or too slow.
+/// The kernel would pick the largest process, of any task, and would overlook files in a tmpfs. The
+/// kernel's limit is set a little higher, as a fallback if the daemon is down or too slow.
 final class MemoryWatch: Sendable {
-    /// Who must end.
+    /// The container to kill.
     struct Victim: Equatable {
         var id: ContainerID
         var cause: EndCause
         var usedBytes: UInt64
-        /// Whether it is enough to end the member that a chunk runs.
+        /// Whether killing the chunk's running member is enough.
         var isMemberOnly = false
     }
 
     private struct Known {
-        /// What the tasks that named their memory used when this one was first seen, in bytes.
+        /// The bytes used by tasks with `--memory` when this task was first seen.
         var namedUseAtStart: UInt64
-        /// What the other tasks of the shared cgroup used then.
+        /// The bytes used by the shared cgroup's other tasks when this task was first seen.
         var othersAtStart: UInt64
-        /// When its member was told to end, and its processes then; until the member is gone.
+        /// The time and process list when a chunk's member was killed; `nil` once it is gone.
         var memberEnded: (time: ContinuousClock.Instant, processes: Set<pid_t>)?
     }
 
     /// How long the memory of a chunk's member may take to become free.
     private static let memberEndTimeMax: Duration = .seconds(2)
 
-    /// Keeps the measuring of many tasks to a small share of one core.
+    /// The minimum check interval per task, which keeps the CPU cost of measuring low.
     private static let intervalPerTaskMin: Duration = .milliseconds(1)
 
     private let pool: TaskPool
@@ -46,7 +46,7 @@ final class MemoryWatch: Sendable {
         self.capacityBytes = capacityBytes
     }
 
-    /// Looks at the tasks of the shared cgroup.
+    /// Checks the shared cgroup; returns any task to kill, and the delay until the next check.
     func check(_ tasks: [ContainerID: ContainerPaths]) -> (victim: Victim?, next: Duration) {
         let division = pool.rebalance()
         let left = division.sharedAllowance - min(division.sharedAllowance, division.sharedUse)
@@ -65,7 +65,7 @@ final class MemoryWatch: Sendable {
         }
     }
 
-    /// Judges a task in which the kernel has killed a process: it gave way, if its node was crowded.
+    /// Reports an OOM-killed task as displaced if other tasks crowded it out; otherwise `nil`.
     func bystander(_ paths: ContainerPaths, beside others: [ContainerPaths]) -> Victim? {
         let rest = others.reduce(0) { $0 + (cgroups.workingMemory(of: $1.sharedGroup) ?? 0) }
         let atStart = known.withLock { $0[paths.id]?.othersAtStart } ?? rest
@@ -94,7 +94,7 @@ final class MemoryWatch: Sendable {
             guard let parts = cgroups.memoryParts(of: paths.sharedGroup) else { continue }
             uses.append((id, parts.anonymous + parts.shared, parts.anonymous > parts.shared))
         }
-        // Without those that are dying already.
+        // The total excludes tasks that are already being killed.
         let total = uses.reduce(0) { $0 + $1.bytes }
         guard total > division.sharedAllowance,
             let largest = uses.max(by: { ($0.bytes, $0.id) < ($1.bytes, $1.id) }),
@@ -119,20 +119,20 @@ final class MemoryWatch: Sendable {
         return victim
     }
 
-    /// Whether a task ran out of memory only because its node took too many like it; all in bytes.
+    /// Whether a task ran out of memory only because its node was overcommitted; all in bytes.
     ///
-    /// The others must have a third of the memory, or have grown into it. Otherwise a runaway task
-    /// would wait for the end of every small neighbor, only to fail then.
+    /// Other tasks must use a third of the memory, or have grown by an eighth of `used`. Otherwise
+    /// a runaway task would wait for every small neighbor to end, only to fail then.
     static func isCrowdedOut(using used: UInt64, others: UInt64, atStart: UInt64, capacity: UInt64)
         -> Bool
     {
         used < capacity && (others >= used / 2 || others - min(others, atStart) >= used / 8)
     }
 
-    /// Whether the largest task of the shared cgroup fails, or gives way to reservations; all in bytes.
+    /// Whether the shared cgroup's largest task fails or is displaced by tasks with `--memory`.
     ///
-    /// It gives way if it would fit without them, and they either use more than it does, or have
-    /// grown into memory that it had. A little growth beside a runaway task does not excuse that.
+    /// It is displaced if it would fit without them, and they either use more than it does or have
+    /// grown into its memory. Slight growth beside a runaway task does not count. All in bytes.
     static func cause(
         forUsing used: UInt64, ofShared shared: UInt64, named: UInt64, namedAtStart: UInt64,
         capacity: UInt64

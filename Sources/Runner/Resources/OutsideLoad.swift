@@ -1,23 +1,23 @@
 import Glibc
 import OperatingSystem
 
-/// Measures how much of the node's processors other programs than Magpie and its tasks keep busy.
+/// Measures the share of the node's CPUs used by programs other than Magpie and its tasks.
 package struct OutsideLoad: Sendable {
-    /// The clock ticks of those processors: all, and those in which they worked.
+    /// The total and busy clock ticks of the node's CPUs at the last measurement.
     private var ticks: (all: UInt64, busy: UInt64)?
-    /// The ticks of each outside process, with those of the children that it has waited for.
+    /// The CPU ticks of each outside process, including its reaped children.
     private var processes: [pid_t: UInt64] = [:]
     private var lastCores = 0.0
 
-    /// Less is the noise of any machine.
+    /// A load below this many cores is ignored as noise.
     private static let coresMin = 0.3
     /// How many of a process's ancestors are looked at.
     private static let depthMax = 64
 
-    /// Has measured nothing yet.
+    /// Starts without a previous measurement.
     package init() {}
 
-    /// The share, from 0 to 1, that has lasted through the last two calls; blocks.
+    /// The outside load, from 0 to 1, sustained over the last two calls; may block.
     package mutating func measure() -> Double {
         let processors = MachineShare.processors
         let rows = (Files.text("/proc/stat") ?? "").split(separator: "\n").filter {
@@ -56,7 +56,7 @@ package struct OutsideLoad: Sendable {
                 ours.insert(id)
             }
             parents[id] = pid_t(fields[1])
-            // These two wait for the monitors, and so inherit the time of ended tasks.
+            // init and systemd reap the monitors, and so inherit the CPU time of ended tasks.
             guard id != 1, !name.hasPrefix("(systemd)"),
                 Int(fields[36]).map(processors.contains) == true
             else { continue }

@@ -3,12 +3,12 @@ import Foundation
 import Model
 import Synchronization
 
-/// Checks some running containers again and again, on a thread that sleeps while there are none.
+/// Polls a set of running containers, on a thread that sleeps while the set is empty.
 ///
-/// The thread is its own and has a raised priority, because a check races with tasks that may use
+/// It has a dedicated thread with raised priority, because a check competes with tasks that may use
 /// every core.
 final class Patrol<Subject: Sendable>: Sendable {
-    /// Looks at all subjects; returns how long it is safe not to look again.
+    /// Checks all subjects; returns the safe delay until the next check.
     typealias Check = @Sendable ([ContainerID: Subject]) -> Duration
 
     private let subjects = Mutex<[ContainerID: Subject]>([:])
@@ -18,7 +18,7 @@ final class Patrol<Subject: Sendable>: Sendable {
     /// Starts the thread.
     func start(_ name: String, _ check: @escaping Check) {
         let thread = Thread { [self] in
-            // As far as the event loop's. A rootless daemon may not, and its tasks are niced instead.
+            // Same as the event loop. Fails on a rootless daemon, whose tasks are niced instead.
             _ = magpie_raise_thread_priority(10)
             while !isStopped.load(ordering: .relaxed) {
                 let subjects = all
@@ -37,10 +37,10 @@ final class Patrol<Subject: Sendable>: Sendable {
         wake.signal()
     }
 
-    /// All that are checked.
+    /// The containers being polled.
     var all: [ContainerID: Subject] { subjects.withLock { $0 } }
 
-    /// Checks a container from now on; with `atOnce`, the wait that the others allow is cut short.
+    /// Starts polling a container; `atOnce` triggers a check immediately.
     func add(_ id: ContainerID, _ subject: Subject, atOnce: Bool = false) {
         let isFirst = subjects.withLock {
             $0.updateValue(subject, forKey: id) == nil && $0.count == 1
@@ -48,7 +48,7 @@ final class Patrol<Subject: Sendable>: Sendable {
         if isFirst || atOnce { wake.signal() }
     }
 
-    /// Checks it no more; returns whether it was checked.
+    /// Stops polling a container; returns whether it was being polled.
     @discardableResult
     func remove(_ id: ContainerID) -> Bool {
         subjects.withLock { $0.removeValue(forKey: id) != nil }
@@ -56,7 +56,7 @@ final class Patrol<Subject: Sendable>: Sendable {
 }
 
 extension Duration {
-    /// How long an amount lasts at the fastest rate per second, within the bounds of a patrol's wait.
+    /// The time to use up `amount` at `rate` per second, clamped between 10 ms and `limit`.
     static func lasting(_ amount: UInt64, at rate: UInt64, atMost limit: Duration) -> Duration {
         min(max(.seconds(Double(amount) / Double(rate)), .milliseconds(10)), limit)
     }

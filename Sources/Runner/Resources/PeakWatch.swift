@@ -15,7 +15,7 @@ final class PeakWatch: Sendable {
     private let patrol = Patrol<ContainerPaths>()
     private let entries = Mutex<[ContainerID: Entry]>([:])
 
-    /// The pause between two readings is one part in so many of the container's age, within bounds.
+    /// The pause between readings is the container's age divided by this, within bounds.
     private static let ageDivisor = 10
     private static let pauseMin: Duration = .milliseconds(10)
     private static let pauseMax: Duration = .seconds(1)
@@ -40,7 +40,7 @@ final class PeakWatch: Sendable {
         patrol.add(paths.id, paths, atOnce: true)
     }
 
-    /// Forgets a container, into whose bundle nothing is written afterwards; repeating it is harmless.
+    /// Stops watching a container and writing to its bundle; idempotent.
     func end(_ id: ContainerID) {
         patrol.remove(id)
         entries.withLock { $0[id] = nil }

@@ -1,10 +1,10 @@
 import CShims
 import Glibc
 
-/// What one process, with the children that it has waited for, has used.
+/// The resource usage of one process, including its reaped children.
 struct ProcessUsage {
     let cpuMicroseconds: UInt64
-    /// What it has in memory now, shared pages included.
+    /// The resident memory, shared pages included.
     let memoryBytes: UInt64
     let readBytes: UInt64
     let writtenBytes: UInt64
@@ -18,13 +18,13 @@ struct ProcessUsage {
             pageSizeBytes: UInt64(sysconf(Int32(_SC_PAGESIZE))))
     }
 
-    /// What follows the name, which is in parentheses and may hold anything; begins with field 3.
+    /// The fields of `/proc/PID/stat` from 3 on, after the name, which may contain any character.
     static func fields(of status: String) -> [Substring] {
         guard let name = status.lastIndex(of: ")") else { return [] }
         return status[status.index(after: name)...].split(separator: " ")
     }
 
-    /// For how long a process has been there, sleep of the machine included; within a tick of the kernel's.
+    /// A process's age, including system suspend, accurate to one kernel tick.
     ///
     /// Source: proc(5), `/proc/PID/stat`, field 22.
     static func age(of process: pid_t) -> Duration? {

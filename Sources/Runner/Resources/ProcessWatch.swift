@@ -2,7 +2,7 @@ import Model
 
 /// Keeps the processes and threads of all tasks within the machine's process IDs.
 struct ProcessWatch: Sendable {
-    /// How many all tasks may have together.
+    /// The limit on processes and threads for all tasks together.
     let countMax: UInt64
     private let cgroups: Cgroups
     private let nodeGroup: String
@@ -24,7 +24,7 @@ struct ProcessWatch: Sendable {
         nodeGroup = configuration.nodeGroup
     }
 
-    /// Limits the node's cgroup, and a container that was just made to half of that.
+    /// Sets the node's PID limit, and caps a new container at half of it.
     ///
     /// - Returns: A note for the user, if the task gets less than it asked for.
     func limit(_ group: String, of spec: TaskSpec) -> String? {
@@ -38,14 +38,14 @@ struct ProcessWatch: Sendable {
         return "--pids is lowered to \(share), the most that one task may have on this node"
     }
 
-    /// Picks the task with the most processes once an eighth is left, before others fail to fork.
+    /// Picks the task with most processes at 7/8 of the limit, before others fail to fork.
     func check(_ tasks: [ContainerID: ContainerPaths]) -> (victim: ContainerID?, next: Duration) {
         let (count, threshold) = (cgroups.processCount(of: nodeGroup) ?? 0, countMax / 8 * 7)
         let next = Duration.lasting(
             threshold - min(threshold, count), at: ProcessWatch.perSecondMax, atMost: .seconds(1))
         guard count > threshold else { return (nil, next) }
         let counts = tasks.map { (cgroups.processCount(of: $1.group) ?? 0, $0) }
-        // Without those that are dying already.
+        // This sum excludes tasks that are already being killed.
         guard counts.reduce(0, { $0 + $1.0 }) > threshold else { return (nil, next) }
         return (counts.max { $0 < $1 }?.1, next)
     }

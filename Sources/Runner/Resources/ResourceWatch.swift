@@ -4,15 +4,15 @@ import Synchronization
 
 /// Kills the task that uses most when memory, disk or process IDs run out, and remembers why.
 ///
-/// A task can use any of them up in milliseconds, so this cannot wait for the core. The core hears
-/// the cause with the container's end, and decides what becomes of the task.
+/// A task can use any of them up in milliseconds, so this cannot wait for the core. The core gets
+/// the cause when the container ends, and decides what becomes of the task.
 final class ResourceWatch: Sendable {
     /// Why a container was killed.
     struct Verdict {
         var cause: EndCause
-        /// What it used then, without cache, if it was killed for memory.
+        /// The memory in use at the kill, without cache; set only for memory kills.
         var memoryBytes: UInt64?
-        /// The places that hold much of what filled the disk.
+        /// The locations that hold much of the data that filled the disk.
         var largePlaces: Set<DiskSurvey.Place> = []
     }
 
@@ -28,7 +28,7 @@ final class ResourceWatch: Sendable {
     private let processPatrol = Patrol<ContainerPaths>()
     private let verdicts = Mutex<[ContainerID: Verdict]>([:])
 
-    /// Starts watching; `nil` for a node without bounds of its own.
+    /// Starts watching; `nil` for a node without a configured capacity.
     init?(
         _ configuration: RunnerConfiguration, _ containers: ContainerProcesses, _ pool: TaskPool,
         _ unpacked: UnpackedTrees
@@ -63,9 +63,9 @@ final class ResourceWatch: Sendable {
         if pool.isShared(paths.id) { memoryPatrol.add(paths.id, paths) }
     }
 
-    /// Says why a program that has exited was killed, or would have been in a moment; may block.
+    /// Why an exited program was killed, or was about to be; may block.
     func verdict(on paths: ContainerPaths, wasKilledByKernel: Bool) -> Verdict? {
-        // It may have filled the disk between two checks.
+        // The program may have filled the disk between two checks.
         if disk.space?.isShort == true { _ = checkDisk(diskPatrol.all) }
         if let verdict = verdicts.withLock({ $0[paths.id] }) { return verdict }
         guard wasKilledByKernel, memoryPatrol.remove(paths.id),
@@ -74,7 +74,7 @@ final class ResourceWatch: Sendable {
         return Verdict(cause: victim.cause, memoryBytes: victim.usedBytes)
     }
 
-    /// Forgets a container; repeating it is harmless.
+    /// Stops watching a container; idempotent.
     func end(_ id: ContainerID) {
         verdicts.withLock {
             _ = unwatch(id)
@@ -86,7 +86,7 @@ final class ResourceWatch: Sendable {
         let (victim, next) = memory.check(tasks)
         guard let victim else { return next }
         if victim.isMemberOnly {
-            // `magpie-chunk` takes this signal for the order, if it is queued.
+            // A queued SIGURG makes `magpie-chunk` kill its running member.
             if let program = ContainerPaths(victim.id, configuration).program {
                 sigqueue(program, SIGURG, sigval(sival_int: 0))
             }
@@ -97,7 +97,7 @@ final class ResourceWatch: Sendable {
     }
 
     private func checkDisk(_ writers: [ContainerID: DiskWatch.Writer]) -> Duration {
-        // Nobody is stopped for space that unused trees are giving back, unless that is too slow.
+        // While evicting unused trees is freeing space, kill no task unless the disk is full.
         if unpacked.yieldSpace(), disk.space?.isFull == false { return .milliseconds(2) }
         return disk.check(writers) {
             kill($0.id, Verdict(cause: .filledDisk, largePlaces: $0.largePlaces))

@@ -4,10 +4,10 @@ import Model
 
 /// Keeps all tasks of a node within its `--cpus` and `--memory`.
 ///
-/// The node's cgroup carries the CPU quota. Below it, each task that named its memory has its own
-/// cgroup, and all other tasks are in a shared one, which may have what the former do not use. The
-/// kernel's limit on it lies a little above that, so that `MemoryWatch` picks the victim first.
-/// The runtime makes these cgroups; the pool sets their limits before a program starts.
+/// The node's cgroup carries the CPU quota. Below it, each task with `--memory` has its own cgroup.
+/// All other tasks share one, which may use the memory that the former leave unused. Its kernel
+/// limit is a little higher, so that `MemoryWatch` picks the victim first. The runtime makes these
+/// cgroups; the pool sets their limits before a program starts.
 final class TaskPool: @unchecked Sendable {
     /// Why a limit on the shared cgroup could not be set.
     enum Failure: Error {
@@ -17,18 +17,18 @@ final class TaskPool: @unchecked Sendable {
 
     /// How the node's memory is divided at one moment, in bytes.
     struct Division {
-        /// What the tasks that named their memory use.
+        /// The memory used by tasks with `--memory`.
         var namedUse: UInt64
         /// What the shared cgroup uses.
         var sharedUse: UInt64
-        /// What it may use.
+        /// What the shared cgroup may use.
         var sharedAllowance: UInt64
     }
 
     /// How far the kernel's limit lies above what the shared cgroup may use, in bytes.
     let headroomBytes: UInt64
 
-    /// How many times the sessions of people at the machine outweigh all tasks, on a core that both want.
+    /// The ratio of a login session's CPU weight to that of all tasks together.
     private static let sessionLead: UInt64 = 5
 
     private let cgroups: Cgroups
@@ -36,11 +36,11 @@ final class TaskPool: @unchecked Sendable {
     private let nodeGroup: String
     private let sharedGroup: String
     private let lock = NSLock()
-    /// The memory of each task that named it, in bytes.
+    /// The reserved bytes of each task with `--memory`.
     private var reserved: [ContainerID: UInt64] = [:]
     /// The CPU weight of each task in the shared cgroup.
     private var weights: [ContainerID: UInt64] = [:]
-    /// Whether the kernel has taken the shared limit.
+    /// Whether the shared cgroup's memory limit has been set.
     private var isLimited = false
 
     init(_ configuration: RunnerConfiguration, cgroups: Cgroups) {
@@ -53,9 +53,9 @@ final class TaskPool: @unchecked Sendable {
         limitCPU()
     }
 
-    /// Sets memory aside for a task that named it.
+    /// Reserves memory for a task with `--memory`.
     ///
-    /// - Returns: Whether no other task uses it now; nothing is changed otherwise.
+    /// - Returns: `false`, reserving nothing, if other tasks are using that memory.
     func reserve(_ bytes: UInt64, for container: ContainerID) -> Bool {
         let (shared, allowance) = lock.withLock {
             reserved[container] = bytes
@@ -76,7 +76,7 @@ final class TaskPool: @unchecked Sendable {
         defer { lock.unlock() }
         weights[container] = cgroups.cpuWeight(of: group) ?? 0
         weighSharedGroup()
-        // From its start on, `rebalance` keeps the limit up to date.
+        // Only the first container sets the limit; `rebalance` then keeps it up to date.
         guard weights.count == 1 || !isLimited else { return }
         try limitSharedMemory(by: division(namedUse: 0, sharedUse: 0))
     }
@@ -87,7 +87,7 @@ final class TaskPool: @unchecked Sendable {
     /// Measures the node's memory, and moves the kernel's limit to match.
     func rebalance() -> Division {
         let (named, shared) = lock.withLock { (Array(reserved.keys), Array(weights.keys)) }
-        // With plenty left, figures that include cache will do, and no task need be measured.
+        // With plenty of free memory, totals that include cache suffice; skip measuring tasks.
         let all = cgroups.chargedMemory(of: nodeGroup) ?? .max
         let isAmple = all <= (capacity?.memoryBytes ?? 0) / 2
         let sharedUse =
@@ -113,7 +113,7 @@ final class TaskPool: @unchecked Sendable {
         }
     }
 
-    /// Gives back what an ended container had; repeating it is harmless.
+    /// Releases an ended container's memory and CPU weight; idempotent.
     func release(_ container: ContainerID) {
         lock.withLock {
             if weights.removeValue(forKey: container) != nil { weighSharedGroup() }
@@ -121,7 +121,7 @@ final class TaskPool: @unchecked Sendable {
         }
     }
 
-    /// Sets the weight and the quota of all tasks together; no quota where the node offers the whole machine.
+    /// Sets the CPU weight and quota of all tasks together; no quota if the node offers all cores.
     func limitCPU() {
         guard let capacity else { return }
         let weight = (cgroups.isUnified ? 100 : 1_024) / Self.sessionLead
@@ -141,15 +141,15 @@ final class TaskPool: @unchecked Sendable {
         cgroups.setCPUWeight(weights.values.reduce(0, &+), of: sharedGroup)
     }
 
-    /// What the shared cgroup may use of the memory that is left: at least its tasks' reservations.
+    /// The shared cgroup's memory allowance: `left`, but at least its tasks' reservations.
     ///
-    /// That is more than is left only after a restart with a lower `--memory`.
+    /// The reservations exceed `left` only after a restart with a lower `--memory`.
     private func allowance(of left: UInt64) -> UInt64 {
         let floor = UInt64(weights.count) * Resources.defaultRequest.memoryBytes
         return max(left, min(floor, capacity?.memoryBytes ?? 0))
     }
 
-    /// The working memory of containers, one by one: that of the group above may be seconds old.
+    /// Sums the containers' working memory, since the parent cgroup's total may be seconds old.
     private func use(of containers: [ContainerID], below group: String) -> UInt64 {
         containers.reduce(0) { $0 &+ (cgroups.workingMemory(of: "\(group)/\($1)") ?? 0) }
     }

@@ -19,7 +19,7 @@ final class UsageMeter: @unchecked Sendable {
     /// A rate is taken over at least this long, so that a program's start-up does not count as load.
     private static let windowMin: Duration = .seconds(1)
 
-    /// A container's program starts; one of an earlier daemon is known from its first reading on.
+    /// Starts metering a container; an adopted one is metered from its first reading instead.
     func begin(_ container: ContainerID, at now: ContinuousClock.Instant) {
         lock.withLock { previous[container] = (now, 0) }
     }
@@ -73,7 +73,7 @@ final class UsageMeter: @unchecked Sendable {
             guard let namespace = Sandbox.namespace(of: process), var sum = sums[namespace],
                 let usage = ProcessUsage(process)
             else { continue }
-            // Source: proc_pid_statm(5); resident pages, then those of them that files back.
+            // Source: proc_pid_statm(5); resident pages, then the file-backed ones among them.
             let pages = (Files.text("/proc/\(process)/statm") ?? "").split(separator: " ")
                 .compactMap { UInt64($0) }
             sum.cpuMicroseconds &+= usage.cpuMicroseconds

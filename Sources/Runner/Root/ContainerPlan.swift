@@ -1,6 +1,6 @@
 import Model
 
-/// A task's spec, with everything that it names looked up on this node.
+/// A task's spec with its paths, user and devices resolved on this node.
 struct ContainerPlan {
     var spec: TaskSpec
     /// The directory below the writable layer, with all links resolved.
@@ -9,18 +9,18 @@ struct ContainerPlan {
     let hostBinds: [String]
     /// The real source of each volume.
     let volumeSources: [String]
-    /// What its devices add; their mounts come before the task's own.
+    /// The additions for the task's devices; their mounts come before the task's own.
     private(set) var devices: DeviceEdits
     /// The files as the task will see them, mounts included.
     var tree: RootTree
     let account: TaskAccount
     /// The mount at `/work`; `nil` for a task that runs without files.
     let work: RootTree.Mount?
-    /// Keeps that mount's source, if it shows unpacked trees.
+    /// Keeps the overlay behind `work` alive, if `/work` shows unpacked trees.
     private var inputs: Overlay?
     /// The task's installed folders, once they are unpacked.
     private(set) var software: SoftwareMounts
-    /// Files of the node that are mounted after everything else; read-only, but for `LeftoverNotes`.
+    /// Node files that are mounted last; all are read-only except `LeftoverNotes`.
     private(set) var ownFiles: [(source: String, target: String)] = []
 
     /// The host name that the task sees.
@@ -71,7 +71,7 @@ struct ContainerPlan {
         self.tree = tree
     }
 
-    /// The same container with a folder at `/work`, and with the spec that goes with that.
+    /// A copy of the plan with `folder` mounted at `/work` and a new spec.
     func mountingWork(
         _ folder: WorkFolder, for spec: TaskSpec, softwareLayers: [[String]]? = nil
     ) throws(ContainerFailure) -> ContainerPlan {
@@ -109,7 +109,7 @@ struct ContainerPlan {
         return RootTree.Mount(target: target, source: source, isReadOnly: false)
     }
 
-    /// The task's file systems in memory, outer ones first so that they hide no inner ones.
+    /// The task's tmpfs mounts, outer ones first so that they hide no inner ones.
     ///
     /// `/tmp` is part of the writable layer, unless that is read-only.
     static func tmpfs(of spec: TaskSpec) -> [TmpfsMount] {

@@ -1,5 +1,5 @@
 extension ContainerRunner {
-    /// Builds the root file system of tasks without an image; returns what its `/etc` lacks, if anything.
+    /// Builds the root file system of tasks without an image; returns any note on `/etc` omissions.
     ///
     /// Call it after `recover()`. A failure is reported by the first task that needs that root.
     package func describeHostRoot() -> String? {

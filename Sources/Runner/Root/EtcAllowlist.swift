@@ -1,7 +1,7 @@
 import Foundation
 import Glibc
 
-/// Which of the host's `/etc` tasks may see.
+/// The files in the host's `/etc` that tasks may see.
 ///
 /// A file is shown only if it is listed here or `/usr` links to it, every user of the host can read
 /// it, and neither its name nor its content marks it as a secret.

@@ -1,17 +1,17 @@
 import Foundation
 import Glibc
 
-/// Copies the public part of the host's `/etc` into a skeleton.
+/// Copies the public part of the host's `/etc` into a skeleton root file system.
 ///
 /// A copy, not a mount: root in a task could read any secret that is later put below a mount.
 struct EtcCopy {
-    /// Everything that was looked at; when one of these changes, the copy is outdated.
+    /// Every path that was examined; when one changes, the copy is outdated.
     private(set) var sources = FileStamps()
-    /// What would have been copied and was not, each with its reason.
+    /// The paths that were left out of the copy, each with its reason.
     private(set) var omissions: [String] = []
     private let host: String
     private let destination: String
-    /// Paths that were handled with all that is below them.
+    /// Paths already handled, including their contents.
     private var done: Set<[String]> = []
     /// Directories that were looked at, and whether they are shown.
     private var directories: [[String]: Bool] = [:]
@@ -34,10 +34,10 @@ struct EtcCopy {
         sources.add("\(host)/etc")
     }
 
-    /// Copies paths below `/etc`, and whatever their links lead to in there.
+    /// Copies paths below `/etc`, and their link targets inside `/etc`.
     ///
     /// - Parameters:
-    ///   - listed: Known settings. One that is a link to a file elsewhere gets that file's content.
+    ///   - listed: Allowlisted paths. A link to a file elsewhere is replaced by that file.
     ///   - linked: What `/usr` links to.
     /// - Throws: `RunnerError` when the destination cannot be written.
     mutating func add(listed: [String], linked: [String]) throws(RunnerError) {
@@ -94,7 +94,7 @@ struct EtcCopy {
         return Files.components(ofLink: target, in: path.dropLast())
     }
 
-    /// Makes a directory if everybody can read the host's; returns whether it is shown.
+    /// Creates a directory if the host's is world-readable; returns whether tasks see it.
     private mutating func makeDirectory(_ path: [String]) throws(RunnerError) -> Bool {
         if let known = directories[path] { return known }
         let source = host + Files.path(path)
@@ -113,7 +113,7 @@ struct EtcCopy {
         if !isHidden(path) { sources.add(source) }
         guard let kind = Files.status(source)?.st_mode, kind & S_IFMT != S_IFDIR else { return }
         guard !isHidden(path) else { return omit(path, Self.secretName) }
-        // The mode is checked on the open file, so that a swap in between shows nothing secret.
+        // Check the mode on the open descriptor, so that swapping the file cannot leak a secret.
         let file = Descriptor(path: source, O_NOFOLLOW | O_NONBLOCK)
         guard let file else { return omit(path, Self.notPublic) }
         guard let status = file.rawStatus, status.isFile else {

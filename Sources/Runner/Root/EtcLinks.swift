@@ -4,7 +4,7 @@ import Glibc
 ///
 /// Distributions move a program's settings to `/etc` and leave a link, without which it fails.
 struct EtcLinks {
-    /// The paths, sorted.
+    /// The links' targets, sorted.
     private(set) var targets: [String] = []
     private let host: String
     private let settingsNames: [String]
@@ -15,7 +15,7 @@ struct EtcLinks {
     private static let depthMax = 6
     /// How many directories are searched at most; a large installation has about 20,000.
     private static let directoriesMax = 100_000
-    /// Large trees without such links.
+    /// Large directories that have no links into `/etc`.
     private static let skipped: Set<String> = [
         "__pycache__", "dist-packages", "doc", "firmware", "fonts", "go", "icons", "include",
         "locale", "man", "modules", "node_modules", "site-packages", "src", "texmf-dist",

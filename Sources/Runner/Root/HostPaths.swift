@@ -3,12 +3,12 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// Looks up paths of the node with a user's IDs and groups, since root is nobody on NFS.
+/// Looks up host paths with a user's IDs and groups, since NFS squashes root.
 struct HostPaths {
-    /// `nil` for the daemon's own rights.
+    /// The user whose permissions apply; `nil` for the daemon's.
     let account: UnixAccount?
 
-    /// How many folders below one volume are mounted ahead of time.
+    /// The most automounts that are triggered below one volume.
     private static let automountsMax = 64
 
     func open(_ path: String, _ flags: Int32) -> Descriptor? {
@@ -16,7 +16,7 @@ struct HostPaths {
         return Descriptor(path: "/", Descriptor.pathOnly).flatMap { open(path, inside: $0, flags) }
     }
 
-    /// Opens a path whose links cannot lead out of a folder.
+    /// Opens a path without letting symlinks escape from `top`.
     func open(_ path: String, inside top: Descriptor, _ flags: Int32) -> Descriptor? {
         let file = account.map {
             magpie_open_inside_as(
@@ -33,7 +33,7 @@ struct HostPaths {
         }
     }
 
-    /// The text of a link, which the daemon reads itself if it may.
+    /// A symlink's target, read as the daemon or, if that is denied, as `account`.
     func linkTarget(_ path: String) -> String? {
         if let target = Files.linkTarget(path) { return target }
         guard account != nil, Files.status(path) == nil, errno == EACCES else { return nil }
@@ -42,7 +42,7 @@ struct HostPaths {
         }
     }
 
-    /// Has autofs mount what it lists at or below a folder; returns a folder in which it may have more.
+    /// Triggers the automounts at or below a folder; returns an autofs map that may have more.
     func automount(below path: String) -> String? {
         let (top, mounts) = (Files.components(path), MountTable().mounts)
         let points = mounts.filter { $0.type == "autofs" && $0.point.starts(with: top) }.prefix(

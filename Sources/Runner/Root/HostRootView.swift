@@ -1,6 +1,6 @@
 import Glibc
 
-/// Tells what a task without an image would find on this machine, and nothing about the rest of it.
+/// Reports which paths a task without an image would see, revealing nothing else of the host.
 package final class HostRootView: Sendable {
     private let skeleton: @Sendable () -> String?
     private let host: String
@@ -16,7 +16,7 @@ package final class HostRootView: Sendable {
         }
     }
 
-    /// Looks through the skeleton that the closure returns; `host` is the prefix of the host's paths.
+    /// Uses the root that `skeleton` returns; `host` is the prefix of the host's paths.
     package init(
         host: String = "", software: HostSoftware? = nil,
         skeleton: @escaping @Sendable () -> String?
@@ -26,7 +26,7 @@ package final class HostRootView: Sendable {
         self.software = software ?? HostSoftware(host: host)
     }
 
-    /// Those of the paths at which a task would find nothing; all of them without a skeleton.
+    /// The paths that a task would not find; all of them if there is no skeleton root.
     package func missing(_ paths: [String]) async -> [String] {
         await thread.run { [self] in
             guard var tree = skeleton().map({ RootTree($0) }) else { return paths }

@@ -40,7 +40,7 @@ final class HostRootfs: @unchecked Sendable {
 
     /// The path of an up-to-date skeleton, kept until the container is released.
     ///
-    /// - Throws: `RunnerError` when the disk takes no new skeleton.
+    /// - Throws: `RunnerError` when a new skeleton cannot be written.
     func acquire(for container: ContainerID?) throws(RunnerError) -> String {
         building.lock()
         defer { building.unlock() }
@@ -62,7 +62,7 @@ final class HostRootfs: @unchecked Sendable {
         lock.withLock { users[container] = names }
     }
 
-    /// The container is gone; an outdated skeleton is removed when the next one is built.
+    /// Releases a container's skeletons; outdated ones are removed when the next is built.
     func release(_ container: ContainerID) {
         lock.withLock { users[container] = nil }
     }
@@ -81,7 +81,7 @@ final class HostRootfs: @unchecked Sendable {
             try makeDirectories(in: path)
             var copy = EtcCopy(host: host, destination: path)
             try copy.add(listed: EtcAllowlist.paths(on: host), linked: linked)
-            // Each task gets its own where it has a network; some programs want one regardless.
+            // Some programs need `resolv.conf` even without a network; other tasks get their own.
             let omissions = Array(copy.omissions.map { $0 + "\n" }.joined().utf8)
             for (file, content) in [("/etc/resolv.conf", []), (Self.omissionsPath, omissions)] {
                 try Files.write(content, to: path + file)

@@ -2,7 +2,7 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// The folders of programs that tasks without an image see of their node.
+/// The host's software folders that tasks without an image can see.
 package struct HostSoftware: Sendable {
     private let named: [String]
     private let host: String
@@ -15,12 +15,12 @@ package struct HostSoftware: Sendable {
     /// Patterns for the names in `/opt` under which GPU vendors install their libraries and tools.
     private static let gpuStacks = ["rocm", "rocm-*", "amdgpu", "amdgpu-pro", "cuda", "cuda-*"]
 
-    /// What defines the shell function `module`: Environment Modules, and Lmod.
+    /// The scripts that define the shell function `module`, for Environment Modules and Lmod.
     static let moduleScripts = ["modules.sh", "lmod.sh", "z00_lmod.sh"].map { "profile.d/\($0)" }
     /// How much of a log's end is searched for a missing program, in bytes.
     private static let logEndSizeBytes = 2_048
 
-    /// Adds the operator's `--software-dir` to the usual ones; `host` is the prefix of the host's paths, for tests.
+    /// Adds the `--software-dir` folders to the defaults; tests set `host` as a path prefix.
     package init(_ named: [String] = [], host: String = "") {
         (self.named, self.host) = (named, host)
     }
@@ -39,7 +39,7 @@ package struct HostSoftware: Sendable {
         return all.filter { path in !all.contains { path.hasPrefix($0 + "/") } }
     }
 
-    /// The variables that give bash the node's `module` and `ml`, which load themselves at the first call.
+    /// Variables that define bash's `module` and `ml`, which load lazily on first use.
     var settings: [String] {
         guard !named.isEmpty, let script = moduleScript else { return [] }
         return ["module", "ml"].map {
@@ -47,7 +47,7 @@ package struct HostSoftware: Sendable {
         }
     }
 
-    /// How tasks get a program that the node has, and that they do not see.
+    /// Advice on exposing a program that the node has but tasks cannot see.
     func advice(on program: String, path: [String] = BundleWriter.searchPath([])) -> String? {
         if program == "module" || program == "ml", moduleScript != nil {
             return named.isEmpty
@@ -64,7 +64,7 @@ package struct HostSoftware: Sendable {
             !binds.contains(where: { real.hasPrefix($0 + "/") }),
             Self.isPublic(Files.path(names.dropLast()), below: "")
         else { return nil }
-        // Another folder at the top may hold more than software.
+        // Top-level folders other than `/opt` may hold more than software.
         let folder =
             names[0] == "opt"
             ? "/opt" : Files.path(names.dropLast(names[names.count - 2] == "bin" ? 2 : 1))
@@ -72,7 +72,7 @@ package struct HostSoftware: Sendable {
             "the node has \(program) in \(folder), which tasks do not see; \(Self.remedy(folder))"
     }
 
-    /// The same for a program that a shell has missed at the end of a container's log.
+    /// Advice for a program that a shell reported as not found at the end of a container's log.
     func advice(onLogOf paths: ContainerPaths) -> String? {
         guard !Files.exists(paths.lower), let log = Descriptor(path: "\(paths.log)/log") else {
             return nil
@@ -84,7 +84,7 @@ package struct HostSoftware: Sendable {
             .first
     }
 
-    /// The same for the first such program on the usual `PATH`.
+    /// Advice for the first program on the usual `PATH` that tasks cannot see.
     var firstAdvice: String? {
         (Files.names(in: "/usr/local/bin") + (named.isEmpty ? ["module"] : [])).lazy.compactMap {
             advice(on: $0)

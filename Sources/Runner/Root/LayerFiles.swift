@@ -16,7 +16,7 @@ struct LayerFiles {
         self.paths = paths
     }
 
-    /// Writes the names, name servers and account, and makes `/tmp` and the home directory.
+    /// Writes the hosts, DNS and user files in `/etc`, and creates `/tmp` and the home directory.
     ///
     /// - Throws: `RunnerError` when the layer cannot be written.
     func write() throws(RunnerError) {
@@ -26,8 +26,8 @@ struct LayerFiles {
                 chmod("\(settings)/\(name)", 0o644)
             }
         }
-        // A directory in the layer overrides the mode and owner of the one below it, so a link
-        // or a home in a user's root file system must not open another's directory.
+        // A directory in the layer overrides the mode and owner of the one below it, so a crafted
+        // symlink or home path must not give access to another user's directory.
         let isTmpSafe = plan.spec.account == nil || lower.resolve("/tmp") == ["tmp"]
         if isTmpSafe, lower.entry("/tmp")?.mode != S_IFDIR | 0o1777,
             let tmp = try makeDirectory("/tmp")
@@ -51,7 +51,7 @@ struct LayerFiles {
         linkBelowHome(in: &tree)
     }
 
-    /// Shows below the task's home what was sent from below the submitter's, where programs look for it.
+    /// Links paths sent from the submitter's home into the task's home, where programs look.
     private func linkBelowHome(in tree: inout RootTree) {
         let (user, software) = (plan.account.user, plan.spec.software)
         guard let local = plan.spec.localHome.map(Files.components), !local.isEmpty,
@@ -62,7 +62,7 @@ struct LayerFiles {
             let names = Files.components(path)
             guard names.count > local.count, names.starts(with: local) else { continue }
             let place = home + names.dropFirst(local.count)
-            // The task must be able to make its own caches beside a sent one.
+            // The task must own the parent folders, to create caches beside an uploaded one.
             for depth in (home.count + 1)..<place.count {
                 let inside = Files.path(place[..<depth])
                 guard tree.resolve(inside) == Array(place[..<depth]), isFree(place[..<depth], tree),
@@ -74,7 +74,7 @@ struct LayerFiles {
         }
     }
 
-    /// Makes a link where the container has room for one.
+    /// Creates a symlink, unless a file or mount is in the way.
     private func link(_ path: String, to target: String, in tree: inout RootTree) {
         guard let place = tree.resolve(path), let name = place.last, isFree(place[...], tree),
             tree.entry(path) == nil,
@@ -86,7 +86,7 @@ struct LayerFiles {
         tree.addLink(at: place, to: target)
     }
 
-    /// Whether the writable layer is what the container shows at a resolved path.
+    /// Whether a resolved path is in the writable layer rather than under a mount.
     private func isFree(_ place: ArraySlice<String>, _ tree: RootTree) -> Bool {
         !["proc", "sys", "dev"].contains(place.first) && tree.holder(of: Array(place)) == nil
     }
@@ -134,7 +134,7 @@ struct LayerFiles {
                 throw Files.failure("create", upper + inside)
             }
             guard let original else { continue }
-            // A rootless node may lack the owner; the directory is root's then.
+            // On a rootless node the owner may be unmapped; root then owns the directory.
             _ = chown(upper + inside, original.owner, original.group)
             chmod(upper + inside, original.mode & 0o7777)
         }

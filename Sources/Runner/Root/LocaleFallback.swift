@@ -2,11 +2,11 @@ import Model
 
 /// Replaces the locales of the submitter's shell that a container lacks.
 ///
-/// With such a name, programs would fall back to `C`, and count the bytes of a text as its characters.
+/// With a missing locale, programs would fall back to `C` and treat each byte as a character.
 enum LocaleFallback {
     private static let fallback = "C.UTF-8"
     private static let folder = "/usr/lib/locale"
-    /// The archive has its names at the start, behind a table of 11 KiB when it is new.
+    /// How much of `locale-archive` is searched; its names follow a table of initially 11 KiB.
     private static let archiveStartSizeBytes = 256 << 10
 
     /// Changes the plan's variables; returns the first locale that is missing.

@@ -1,11 +1,11 @@
 import Glibc
 import Model
 
-/// A directory tree that a task will have as its root: its links lead nowhere else.
+/// A task's future root directory, in which symlinks resolve without escaping.
 struct RootTree {
     /// Something that is mounted into the tree.
     struct Mount {
-        /// Where, with all links resolved.
+        /// The mount point, with all links resolved.
         let target: [String]
         /// The host's path; `nil` for an empty file system.
         let source: String?
@@ -13,37 +13,37 @@ struct RootTree {
     }
 
     let path: String
-    /// Whose permissions apply to every look at a file; `nil` for the daemon's.
+    /// The user whose permissions apply to every file access; `nil` for the daemon's.
     let account: UnixAccount?
     /// In the order in which the runtime mounts them: a later one hides an earlier one.
     private(set) var mounts: [Mount] = []
-    /// Links that will be made before the container is, by their resolved paths.
+    /// The targets of symlinks that are yet to be created, by resolved path.
     private var links: [[String]: String] = [:]
 
     /// How many links a path may lead through, as in Linux.
     private static let linksMax = 40
 
-    /// `ST_NOEXEC`, hidden likewise.
+    /// `ST_NOEXEC`, which Glibc does not expose to Swift.
     private static let noexecFlag: UInt = 8
 
-    /// The host's own root for "".
+    /// An empty `path` means the host's own root.
     init(_ path: String, as account: UnixAccount? = nil) {
         self.account = account
         self.path = path.isEmpty ? "/" : path
     }
 
-    /// What is known about a file without running it.
+    /// A file's mode and ownership.
     struct Entry {
         var mode: UInt32
         var owner: UInt32
         var group: UInt32
-        /// Whether it is on a mount that forbids execution.
+        /// Whether the file is on a `noexec` mount.
         var isOnNoexecMount = false
 
         var isDirectory: Bool { mode & S_IFMT == S_IFDIR }
         var isFile: Bool { mode & S_IFMT == S_IFREG }
 
-        /// Whether the user may execute it, by its mode alone.
+        /// Whether the user may execute the file, by its mode alone.
         func isExecutable(by user: ProcessUser) -> Bool {
             guard isFile, !isOnNoexecMount else { return false }
             if user.user == 0 { return mode & 0o111 != 0 }
@@ -99,7 +99,7 @@ struct RootTree {
         return resolved
     }
 
-    /// Looks at a path, all links followed inside the tree; `nil` when nothing is there.
+    /// Stats a path, following links inside the tree; `nil` when nothing is there.
     func entry(_ path: String) -> Entry? {
         guard let (file, isMounted) = open(path, Descriptor.pathOnly) else { return nil }
         guard let status = file.rawStatus else { return nil }
@@ -129,14 +129,14 @@ struct RootTree {
         return mount.source.map { ($0, Array(resolved.dropFirst(mount.target.count))) }
     }
 
-    /// The kernel confines the open to the mount's source, whatever was changed since the lookup.
+    /// Opens a path; the kernel confines it to the mount's source, even if links have changed.
     private func open(_ wanted: String, _ flags: Int32) -> (file: Descriptor, isMounted: Bool)? {
         var (base, rest) = (path, wanted)
         if !mounts.isEmpty {
             guard let place = resolve(wanted).flatMap(place(of:)) else { return nil }
             (base, rest) = (place.base, Files.path(place.rest))
         }
-        // The node's own folders are closed to the user, and the user's on NFS to root.
+        // Try both identities: only root can open the node's folders, and only the user NFS.
         let host = HostPaths(account: account)
         func openBase(_ flags: Int32) -> Descriptor? {
             Descriptor(path: base, flags) ?? host.open(base, flags)
@@ -148,7 +148,7 @@ struct RootTree {
         }.map { ($0, base != path) }
     }
 
-    /// Looks `USER[:GROUP]` up in the tree's own lists; numbers need no entry there.
+    /// Looks up `USER[:GROUP]` in the tree's passwd and group files; numeric IDs need no entry.
     func user(_ wanted: String) throws(RunnerError) -> ProcessUser {
         guard !wanted.isEmpty else {
             throw RunnerError("the user must not be empty; use USER or USER:GROUP")

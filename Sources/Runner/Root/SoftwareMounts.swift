@@ -6,30 +6,30 @@ struct SoftwareMounts {
     /// Layers that the launcher stacks, and the runtime mounts read-only.
     struct Stack {
         let target: [String]
-        /// The top one first.
+        /// The layers, topmost first.
         let layers: [String]
     }
 
-    /// What must be made before the container is: a link, or else a mount point.
+    /// A symlink or mount point to create before the container.
     private struct Addition {
         let path: [String]
         let linkTarget: String?
     }
 
     private(set) var folders: [Stack] = []
-    /// The host's read-only directories that get more names, outer ones first.
+    /// The read-only host directories that get extra entries, outer ones first.
     private(set) var extended: [[String]] = []
     private var inRoot: [Addition] = []
     private var inWork: [Addition] = []
     private var inHost: [(directory: [String], addition: Addition)] = []
-    /// Keeps the paths by which the container's tree knows the folders.
+    /// Keeps alive the overlays through which the container's `RootTree` reads the folders.
     private var views: [Overlay] = []
     private let hostBinds: [String]
 
-    /// Begins with none; `hostBinds` are the host's directories that the container has at their own paths.
+    /// Starts empty; `hostBinds` are the host directories mounted at their own paths.
     init(hostBinds: [String]) { self.hostBinds = hostBinds }
 
-    /// The links in `/work`, which are no outputs.
+    /// The links in `/work`, which do not count as outputs.
     var linksInWork: [[String]] { inWork.map(\.path) }
 
     /// Adds the links; they come before volumes, whose targets may lead through them.
@@ -63,7 +63,7 @@ struct SoftwareMounts {
         }
     }
 
-    /// Adds the folders, after all other mounts; `layers` has those of each.
+    /// Adds the folders, after all other mounts; `layers` has each folder's layers.
     mutating func addFolders(
         of software: TaskSoftware, layers: [[String]], to tree: inout RootTree, volumes: [String]
     ) throws(RunnerError) {
@@ -103,14 +103,14 @@ struct SoftwareMounts {
         }
     }
 
-    /// The runtime relies on what it mounts in these places.
+    /// Rejects `/proc`, `/sys` and `/dev`, whose mounts the runtime relies on.
     private static func isAllowed(_ resolved: [String]) -> Bool {
         resolved.first.map { !["proc", "sys", "dev"].contains($0) } ?? false
     }
 
-    /// Nothing can be made in a read-only mount, so the nearest directory there gets a layer on top.
+    /// Adds an entry to a read-only mount by putting a layer over the nearest existing directory.
     ///
-    /// That layer decides who may enter, so the directory must be one that everybody can read.
+    /// The layer's permissions replace the directory's, so the directory must be world-readable.
     private mutating func extend(_ mount: RootTree.Mount, with addition: Addition)
         throws(RunnerError)
     {
@@ -138,7 +138,7 @@ struct SoftwareMounts {
         }
     }
 
-    /// Makes the links and mount points; `makeDirectory` gives the host's path of one in the root.
+    /// Creates the links and mount points; `makeDirectory` returns a parent's host path.
     func write(
         _ paths: ContainerPaths, workTarget: [String],
         makeDirectory: (String) throws(RunnerError) -> String?

@@ -1,6 +1,6 @@
 import Model
 
-/// The user that a task runs as, with the entries that its root file system lacks for that user.
+/// The user that a task runs as, with any passwd and group entries that must be added for it.
 ///
 /// Programs such as `whoami`, git, ssh and Java fail for a user without a name or a home.
 struct TaskAccount {
@@ -18,7 +18,7 @@ struct TaskAccount {
     init(_ wanted: String?, in tree: RootTree) throws(RunnerError) {
         var user = ProcessUser.root
         if let account = tree.account {
-            // The root file system is the submitter's choice, so it has a say in the home alone.
+            // The submitter chooses the root file system, so trust it only for the home directory.
             let passwd = tree.read("/etc/passwd", limit: UserLookup.fileSizeBytesMax) ?? []
             let lookup = UserLookup(passwd: String(decoding: passwd, as: UTF8.self), group: "")
             user = ProcessUser(

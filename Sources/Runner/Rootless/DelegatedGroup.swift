@@ -2,20 +2,20 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// The cgroup of a user's own systemd, in which a rootless node makes its cgroups.
+/// The cgroup of a user's systemd instance, in which a rootless node creates its cgroups.
 ///
-/// They lie beside the daemon's unit: systemd could not restart a unit that had them below it.
+/// They are siblings of the daemon's unit, which systemd could not restart if they were children.
 enum DelegatedGroup {
     private static let controllers: Set<Substring> = ["cpu", "memory", "pids"]
     /// How long systemd may take to move a process.
     private static let moveTimeMax: Duration = .seconds(10)
 
-    /// Its path, if this process is below it; only then may it move others there.
+    /// The group's path, if this process is inside it; only then may it move processes there.
     static var current: String? {
         own?.hasPrefix(manager + "/") == true && hasControllers == true ? manager : nil
     }
 
-    /// What gives the user's daemon such a group.
+    /// Instructions for giving the user's daemon a delegated cgroup.
     static var remedy: String {
         guard Files.isDirectory("/run/systemd/system"), Cgroups().isUnified else {
             return "that needs systemd with cgroup v2, or a daemon that runs as root"
@@ -31,9 +31,9 @@ enum DelegatedGroup {
             + "| sudo tee \(folder)/delegate.conf && sudo systemctl daemon-reload && sudo systemctl restart user@\(user)"
     }
 
-    /// Moves this process from a login's cgroup below the user's systemd, if that outlives the login.
+    /// Moves this process from a login's cgroup to the user's systemd, if lingering is enabled.
     ///
-    /// Any other cgroup, such as a Slurm job's, is one that the daemon is meant to stay in.
+    /// The daemon stays in any other cgroup, such as a Slurm job's.
     static func enter() {
         guard own?.hasPrefix("/user.slice/user-\(user).slice/session-") == true, lingers,
             hasControllers == true,
@@ -55,7 +55,7 @@ enum DelegatedGroup {
     private static var lingers: Bool { Files.exists("/var/lib/systemd/linger/\(name)") }
     private static var own: String? { MachineShare.groups()[""] }
 
-    /// `nil` while the user's systemd does not run.
+    /// Whether the user's systemd has the needed controllers; `nil` if it is not running.
     private static var hasControllers: Bool? {
         Files.text("\(Cgroups.root)\(manager)/cgroup.controllers").map {
             controllers.isSubset(of: $0.split(separator: " "))

@@ -8,7 +8,7 @@ enum RootlessSetup {
     struct Given: Equatable, Sendable {
         var user: UInt32
         var group: UInt32
-        /// How the user is called; `nil` when no name is known.
+        /// The user name; `nil` when unknown.
         var name: String?
         /// `/etc/subuid` and `/etc/subgid`.
         var subordinateUsers = ""
@@ -16,12 +16,12 @@ enum RootlessSetup {
         /// `newuidmap` and `newgidmap`, if both are there.
         var mappers: [String]?
 
-        /// The maps of the namespace, and whether it takes the mappers to write them.
+        /// The namespace's UID and GID maps, and whether writing them needs `mappers`.
         var maps: (users: UserMap, groups: UserMap, needsMappers: Bool) {
             let owners = Set([name, "\(user)"].compactMap { $0 })
             let users = UserMap(root: user, list: subordinateUsers, owners: owners)
             let groups = UserMap(root: group, list: subordinateGroups, owners: owners)
-            // The mappers know nobody without a name. One kind without the other is of no use.
+            // The mappers need a user name, and both subordinate UIDs and GIDs are required.
             if mappers != nil, name != nil, users.count > 1, groups.count > 1 {
                 return (users, groups, true)
             }
@@ -31,7 +31,7 @@ enum RootlessSetup {
             )
         }
 
-        /// What is to be done so that tasks can have other users than root; `nil` when they can.
+        /// Instructions for letting tasks run as non-root users; `nil` if they already can.
         var remedy: String? {
             guard !maps.needsMappers else { return nil }
             let owner = name ?? "\(user)"
@@ -53,7 +53,7 @@ enum RootlessSetup {
         }
     }
 
-    /// Looks at this machine and the user who runs this process.
+    /// Reads the current user's IDs, subordinate ranges and mapping tools.
     static func given() -> Given {
         var given = Given(user: geteuid(), group: getegid())
         if let entry = getpwuid(geteuid()) { given.name = String(cString: entry.pointee.pw_name) }
@@ -73,7 +73,7 @@ enum RootlessSetup {
             + ["--own-users", users.words, groups.words]
     }
 
-    /// Why there is no namespace, by the launcher's words and the kernel's settings, and the command that helps.
+    /// Explains a failed user namespace from the launcher's output and sysctls, with a fix.
     static func explain(
         _ output: String, launcher: String = "magpie-launch", _ read: (String) -> String?
     ) -> String {
@@ -111,7 +111,7 @@ enum RootlessSetup {
     ///
     /// Source: Ubuntu 24.04's release notes, "Unprivileged user namespace restrictions".
     static func appArmorCommand(for launcher: String) -> String {
-        // In a pattern, `?` stands for any byte that the shell or AppArmor would read otherwise.
+        // Replace bytes that are special to the shell or AppArmor with the wildcard `?`.
         let path = String(
             launcher.utf8.map { Character(Unicode.Scalar($0)) }.map {
                 $0.isASCII && ($0.isLetter || $0.isNumber || "/._-".contains($0)) ? $0 : "?"

@@ -2,7 +2,7 @@ import Glibc
 import Model
 
 extension RootlessUser {
-    /// Whether all of these users and groups are somebody here.
+    /// Whether the user's UID and all its GIDs are mapped in this namespace.
     func has(_ user: ProcessUser) -> Bool {
         users.contains(user.user)
             && ([user.group] + user.otherGroups).allSatisfy { groups.contains($0) }
@@ -10,14 +10,14 @@ extension RootlessUser {
 
     // MARK: Entering
 
-    /// Goes on as root of a user namespace of one's own: the program begins anew, as the same process.
+    /// Re-executes this program as root of its own user namespace, keeping its process ID.
     ///
-    /// Returns at once for root, and for who is in already.
+    /// Returns at once for root, or when already inside the namespace.
     ///
     /// - Parameters:
-    ///   - dataDirectory: The node's; it exists.
-    ///   - arguments: Those of the program, without its name.
-    /// - Throws: `RunnerError` that says why this machine lets no ordinary user make containers.
+    ///   - dataDirectory: The node's data directory, which must exist.
+    ///   - arguments: The program's arguments, without its name.
+    /// - Throws: `RunnerError` that says why this machine cannot run rootless containers.
     package static func enter(
         for dataDirectory: String, arguments: [String]
     ) throws(RunnerError) {
@@ -35,7 +35,7 @@ extension RootlessUser {
         throw Invocation(words).replaceCaller()
     }
 
-    /// Makes a namespace and an overlay, as each task will have one, and drops both.
+    /// Tests that a user namespace and an overlay can be created, as every task needs.
     static func probe(
         _ launcher: String, _ entrance: [String], in directory: String
     ) throws(RunnerError) {
@@ -54,13 +54,13 @@ extension RootlessUser {
                 + RootlessSetup.explain(result.output, launcher: launcher, Files.text))
     }
 
-    /// Where the inode of the namespace stands in which a node's containers are.
+    /// The file that records the inode of the containers' user namespace.
     static func mark(in run: String) -> String { "\(run)/users" }
 
-    /// The namespace of containers that an earlier daemon has left running.
+    /// Launcher options to join the namespace of containers that an earlier daemon left running.
     ///
-    /// A bundle whose removal was cut short is no container, and a zombie, which has its namespace until
-    /// it is reaped, does not run: for their sake nobody keeps users that are his no more.
+    /// Half-removed bundles and zombies, which keep their namespace until reaped, are ignored, so
+    /// that they cannot keep an outdated ID mapping in use.
     static func joining(_ run: String) -> [String] {
         guard let inode: UInt64 = Files.number(mark(in: run)) else { return [] }
         for name in Files.names(in: "\(run)/bundles")
@@ -78,7 +78,7 @@ extension RootlessUser {
         return []
     }
 
-    /// Notes in which namespace the node's containers will be.
+    /// Records the user namespace in which the node's containers will run.
     static func leaveMark(in run: String) throws(RunnerError) {
         guard let inode = Sandbox.namespace("user", of: "self") else {
             throw Files.failure("stat", "/proc/self/ns/user")

@@ -1,2 +1,2 @@
-// Most files here use it, and so do the signatures that other targets see.
+// Re-exported because most files here and this target's interfaces use it.
 @_exported public import OperatingSystem

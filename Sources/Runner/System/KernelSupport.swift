@@ -3,15 +3,15 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// What no container can be made without.
+/// Checks for the kernel features that containers require.
 package enum KernelSupport {
-    /// Why no task could run here, and what to do; `nil` if nothing is known to be in the way.
+    /// Why no task could run here, and the remedy; `nil` if no problem was found.
     package static var obstacle: String? {
         guard magpie_has_mount_calls() else {
             return "tasks need Linux 5.12 or later, for openat2 and mount_setattr, and this is "
                 + "\(Files.text("/proc/sys/kernel/osrelease") ?? "an older one"); install a newer kernel, or start with --no-tasks"
         }
-        // A rootless daemon has its own trial.
+        // A rootless daemon is checked by `RootlessUser.probe` instead.
         guard geteuid() == 0, RootlessUser.current == nil,
             let launcher = try? Programs.own("magpie-launch"),
             let trial = try? Programs.run(launcher, ["--", "/bin/true"]), trial.code == 125

@@ -4,19 +4,19 @@ import OperatingSystem
 
 /// How much of the machine this process was given: by its affinity, its cgroups, and a Slurm allocation.
 package struct MachineShare: Sendable {
-    /// The cores that it may keep busy.
+    /// How many cores the process may use.
     package let cores: Double
-    /// The memory that it may use, in bytes; `nil` without a limit.
+    /// The process's memory limit in bytes; `nil` without a limit.
     package let memoryBytes: UInt64?
 
-    /// Looks at this process.
+    /// Reads this process's limits.
     package init(environment: [String: String]) {
         let (cgroups, groups) = (Cgroups(), Self.groups())
         func limits(_ controller: String, _ read: (String) -> UInt64?) -> [UInt64] {
             let names = Files.components(groups[cgroups.isUnified ? "" : controller] ?? "")
             return (0...names.count).compactMap { read(Files.path(names.prefix($0))) }
         }
-        // Slurm's default configuration counts what a job has, and enforces nothing.
+        // By default Slurm does not enforce a job's allocation, so read its variables.
         func slurm(_ name: String) -> UInt64? {
             environment["SLURM_\(name)"].flatMap { UInt32($0) }.flatMap {
                 $0 > 0 ? UInt64($0) : nil
@@ -34,7 +34,7 @@ package struct MachineShare: Sendable {
             .min()
     }
 
-    /// The numbers of the processors on which it may run.
+    /// The CPUs in this process's affinity mask.
     package static var processors: Set<Int> {
         let line = Files.text("/proc/self/status")?.split(separator: "\n").first {
             $0.hasPrefix("Cpus_allowed_list:")
@@ -45,7 +45,7 @@ package struct MachineShare: Sendable {
         return Set(ranges.flatMap { stride(from: $0.first ?? 0, through: $0.last ?? -1, by: 1) })
     }
 
-    /// Its cgroup for each controller of v1, and under "" that of v2.
+    /// This process's cgroup for each v1 controller; the key "" has its v2 cgroup.
     static func groups() -> [String: String] {
         (Files.text("/proc/self/cgroup") ?? "").split(separator: "\n").reduce(into: [:]) {
             groups, line in

@@ -23,7 +23,7 @@ extension Programs {
                 + "start with --no-tasks for a node that runs no tasks)")
     }
 
-    /// The container monitor, which is known to start.
+    /// Finds conmon, and checks that it runs.
     static func monitor() throws(RunnerError) -> String {
         let path = try find("conmon", package: "conmon", in: containerSearchPath)
         _ = try version(of: path)
@@ -46,7 +46,7 @@ extension Programs {
         return result.output
     }
 
-    /// A program of our own stands beside the one that runs, or on the PATH.
+    /// Finds a Magpie program next to the running executable, or on the PATH.
     static func own(_ name: String) throws(RunnerError) -> String {
         if let path = locate(name, in: [ownFolder] + searchPath) { return path }
         throw RunnerError(

@@ -1,6 +1,6 @@
 import CShims
 
-/// Lets other threads end a thread's wait for descriptors.
+/// An eventfd that lets other threads wake a thread that polls descriptors.
 struct Wakeup {
     /// Readable from `signal` until `clear`.
     let descriptor: Descriptor

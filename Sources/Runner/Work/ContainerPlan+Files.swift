@@ -42,7 +42,7 @@ extension ContainerPlan {
         guard asProgram else {
             return tree.entry(Files.path(names(of: word, in: directory))) != nil
         }
-        // A folder such as /run is no reason to pass over a program called ./run.
+        // Match only files: a folder such as /run must not hide a program called ./run.
         let path = BundleWriter.searchPath(spec.environment)
         return BundleWriter.candidates(for: word, at: directory, path: path).contains {
             tree.entry($0)?.isFile == true

@@ -3,7 +3,7 @@ import Model
 /// A container's files: `/work` and a chunk's members are put in place before it runs, and its outputs
 /// are stored afterwards.
 struct ContainerWork {
-    /// The folders of containers that are gone.
+    /// The `/work` folders kept from removed containers.
     let kept: KeptWork
     private let bundles: BundleWriter
     private let quota: DiskQuota
@@ -28,7 +28,7 @@ struct ContainerWork {
 
     var lent: LentTrees { outputs.lent }
 
-    /// A command is queued: a kill must reach the unpacking of inputs, which holds the queue.
+    /// Called when a command is queued, so that a kill can cancel unpacking that blocks the queue.
     func willPerform(_ command: ContainerCommand, on id: ContainerID) {
         if case .create(let spec, _) = command, spec.files != nil { inputs.expect(id) }
         if command == .kill { inputs.abandon(id) }
@@ -40,7 +40,7 @@ struct ContainerWork {
 
     /// Puts a container's files in place, and returns its final plan; blocks.
     ///
-    /// - Throws: `EarlyEnd` when it is known whose fault a failure is.
+    /// - Throws: `EarlyEnd` when a failure can be attributed to the task or the node.
     func stage(
         _ plan: ContainerPlan, chunk: ChunkSpec?, _ paths: ContainerPaths, _ notes: inout [String]
     ) throws -> ContainerPlan {
@@ -106,9 +106,9 @@ struct ContainerWork {
         folders.change(paths.id) { Files.remove(paths.layer) }
     }
 
-    /// Frees the disk of what a container has written, except for files that are not stored.
+    /// Deletes what a container has written, but keeps outputs that are not stored yet.
     func emptyLayer(_ paths: ContainerPaths) {
-        // What is beside it is small, and needed to lift its quota.
+        // Keep the rest of the layer: it is small, and needed to lift the quota.
         Files.remove("\(paths.layer)/upper")
         if paths.work.result == nil { kept.release(paths, mayHaveRun: paths.wasStarted) }
         removeFiles(paths)
@@ -120,7 +120,7 @@ struct ContainerWork {
         try quota.limitLayer(plan.spec, paths)
         let quotaBytes = quota.isEnforced ? plan.spec.options.diskBytes : nil
         let software = try inputs.fill(paths.work, for: plan, id: paths.id, quotaBytes: quotaBytes)
-        // All chunks get the same inputs, and every node keeps each chunk's result in memory.
+        // Only chunk 0 keeps the notice: it is the same for all, and results stay in memory.
         if plan.spec.chunk?.number ?? 0 > 0 { Files.remove(paths.work.inputNoticeFile) }
         // Links among the inputs decide where the mounts below /work end up.
         let plan = try plan.mountingWork(paths.work, for: plan.spec, softwareLayers: software)
@@ -131,7 +131,7 @@ struct ContainerWork {
         return plan
     }
 
-    /// Gives a container what a launcher needs.
+    /// Mounts the helper and host files that an MPI launcher needs.
     private func stageHelper(of rank: Rank, _ plan: ContainerPlan, _ paths: ContainerPaths) throws
         -> ContainerPlan
     {
@@ -142,7 +142,7 @@ struct ContainerWork {
         }
     }
 
-    /// Lets a container outlast its program; on a node without `magpie-chunk` it ends with it.
+    /// Runs the program under `magpie-chunk`, if installed, so that the container can outlast it.
     private func stageParent(_ plan: ContainerPlan, _ paths: ContainerPaths) throws -> ContainerPlan
     {
         var plan = plan
@@ -156,7 +156,7 @@ struct ContainerWork {
         return plan
     }
 
-    /// Has a container run a chunk's members.
+    /// Sets a container up to run a chunk's members.
     private func stageMembers(
         of chunk: ChunkSpec, _ plan: ContainerPlan, _ paths: ContainerPaths
     ) throws -> ContainerPlan {

@@ -1,7 +1,7 @@
 import FileTrees
 import Model
 
-/// Puts parents' outputs and a task's own inputs into one folder, and records what met there.
+/// Merges parents' outputs and a task's own inputs into one folder, and records conflicts.
 struct ImportUnpacker {
     private let blobs: BlobStore
     private let layers: LayeredUnpacker
@@ -10,19 +10,19 @@ struct ImportUnpacker {
     /// What ignore rules have kept out of a parent's checkpoint.
     private var ignored: String?
 
-    /// The parents' unchanged uploads, which take only the paths that no result has.
+    /// The parents' unchanged uploads, unpacked last and only where no result has the path.
     private var unchanged: [(tree: BlobDigest, files: Set<TreePath>)] = []
-    /// The paths among them; the chunks of an array mostly have the same ones.
+    /// All paths in `unchanged`; the chunks of an array mostly have the same ones.
     private var deferred: Set<TreePath> = []
-    /// The journals and indexes that a parent deleted when it changed their file.
+    /// The journals and indexes that a parent deleted when it changed their main file.
     private var outdated: Set<TreePath> = []
-    /// Those of them that another parent or the task's own upload has.
+    /// The `outdated` paths that another parent or the task's own upload has.
     private var leftOut: Set<TreePath> = []
-    /// The uploads that a parent with `--delete` has deleted: the task's own, and all that are missing.
+    /// Uploads deleted by a `--delete` parent: the task's own, and all that end up missing.
     private var deleted: (own: Set<TreePath>, missing: Set<TreePath>) = ([], [])
     private var latestMarks: (tree: BlobDigest, marks: OutputMarks)?
 
-    /// How much of a task's ID names it, as in the client's tables.
+    /// The length of a short task ID, as in the client's tables.
     private static let shortIDLength = 12
 
     init(into folder: String, options: UnpackOptions, blobs: BlobStore) {
@@ -30,13 +30,13 @@ struct ImportUnpacker {
         layers = LayeredUnpacker(into: folder, options: options)
     }
 
-    /// Unpacks parents' outputs; a file whose name a later parent has taken goes beside the other.
+    /// Unpacks parents' outputs; on a name clash, the earlier parent's file gets a suffix.
     ///
     /// - Parameters:
     ///   - imports: The outputs.
     ///   - inputs: The task's own upload, which outranks the parents' unchanged ones.
     ///   - admit: May refuse a part by its size.
-    /// - Returns: Whether all of that upload may lie below the folder; if not, use `add(inputs:)`.
+    /// - Returns: Whether `inputs` can be a lower layer as it is; if not, use `add(inputs:)`.
     /// - Throws: If a tree cannot be read or written, or lacks the path that is wanted.
     @discardableResult
     mutating func add(
@@ -112,7 +112,7 @@ struct ImportUnpacker {
         overwritten = overwritten ?? imported.overwritten
     }
 
-    /// The paths that one part has only carried, and another has made.
+    /// The paths that one output part only passed on, and another part wrote.
     private mutating func remadeFiles(in parts: [OutputPart]) throws -> Set<TreePath> {
         var (carried, remade): (Set<TreePath>, Set<TreePath>) = ([], [])
         for part in parts where parts.count > 1 { carried.formUnion(try marks(of: part).carried) }
@@ -126,7 +126,7 @@ struct ImportUnpacker {
         return remade
     }
 
-    /// Unpacks the task's own inputs, except for the names that parents have brought.
+    /// Unpacks the task's own inputs, except for paths that parents' outputs already have.
     ///
     /// The user still has those files, and a stale copy beside a parent's would match `out/*` too.
     mutating func add(inputs: BlobDigest, admit: (TreeProgress) throws -> Void) throws {
@@ -137,7 +137,7 @@ struct ImportUnpacker {
 
     /// Writes the baseline, if the options ask for one.
     ///
-    /// - Returns: What the user must be told; often nothing.
+    /// - Returns: A notice for the user; often empty.
     func finish() throws -> String {
         try layers.finish()
         let clauses: [String?] = [
@@ -163,7 +163,7 @@ struct ImportUnpacker {
         displaced.text.map { "parents' files replaced the uploaded \($0)" }
     }
 
-    /// The `inputNotice` made of such texts; `nil` if all are empty.
+    /// Joins texts into an `inputNotice`; `nil` if all are empty.
     static func notice(_ texts: [String]) -> String? {
         let text = texts.filter { !$0.isEmpty }.joined(separator: "; ")
         return text.isEmpty ? nil : "--upload-from: \(text)"

@@ -4,7 +4,7 @@ import Model
 
 /// Finds or unpacks the layers that one task mounts.
 struct InputLayers {
-    /// An unpacking, which tells its argument what it is about to write, and may be refused.
+    /// An unpacking job; it passes upcoming write sizes to a callback, which throws to refuse.
     typealias Job = ((TreeProgress) throws -> Void) throws -> Void
 
     private let trees: UnpackedTrees
@@ -15,7 +15,7 @@ struct InputLayers {
     private let canStack: Bool
     private let run: (Job) throws -> Void
 
-    /// A tree has a path that an overlay could not rename, or an input must be left out.
+    /// Thrown when an overlay won't do: a path is too long to rename, or an input must be omitted.
     private struct NeedsCopy: Error {}
 
     init(
@@ -48,7 +48,7 @@ struct InputLayers {
     /// The layers of an installed folder.
     func software(_ tree: BlobDigest) throws -> [String] { try layers(of: tree, isWritable: false) }
 
-    /// A tree that resembles an unpacked one is written as the difference to it.
+    /// Finds or unpacks a tree's layers, as a delta if a similar tree is already unpacked.
     private func layers(of tree: BlobDigest, isWritable: Bool) throws -> [String] {
         try layers(named: "\(isWritable ? "inputs" : "software") \(tree)") { draft, record in
             let reader = try blobs.reader(of: tree)
@@ -72,9 +72,9 @@ struct InputLayers {
         }.map { "\($0)/root" }
     }
 
-    /// All parents' outputs are one layer, apart from the task's own inputs.
+    /// Unpacks all parents' outputs as one layer, separate from the task's own inputs.
     private func merged(_ imports: [ImportedFiles], above own: BlobDigest?) throws -> String {
-        // Only marks make the layer depend on them.
+        // The layer depends on the task's own inputs only if a parent has output marks.
         let inputs = imports.contains { !$0.marks.isEmpty } ? own : nil
         var name = ByteWriter()
         name.string(inputs?.hex ?? "")
@@ -112,7 +112,7 @@ struct InputLayers {
         }[0]
     }
 
-    /// Says which inputs the parents' files hide; an empty tree keeps the answer for the next member.
+    /// A notice of the inputs that parents' files hide, cached as an empty unpacked tree.
     private func hidden(_ tree: BlobDigest, _ inputs: [String], by parents: String) throws -> String
     {
         let kept = try layers(named: "hidden \(tree) \(parents)") { draft, _ in

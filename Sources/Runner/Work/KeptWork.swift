@@ -2,16 +2,16 @@ import FileTrees
 package import Model
 import Synchronization
 
-/// Takes over the `/work` of every container that goes, and deletes one only when the core says so.
+/// Keeps the `/work` folders of removed containers until the core asks to delete them.
 ///
-/// The core's `FolderKeeper` has the rules. An attempt that never started, or that was stored and has left
-/// nothing, has nothing to decide about.
+/// The core's `FolderKeeper` has the rules. No folder is kept for an attempt that never started, or
+/// whose stored outputs are empty.
 package final class KeptWork: Sendable {
     private let folders: WorkFolders
     private let configuration: RunnerConfiguration
     private let sizeBytesMax: UInt64
     private let observer = Mutex<(@Sendable (KeptFolder) -> Void)?>(nil)
-    /// Apart from each other, so that a long walk does not hold up the room that a deletion makes.
+    /// Separate queues, so that a long scan does not delay a deletion that frees space.
     private let (surveys, deletions) = (BlockingQueue(width: 1), BlockingQueue(width: 1))
 
     init(_ folders: WorkFolders, _ configuration: RunnerConfiguration) {
@@ -29,10 +29,10 @@ package final class KeptWork: Sendable {
     /// Begins to delete a folder.
     package func drop(_ id: ContainerID) { deletions.add { [folders] in folders.delete(id) } }
 
-    /// Blocks until all that was begun is done.
+    /// Blocks until all queued scans and deletions are done.
     func waitUntilIdle() { for queue in [surveys, deletions] { queue.waitUntilEmpty() } }
 
-    /// A container's layer is about to go; after a reboot, nobody knows whether it `mayHaveRun`.
+    /// Keeps `/work` before its layer is removed, if needed; a reboot makes `mayHaveRun` a guess.
     func release(_ paths: ContainerPaths, mayHaveRun: Bool) {
         let (id, work) = (paths.id, paths.work)
         if mayHaveRun, Files.exists(work.root), work.result.map({ $0.files != nil }) ?? true {
@@ -41,7 +41,7 @@ package final class KeptWork: Sendable {
         if folders.isKept(id) { surveys.add { [self] in report(id) } }
     }
 
-    /// An attempt's files could not be stored; the core hears of them before it hears that.
+    /// Keeps a folder whose files could not be stored, and reports it before that failure.
     func keepUnstored(_ id: ContainerID) {
         folders.keep(id)
         report(id)
@@ -49,7 +49,7 @@ package final class KeptWork: Sendable {
 
     private func report(_ id: ContainerID) {
         guard let observer = observer.withLock({ $0 }), folders.isKept(id) else { return }
-        // A container that is still there may be stored once more, and compared with its inputs.
+        // An existing container may be stored again, which needs its inputs.
         let isFinal = !Files.exists(ContainerPaths(id, configuration).bundle)
         observer(folders.read(id) { describe($0, of: id, isFinal: isFinal) })
     }
@@ -65,12 +65,12 @@ package final class KeptWork: Sendable {
         }
         var options = PackOptions()
         options.sizeBytesMax = sizeBytesMax
-        // A folder that cannot be walked to its end, such as one that is too deep, has something.
+        // A folder that cannot be fully scanned, such as a very deep one, counts as non-empty.
         guard let changes = try? folder.select(nil, options, ChangeSurvey.init) else {
             return KeptFolder(
                 id: id, sizeBytes: DiskSurvey.sizeBytes(of: folder.root), entryCount: 1)
         }
-        // Otherwise the inputs would stay unpacked for as long as the folder.
+        // Detach the inputs if possible, or they stay unpacked as long as the folder exists.
         if isFinal, changes.entryCount > 0, !folder.inputLayers.isEmpty,
             (try? ChangeSurvey(of: folder.root, options: folder.confined(options)))?.borrowed == []
         {

@@ -2,12 +2,12 @@ import FileTrees
 package import Model
 import Synchronization
 
-/// Shows kept folders as trees that take no room on the disk, for as long as a download needs them.
+/// Serves kept `/work` folders as trees for download, without storing their blobs.
 package final class LentTrees: Sendable {
-    /// How many trees are remembered, and how many entries they have together; the least recently read go first.
+    /// The LRU cache's limits on trees and on their total entries.
     private static let countMax = 64
     private static let entryCountMax = 2 * TreeLimits.entryCountMax
-    /// How many of the paths that a tree lacks it names.
+    /// The most missing paths that a tree lists.
     private static let missingCountMax = 1_000
 
     private let folders: WorkFolders
@@ -15,12 +15,12 @@ package final class LentTrees: Sendable {
 
     init(_ folders: WorkFolders) { self.folders = folders }
 
-    /// Whether a tree is lent.
+    /// Whether a tree is being served from a kept folder.
     package func has(_ tree: BlobDigest) -> Bool {
         lent.withLock { $0.contains { $0.content.tree.digest == tree } }
     }
 
-    /// Makes a blob of a lent tree, if there is such a tree and blob; blocks.
+    /// Builds a blob from a served tree's files; `nil` if there is no such blob; blocks.
     package func blob(_ digest: BlobDigest, of tree: BlobDigest) throws(BlobError) -> [UInt8]? {
         let found = lent.withLock { lent -> (ContainerID, FolderTree)? in
             guard let index = lent.lastIndex(where: { $0.content.tree.digest == tree }) else {
@@ -40,10 +40,10 @@ package final class LentTrees: Sendable {
         }
     }
 
-    /// Lends a selection of a folder; blocks.
+    /// Starts serving a selection of a folder as a tree; blocks.
     ///
-    /// What it cannot give is named by `CheckpointMarks.ignored`: files that are larger than the disk, and
-    /// moved inputs whose content went with a reboot.
+    /// `CheckpointMarks.ignored` lists what is left out: files that are larger than the disk, and
+    /// moved inputs whose content was lost in a reboot.
     func lend(
         _ selection: PackSelection?, of folder: WorkFolder, _ id: ContainerID,
         _ options: PackOptions

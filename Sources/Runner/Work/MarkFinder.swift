@@ -7,12 +7,12 @@ struct MarkFinder {
     let files: TaskFiles
     let blobs: BlobStore
 
-    /// The marks that go with the outputs, and the remarks that follow from them; blocks.
+    /// Computes the outputs' marks, and the resulting remarks for the user; blocks.
     ///
     /// - Parameters:
-    ///   - outputs: What was kept of the folder.
+    ///   - outputs: The stored outputs.
     ///   - hidden: The folders in which an input may be missing although the task has not deleted it.
-    /// - Returns: Both, of which either may be empty.
+    /// - Returns: The marks and remarks; either may be empty.
     /// - Throws: If the folder or a tree cannot be read.
     func find(for outputs: FileTree?, hidden: [TreePath]) throws -> (OutputMarks, [OutputRemark]) {
         let globs = files.downloads.isEmpty ? nil : try DownloadGlobs(files.downloads)
@@ -29,7 +29,7 @@ struct MarkFinder {
         let keptFiles = kept.values.filter { $0.kind != .folder }.map(\.path)
         if files.inputs != nil || !files.imports.isEmpty {
             var same = kept
-            // Most members of an array change nothing, which takes no mount to see.
+            // Skip the mount if nothing changed, as is usual for an array's members.
             if folder.inputLayers.isEmpty || !Files.names(in: folder.root).isEmpty {
                 marks = try compare(&same, of: outputs, hidden: hidden + folder.mountPoints)
             }
@@ -77,9 +77,9 @@ struct MarkFinder {
         }
     }
 
-    /// Tells the unchanged uploads among the untouched outputs from parents' files.
+    /// Marks untouched outputs as unchanged uploads, or else as carried over from parents.
     ///
-    /// An uploaded companion that was left out for a parent's sake counts as deleted.
+    /// An uploaded companion file, such as a journal, that a parent displaced counts as deleted.
     private func sort(
         _ same: [TreePath: TreeEntry], of kept: [TreePath: TreeEntry], into marks: inout OutputMarks
     ) throws {
@@ -102,7 +102,7 @@ struct MarkFinder {
         }
     }
 
-    /// A database and its journals are made together or not at all; a mere reader makes none.
+    /// Marks a database and its journals as written together or not at all; reads don't count.
     private static func markDatabases(
         among kept: [TreePath: TreeEntry], in marks: inout OutputMarks
     ) {

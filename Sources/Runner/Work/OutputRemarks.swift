@@ -8,16 +8,16 @@ struct OutputRemarks {
 
     /// How many entries are looked at in the search for files outside `/work`.
     private static let searchedCountMax = 10_000
-    /// The folders at the top in which programs keep what nobody asks for afterwards.
+    /// Top-level system folders, which are not searched for stray output files.
     private static let systemFolders: Set = [
         "bin", "boot", "dev", "etc", "lib", "lib32", "lib64", "proc", "run", "sbin", "sys", "tmp",
         "usr", "var",
     ]
 
-    /// All remarks, given those that the store has made about `/work`; blocks.
+    /// All remarks, including the `stored` ones made while storing `/work`; blocks.
     func all(beside stored: [OutputRemark], limits: LimitEvents) -> [OutputRemark] {
         let (isHere, code) = (Files.exists(paths.hereMark), paths.exitCode)
-        // A program that has failed or was stopped has its reason for leaving nothing.
+        // A failed or stopped program is not expected to leave results.
         let isSuccess = code == 0 && paths.endCause == nil
         var remarks: [OutputRemark] = []
         if limits.memoryKillCount > 0,
@@ -52,7 +52,7 @@ struct OutputRemarks {
             }
     }
 
-    /// The files in the writable layer; mount points are empty.
+    /// The non-empty files in the writable layer; empty ones may be mount points.
     private func strayFiles() -> PathTally {
         let upper = "\(paths.layer)/upper"
         var files = PathTally()

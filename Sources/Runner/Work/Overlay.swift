@@ -1,21 +1,21 @@
 import CShims
 import Glibc
 
-/// An overlay that is mounted nowhere, and that only this process can see, until it lets go of it.
+/// A detached overlay mount, visible only to this process and unmounted on release.
 ///
-/// A container's own mounts are in its monitor's namespace. The daemon reads the same layers this way, so
-/// that no crash leaves a mount behind.
+/// A container's own mounts are in its monitor's namespace. The daemon reads the same layers this
+/// way, so that no crash leaves a mount behind.
 final class Overlay: Sendable {
-    /// The merged files.
+    /// The path of the merged files.
     let path: String
     private let mount: Descriptor
 
-    /// Shows folders read-only, the first on top; a single one is shown as it is.
+    /// Merges folders read-only, the first on top; a single folder needs no mount.
     convenience init(layers: [String]) throws(RunnerError) {
         try self.init(layers: layers, writable: [:])
     }
 
-    /// Lets changes to the layers go into `upper`; `work` is an empty folder beside it, for one use.
+    /// Mounts a writable overlay on `upper`; `work` is an empty single-use folder beside it.
     convenience init(layers: [String], upper: String, work: String) throws(RunnerError) {
         try self.init(layers: layers, writable: ["upperdir": upper, "workdir": work])
     }
@@ -23,7 +23,7 @@ final class Overlay: Sendable {
     private init(layers: [String], writable: [String: String]) throws(RunnerError) {
         var opened: [Descriptor] = []
         defer { withExtendedLifetime(opened) {} }
-        // An option may have 255 bytes, and no comma or colon.
+        // A mount option is limited to 255 bytes, and paths may have no comma or colon.
         func shortPath(_ folder: String) throws(RunnerError) -> String {
             let descriptor = try Files.open(folder, O_DIRECTORY)
             opened.append(descriptor)
@@ -38,16 +38,16 @@ final class Overlay: Sendable {
         path = "/proc/self/fd/\(mount.number)/."
     }
 
-    /// With these, renaming an input or changing its mode copies no data; `magpie-launch` uses the same.
+    /// Mount options, as in `magpie-launch`, that let inputs be renamed or chmodded without a copy.
     ///
     /// A user namespace allows neither; see `RootlessInputs`.
     private static let options =
         RootlessUser.current == nil
         ? "redirect_dir=on,metacopy=on,index=off" : "userxattr,index=off"
 
-    /// Whether an overlay can serve as `/work` where this new folder is; blocks.
+    /// Tests, in a new temporary folder, whether an overlay can serve as `/work`; blocks.
     ///
-    /// A kernel may accept the options and do without them, so a folder is renamed to find out.
+    /// A kernel may accept the options but ignore them, so a folder is renamed to find out.
     static func isUsable(trialFolder folder: String) -> Bool {
         defer { Files.remove(folder) }
         for name in ["lower/old/inner", "upper", "work"] {

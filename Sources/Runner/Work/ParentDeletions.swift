@@ -1,13 +1,13 @@
 import FileTrees
 import Model
 
-/// Finds the uploads that parents with `--delete` have deleted, as a dependent at home would not see them.
+/// Finds uploads that parents with `--delete` deleted, to hide them as a local run would.
 struct ParentDeletions {
     private struct Parent {
         let deleted: Set<TreePath>
         let path: TreePath
         let patterns: DownloadGlobs?
-        /// When it was submitted, since 1970; a newer file is not the one that it deleted.
+        /// The parent's submission time since 1970; newer files do not count as deleted.
         let milliseconds: Int64
     }
 
@@ -30,7 +30,7 @@ struct ParentDeletions {
         }
     }
 
-    /// The entries of a tree that are gone; a folder stays with its content, and a journal with its database.
+    /// A tree's deleted entries, except non-empty folders and journals of surviving databases.
     func paths(in tree: BlobDigest, _ blobs: BlobStore) throws -> Set<TreePath> {
         guard !parents.isEmpty else { return [] }
         var gone: Set<TreePath> = []

@@ -14,14 +14,14 @@ struct RootlessInputs {
 
     /// `nil` if all of a task's inputs are to be copied.
     init?(for spec: TaskSpec) {
-        // Many members make many copies.
+        // A chunk gets a lower limit, since an array makes many copies.
         copySizeBytesMax = spec.chunk == nil ? 256 << 20 : 8 << 20
         let sizeBytes =
             spec.files?.inputs.map { $0.sizeBytes + $0.entryCount * Self.entrySizeBytes } ?? 0
         guard sizeBytes > copySizeBytesMax else { return nil }
     }
 
-    /// Gives the task its own copy of the folders at the top: those with checkpoints, and the smallest.
+    /// Copies up the top-level folders that have checkpoints, then the smallest, within the limit.
     func copyFolders(into folder: WorkFolder, of spec: TaskSpec) throws {
         // Programs rename the folders of their checkpoints.
         let checkpoints = (spec.checkpoint?.folders ?? []).compactMap { Files.components($0).first }
@@ -39,11 +39,11 @@ struct RootlessInputs {
             }
         }
         guard !copied.isEmpty else { return }
-        // The first listing in a new mount clears a mark of the overlay, which tar would take for a change.
+        // List the copies now: the first listing clears an overlay flag, and tar sees a change.
         try folder.edit { top in for name in copied { _ = size(of: "\(top)/\(name)") } }
     }
 
-    /// Replaces a folder of an overlay by an equal one that lies in the upper layer alone.
+    /// Copies an overlay's folder entirely into the upper layer.
     static func copyUp(_ name: FileName, in parent: Descriptor) throws(RunnerError) {
         let draft = FileName(".magpie-\(UInt64.random(in: 0...(.max)))")
         guard move(name, in: parent, to: draft, in: parent),
@@ -72,7 +72,7 @@ struct RootlessInputs {
             && unlinkat(source.number, name.text, AT_REMOVEDIR) == 0
     }
 
-    /// Stops counting beyond the bound.
+    /// A folder's size; stops counting above `copySizeBytesMax`.
     private func size(of path: String) -> UInt64 {
         var walk = TreeWalk(Array(path.utf8), opensDirectories: false)
         var sizeBytes: UInt64 = 0

@@ -2,21 +2,21 @@ import Foundation
 import Glibc
 import Model
 
-/// Keeps the trees that tasks have mounted, so that each is unpacked once.
+/// Caches the trees that tasks have mounted, so that each is unpacked once.
 ///
-/// A tree is built in the trash and renamed into place, so a killed daemon leaves none that is half
-/// there. Nothing is synced; instead each boot of the machine has a folder of its own. Which trees are in
-/// use is recorded in the tasks' folders, and so outlasts the daemon and ends with the folder.
+/// A tree is built in the trash and renamed into place, so a killed daemon leaves no partial tree.
+/// Nothing is synced; instead each boot of the machine has its own folder. Each task's folder
+/// records the trees that it uses, so that record survives a daemon restart.
 final class UnpackedTrees: DiskCache, @unchecked Sendable {
-    /// What is known of one tree.
+    /// One unpacked tree's metadata.
     struct Record: Codable {
-        /// The tree over which this one lies, if it holds only the difference.
+        /// The key of the base tree, if this tree holds only a delta.
         var base: String?
-        /// The disk space of its own folder.
+        /// The disk space of the tree's own folder.
         var sizeBytes: UInt64 = 0
         /// Who owns the files, as `UID:GID`.
         var owner: String
-        /// `TreeListing.sample`; empty if no other tree may lie over it.
+        /// `TreeListing.sample`; empty if the tree cannot be the base of a delta.
         var sample: [UInt64: UInt64] = [:]
     }
 
@@ -26,23 +26,23 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
     static let depthMax = 8
     /// A tree that no task has used for this long is removed.
     private static let idleTimeMax: TimeInterval = 7 * 86_400
-    /// A smaller layer is written again for the next version, which keeps stacks low.
+    /// A smaller delta is not used as a base, which keeps layer stacks low.
     private static let lastingLayerSizeBytesMin: UInt64 = 8 << 20
 
     private let dataDirectory: String
     private let directory: String
     private let trash: String
     private let queue = DispatchQueue(label: "magpie.unpacked")
-    /// Held while trees are deleted, so that a second caller sees the space that the first has made.
+    /// Held while trees are deleted, so that a second caller sees the freed space.
     private let deleting = NSLock()
-    /// Guards the rest; signaled when an unpacking ends.
+    /// Guards the variables below; signaled when an unpacking ends.
     private let condition = NSCondition()
     private var trees: [String: (record: Record, usedAt: Date)] = [:]
     private var unpacking: Set<String> = []
     private var counts: UnpackedUsage
     private var isYielding = false
 
-    /// Where a data directory has the trees.
+    /// The directory of unpacked trees in a data directory.
     static func directory(in dataDirectory: String) -> String { "\(dataDirectory)/unpacked" }
 
     /// Finds the trees of earlier daemons; a `nil` budget is a quarter of the file system.
@@ -62,7 +62,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
             guard let bytes = Files.read(path), let written = Files.written(path),
                 let record = try? JSONDecoder().decode(Record.self, from: Data(bytes))
             else {
-                // Not later, when the name may belong to a new tree.
+                // Remove it now: later the name may belong to a new tree.
                 Files.remove("\(directory)/\(key)")
                 continue
             }
@@ -73,7 +73,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
 
     // MARK: Using trees
 
-    /// The folders of a tree's layers, the top one first, kept for as long as `user` has its files.
+    /// Finds or unpacks a tree's layer folders, topmost first, and keeps them while `user` exists.
     ///
     /// Each has the files in `root`. Blocks while the tree is unpacked, by this caller or another.
     ///
@@ -115,7 +115,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         let record = try unpack(draft)
         try Files.write(Array(try JSONEncoder().encode(record)), to: "\(draft)/record")
         return try condition.withLock {
-            // What has lost a layer, or was damaged by hand.
+            // Remove any old copy, which lost a layer or was damaged by hand.
             Files.remove("\(directory)/\(key)")
             guard rename(draft, "\(directory)/\(key)") == 0 else {
                 throw Files.failure("keep", draft)
@@ -126,7 +126,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         }
     }
 
-    /// The trees that a new one may lie over, the likeliest first; they are kept as in `layers`.
+    /// Candidate bases for a new tree's delta, best first; they are kept as in `layers`.
     func bases(for new: Record, user: WorkFolder) throws(RunnerError) -> [(
         key: String, folder: String
     )] {
@@ -202,7 +202,7 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         }
     }
 
-    /// Enforces the bounds; blocks, and is to be called every few seconds.
+    /// Enforces the size, count and age limits; blocks; call it every few seconds.
     func tidy() {
         evict {
             let usage = self.usage
@@ -215,13 +215,13 @@ final class UnpackedTrees: DiskCache, @unchecked Sendable {
         }
     }
 
-    /// Trees go well before a task would be stopped for lack of space.
+    /// Whether to evict trees, which starts well before a task would be stopped.
     private var isDiskShort: Bool { DiskSpace(of: dataDirectory)?.isShort(margin: 2) == true }
 
     private func evictOne(usedBefore limit: Date) -> Bool {
         let path: String? = condition.withLock {
             guard let key = oldestUnused(usedBefore: limit) else { return nil }
-            // Without its record it is no tree, even if the disk has no room for a new name.
+            // Unlinking the record invalidates the tree even if a full disk fails the rename.
             let (path, away) = ("\(directory)/\(key)", scratchPath)
             unlink("\(path)/record")
             trees[key] = nil

@@ -1,8 +1,8 @@
-/// How the cache of unpacked trees is doing.
+/// Statistics of the cache of unpacked trees.
 package struct UnpackedUsage: Sendable {
     /// The disk space that the trees take.
     package var sizeBytes: UInt64 = 0
-    /// The space that they may take while no task uses them.
+    /// The disk limit for trees that no task uses.
     package var budgetBytes: UInt64
     /// How many trees there are.
     package var count = 0
@@ -10,7 +10,7 @@ package struct UnpackedUsage: Sendable {
     package var hitCount: UInt64 = 0
     /// How many trees were unpacked.
     package var missCount: UInt64 = 0
-    /// How many were removed.
+    /// How many trees were evicted.
     package var evictionCount: UInt64 = 0
 
     /// Describes an empty cache.

@@ -2,28 +2,28 @@ import FileTrees
 import Glibc
 import Model
 
-/// The folder that a task sees as `/work`, with the records that tell its outputs from the rest.
+/// The folder that a task sees as `/work`, with the records that identify its outputs.
 ///
 /// The task controls everything below `root`, and nothing beside it.
 struct WorkFolder: Sendable {
     /// Holds the folder and its records.
     let directory: String
-    /// The container that may have it mounted.
+    /// The container that may have the folder mounted.
     var container: ContainerPaths?
 
     /// What is mounted at `/work`, or the upper folder of the overlay there if it has `inputLayers`.
     var root: String { "\(directory)/root" }
-    /// Where that overlay builds the copy of an input that is about to be changed.
+    /// The overlayfs work directory, where inputs are copied up.
     var overlayWork: String { "\(directory)/overlay" }
-    /// The paths of `inputLayers`, each followed by a NUL byte.
+    /// The file that lists `inputLayers`, each followed by a NUL byte.
     private var layersFile: String { "\(directory)/layers" }
     /// Has an empty file for each of the `UnpackedTrees` that the task uses.
     private var usesFolder: String { "\(directory)/trees" }
-    /// The state of the inputs as they were unpacked.
+    /// The file that records the inputs' state right after unpacking.
     var baseline: String { "\(directory)/baseline" }
-    /// The mount points below `/work`, each followed by a NUL byte.
+    /// The file that lists the mount points below `/work`, each followed by a NUL byte.
     private var mountsFile: String { "\(directory)/mounts" }
-    /// The outputs, once they are stored.
+    /// The file that records the stored outputs.
     private var resultFile: String { "\(directory)/result" }
 
     /// Whether the folder was prepared completely, and is still there.
@@ -36,7 +36,7 @@ struct WorkFolder: Sendable {
         }
     }
 
-    /// The keys of the unpacked trees that must stay for it.
+    /// The keys of the unpacked trees that this folder needs.
     var treesInUse: [String] { Files.exists(root) ? Files.names(in: usesFolder) : [] }
 
     // MARK: Before the task runs
@@ -55,15 +55,15 @@ struct WorkFolder: Sendable {
         try Files.write([], to: "\(usesFolder)/\(key)")
     }
 
-    /// Has the folder lie over these layers.
+    /// Records the folder's lower layers.
     func lay(over layers: [String]) throws(RunnerError) {
         try Files.makeDirectory(overlayWork)
         try Files.write(Array(layers.map { $0 + "\0" }.joined().utf8), to: layersFile)
     }
 
-    /// Makes the working directory, the checkpoint folders and the parents of mount points, and records them.
+    /// Creates the working directory, checkpoint folders and mount parents, and records the mounts.
     ///
-    /// The runtime would make those folders too, but for root instead of the task's user.
+    /// The runtime would create those folders too, but owned by root instead of the task's user.
     func finish(_ plan: ContainerPlan) throws(RunnerError) {
         let mountPoints = (plan.tree.mounts.map(\.target) + plan.software.linksInWork)
             .compactMap(plan.pathInWork)
@@ -98,7 +98,7 @@ struct WorkFolder: Sendable {
 
     // MARK: While and after it runs
 
-    /// What counts as the task's outputs; `nil` for all that is new or changed.
+    /// The selection of the task's outputs; `nil` for all new or changed files.
     func outputs(of files: TaskFiles) throws -> PackSelection? {
         files.downloads.isEmpty ? nil : .matching(try DownloadGlobs(files.downloads))
     }
@@ -118,7 +118,7 @@ struct WorkFolder: Sendable {
         }
     }
 
-    /// Gives `body` a `view`, and the options with which a walk of it finds a selection, or else the changes.
+    /// Calls `body` with a `view` and options that select `selection`, or else the changes.
     func select<Value>(
         _ selection: PackSelection?, _ options: PackOptions,
         _ body: (String, PackOptions) throws -> Value
@@ -133,7 +133,7 @@ struct WorkFolder: Sendable {
                 .adding(to: selection ?? changes)
             return try body(top, confined(options))
         }
-        // Most members of an array change nothing, which takes no mount to see.
+        // Skip the mount if nothing changed, as is usual for an array's members.
         guard selection != nil || !Files.names(in: root).isEmpty else {
             return try select(root, changes: .changed(baseline: baseline))
         }
@@ -151,7 +151,7 @@ struct WorkFolder: Sendable {
 
     /// The overlay in the namespace of a running container's monitor.
     ///
-    /// The kernel does not define what a second one shows while the task changes the upper folder.
+    /// A second overlay's content would be undefined while the task changes the upper folder.
     private var mountedOverlay: Overlay? {
         guard let container, let monitor = container.monitor,
             case let pin = Files.realPath(container.workPin), let below = Files.status(pin),
@@ -161,7 +161,7 @@ struct WorkFolder: Sendable {
         return shown.st_dev == below.st_dev ? nil : overlay
     }
 
-    /// Gives `body` what tells the task's changes in `root` from its inputs.
+    /// Calls `body` with the selection of files that the task changed.
     func withChanges<Value>(_ body: (PackSelection) throws -> Value) throws -> Value {
         let lower = lowerLayers
         guard !lower.isEmpty else { return try body(.changed(baseline: baseline)) }
@@ -179,10 +179,10 @@ struct WorkFolder: Sendable {
         return try use(Overlay(layers: lower, upper: root, work: scratch), body)
     }
 
-    /// Lets the unpacked inputs go; the folder then shows only what the task has written.
+    /// Releases the unpacked inputs; the folder then shows only what the task has written.
     func detachInputs() { [layersFile, usesFolder].forEach(Files.remove) }
 
-    /// A folder that was kept may have outlived the boot, and with it the inputs.
+    /// `inputLayers`, or none if any is gone, as after a reboot.
     var lowerLayers: [String] {
         let layers = inputLayers
         return layers.allSatisfy(Files.exists) ? layers : []
@@ -196,7 +196,7 @@ struct WorkFolder: Sendable {
         }
     }
 
-    /// Packs what the options select of a `view`, without the mount points.
+    /// Packs the selected files of a `view`, without the mount points.
     func pack(_ folder: String, into writer: TreeWriter, _ options: PackOptions) throws -> FileTree
     {
         try TreePacker.pack([PackSource(path: folder)], into: writer, options: confined(options))

@@ -2,24 +2,24 @@ import Foundation
 import Glibc
 import Model
 
-/// Knows where each container's `/work` is, and keeps it from being removed while it is read.
+/// Locates each container's `/work`, and keeps it from being removed while it is read.
 ///
-/// A folder is part of its container's layer. To outlive that, `KeptWork` has it moved out.
+/// A folder is part of its container's layer; `KeptWork` moves it out to keep it longer.
 final class WorkFolders: @unchecked Sendable {
     private let configuration: RunnerConfiguration
-    /// Guards the rest; signaled when a folder is released.
+    /// Guards the variables below; signaled when a folder is released.
     private let condition = NSCondition()
     private var readerCounts: [ContainerID: Int] = [:]
     private var changing: Set<ContainerID> = []
     private var keptIDs: Set<ContainerID>
 
-    /// Where a data directory has the folders that outlive their containers.
+    /// The directory for folders that outlive their containers.
     static func keptDirectory(in dataDirectory: String) -> String { "\(dataDirectory)/unstored" }
 
     /// The keys of the unpacked trees that any folder needs.
     static func treesInUse(in dataDirectory: String) -> Set<String> {
         let (layers, kept) = ("\(dataDirectory)/layers", keptDirectory(in: dataDirectory))
-        // In the order in which a folder moves, so that none is missed.
+        // Scan layers first: folders move from there to `kept`, so none is missed.
         let inLayers = Files.names(in: layers).flatMap {
             WorkFolder(directory: "\(layers)/\($0)/files").treesInUse
         }
@@ -30,13 +30,13 @@ final class WorkFolders: @unchecked Sendable {
     /// Finds the folders that an earlier daemon has kept.
     init(_ configuration: RunnerConfiguration) throws(RunnerError) {
         self.configuration = configuration
-        // Made in advance: it is needed when the disk is full.
+        // Create the directory in advance: it is needed when the disk is full.
         let directory = WorkFolders.keptDirectory(in: configuration.dataDirectory)
         try Files.makeDirectory(directory)
         keptIDs = Set(Files.names(in: directory).compactMap { ContainerID($0) })
     }
 
-    /// The containers whose folders have left their layers.
+    /// The containers whose folders were moved out of their layers.
     var kept: Set<ContainerID> { condition.withLock { keptIDs } }
 
     func isKept(_ id: ContainerID) -> Bool { condition.withLock { keptIDs.contains(id) } }
@@ -70,7 +70,7 @@ final class WorkFolders: @unchecked Sendable {
         }
     }
 
-    /// Has a folder outlive its layer, unless the disk has no room even for its name.
+    /// Moves a folder out of its layer to keep it; does nothing if a full disk fails the rename.
     func keep(_ id: ContainerID) {
         change(id) {
             let source = ContainerPaths(id, configuration).work.directory
@@ -81,7 +81,7 @@ final class WorkFolders: @unchecked Sendable {
 
     /// Deletes a kept folder; blocks.
     func delete(_ id: ContainerID) {
-        // In one step: half a folder would look like an attempt's partial files.
+        // Rename first: a half-deleted folder would look like an attempt's partial files.
         var path = keptFolder(id).directory
         change(id) {
             if rename(path, path + ".removed") == 0 { path += ".removed" }

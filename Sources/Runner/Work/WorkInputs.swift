@@ -2,7 +2,7 @@ import FileTrees
 import Model
 import Synchronization
 
-/// Unpacks the inputs of tasks, and decides whose fault it is when that fails.
+/// Unpacks the inputs of tasks, and attributes failures to the task or the node.
 final class WorkInputs: Sendable {
     /// Why a folder was not filled.
     enum Failure: Error, Hashable {
@@ -14,11 +14,11 @@ final class WorkInputs: Sendable {
         case node(String)
     }
 
-    /// The refusal of one task that fails it, about two minutes after the first.
+    /// How many refusals by this node fail a task; they take about two minutes.
     ///
     /// Refusals do not count as attempts, so a task that fits nowhere would be tried for ever.
     static let refusalsMax = 8
-    /// For how many tasks refusals are counted; the count that changed longest ago goes first.
+    /// The most tasks whose refusals are counted; the least recently refused is dropped.
     private static let refusedTasksMax = 4_096
     /// The disk space that a small file or a folder takes.
     private static let entrySizeBytes: UInt64 = 4_096
@@ -46,7 +46,7 @@ final class WorkInputs: Sendable {
         isKilled.withLock { $0[id] = $0[id] ?? false }
     }
 
-    /// Stops the unpacking for a container, also if it has yet to begin; from any thread.
+    /// Cancels a container's unpacking, even before it begins; callable from any thread.
     func abandon(_ id: ContainerID) {
         isKilled.withLock { if $0[id] != nil { $0[id] = true } }
     }
@@ -76,7 +76,7 @@ final class WorkInputs: Sendable {
             options.owner = owner
             options.isCanceled = { [self] in isKilled.withLock { $0[id] == true } }
             if options.isCanceled() { throw FileTreeError.canceled }
-            // No slot is held while another task unpacks a tree, since that may be waiting for one.
+            // Take a slot only to write: a task whose tree we wait for may itself need a slot.
             let shared = InputLayers(
                 trees, blobs, for: folder, options: options, canStack: tryOverlay()
             ) { [self, options] in try write(quotaBytes: nil, options, $0) }
@@ -112,7 +112,7 @@ final class WorkInputs: Sendable {
         }
     }
 
-    /// Runs another step that reads a task's inputs, and judges its errors as `fill` does.
+    /// Runs another step that reads a task's inputs, and classifies its errors as `fill` does.
     func perform<Value>(
         _ action: String, _ paths: ContainerPaths,
         _ step: () throws -> Value
@@ -126,7 +126,7 @@ final class WorkInputs: Sendable {
         }
     }
 
-    /// A trial on a full disk proves nothing, and is repeated.
+    /// Whether overlays work here; cached, unless the test failed on a full disk.
     private func tryOverlay() -> Bool {
         canStack.withLock { known in
             if let known { return known }
@@ -159,7 +159,7 @@ final class WorkInputs: Sendable {
         return notice
     }
 
-    /// Runs an unpacking in its turn, if the disk has room for it.
+    /// Runs an unpacking job within the concurrency limit, if the disk has room for it.
     private func write(quotaBytes: UInt64?, _ options: UnpackOptions, _ job: InputLayers.Job) throws
     {
         try limit.run { ticket in
@@ -174,7 +174,7 @@ final class WorkInputs: Sendable {
         }
     }
 
-    /// Refuses before anything is written, so that other tasks never meet a full disk.
+    /// Throws if a tree won't fit, before writing, so that other tasks never see a full disk.
     private func checkRoom(for tree: TreeProgress, quotaBytes: UInt64?) throws(Failure) {
         if let quotaBytes, tree.sizeBytes > quotaBytes {
             throw .task(

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Why a snapshot of a task's files was not taken.
 package struct SnapshotFailure: Error, Hashable, Sendable {
-    /// The kind of obstacle.
+    /// The kind of failure.
     package enum Code: Hashable, Sendable {
         /// The path is not inside `/work`.
         case invalid
@@ -16,9 +16,9 @@ package struct SnapshotFailure: Error, Hashable, Sendable {
         case storage
     }
 
-    /// The kind of obstacle.
+    /// The kind of failure.
     package let code: Code
-    /// What failed and why, for people.
+    /// The error message.
     package let message: String
 
     init(_ code: Code, _ message: String) {
@@ -48,9 +48,9 @@ final class WorkOutputs: Sendable {
         sizeBytesMax = Self.sizeBytesMax(in: dataDirectory)
     }
 
-    /// The largest tree that is packed.
+    /// The size limit for packing a tree.
     ///
-    /// It takes sparse files to exceed the disk's size, and packing those could take hours.
+    /// Only sparse files can exceed the disk's size, and packing those could take hours.
     static func sizeBytesMax(in dataDirectory: String) -> UInt64 {
         let diskBytes = DiskSpace(of: dataDirectory)?.totalSizeBytes ?? 0
         return min(TreeLimits.sizeBytesMax, diskBytes == 0 ? .max : diskBytes)
@@ -72,7 +72,7 @@ final class WorkOutputs: Sendable {
         try checkpoint?.rollBack(from: blobs)
         let tree = try store(try folder.outputs(of: files), of: folder, unlessEmpty: true)
         var outputs = AttemptOutputs(files: tree.entryCount == 0 ? nil : tree)
-        // The files count more than their marks, without which they come back as from an older node.
+        // Ignore errors: without marks, outputs are still returned, as from an older release.
         let found = try? MarkFinder(folder: folder, files: files, blobs: blobs)
             .find(for: outputs.files, hidden: checkpoint?.rolledBackPaths ?? [])
         outputs.remarks = found?.1 ?? []
@@ -86,7 +86,7 @@ final class WorkOutputs: Sendable {
         return outputs
     }
 
-    /// The folder was removed for its space, but its outputs may be in the store.
+    /// Commits the recorded outputs again, for a folder that was deleted to free space.
     private func storeAgain(_ folder: WorkFolder) throws -> AttemptOutputs {
         guard let outputs = folder.result else {
             throw RunnerError("the task's files were removed because the node's disk was full")
@@ -120,7 +120,7 @@ final class WorkOutputs: Sendable {
         }
     }
 
-    /// Stores or lends what is at or below a path, or without one the outputs so far; returns at once.
+    /// Asynchronously snapshots `path`, or else the outputs so far; `isLending` skips storing it.
     func snapshot(
         _ id: ContainerID, _ files: TaskFiles, path: String?, isLending: Bool,
         _ handler: @escaping @Sendable (Result<FileTree, SnapshotFailure>) -> Void
@@ -148,7 +148,7 @@ final class WorkOutputs: Sendable {
     private func snapshot(
         of folder: WorkFolder, _ files: TaskFiles, path: String?, lending id: ContainerID?
     ) -> Result<FileTree, SnapshotFailure> {
-        // A power cut may have taken the mark of a kept folder.
+        // A kept folder may have lost its ready marker in a power cut.
         guard folder.isReady || id != nil && Files.exists(folder.root) else {
             let message = "the task has no \(TaskFiles.directory) folder on its node"
             return .failure(SnapshotFailure(.notFound, message))

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Sends containers their stop signal, and watches the workers of those that have checkpoints.
 final class ContainerWorkers: Sendable {
-    /// How long later commands wait for the stop signal; reading `/proc` may hang.
+    /// How long later commands wait for the stop signal to be sent; reading `/proc` may hang.
     private static let signalDelayMax = DispatchTimeInterval.seconds(1)
 
     private let processes: ContainerProcesses
@@ -12,7 +12,7 @@ final class ContainerWorkers: Sendable {
 
     init(processes: ContainerProcesses) { self.processes = processes }
 
-    /// A container runs, or may do so soon.
+    /// Starts watching a container's workers, if it has a checkpoint folder.
     func begin(_ paths: ContainerPaths) {
         guard let folder = CheckpointFolder(in: paths.work) else { return }
         let watch = WorkerWatch(folder) { [processes] in Launch(in: paths, processes) }

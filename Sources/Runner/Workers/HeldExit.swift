@@ -3,16 +3,16 @@ import Foundation
 import Glibc
 import Synchronization
 
-/// Keeps the exit of a container's process from its parent, until it is released.
+/// Hides the exit of a container's process from its parent until `release`.
 ///
-/// A thread traces the process, because the kernel tells a tracer of an exit first. The hold ends with
-/// that thread, and so with the daemon. A process that cannot be traced is only watched.
+/// A thread ptraces the process, because the kernel notifies a tracer first. The hold ends with
+/// that thread, and so with the daemon. A process that cannot be traced is only polled.
 final class HeldExit: Sendable {
-    /// How far the process gets.
+    /// The stage of its exit at which the process is held.
     enum Point {
-        /// It keeps its files and its terminal, so its children get neither SIGPIPE nor SIGHUP.
+        /// The process keeps its files and terminal, so its children get no SIGPIPE or SIGHUP.
         case beforeCleanup
-        /// It is gone but for its exit code.
+        /// The process is a zombie.
         case afterCleanup
     }
 
@@ -25,7 +25,7 @@ final class HeldExit: Sendable {
     private let state = Mutex(State.untraced)
     private let released = DispatchSemaphore(value: 0)
 
-    /// Returns when the hold is in place; without a point there is none.
+    /// Returns when the hold is in place; a `nil` point means no hold.
     ///
     /// `didExit` gets the exit code.
     init(
@@ -58,6 +58,6 @@ final class HeldExit: Sendable {
         }
     }
 
-    /// Whether it is known to have exited with 0.
+    /// Whether the process is known to have exited with 0.
     var hasSucceeded: Bool { if case .exited(0) = state.withLock({ $0 }) { true } else { false } }
 }

@@ -3,13 +3,13 @@ import Model
 
 /// The launchers, such as torchrun and mpirun, and their workers among a container's processes.
 struct Launch {
-    /// The topmost processes with a worker's variable.
+    /// The topmost processes with a worker's environment variable, such as `PMI_RANK`.
     private(set) var workers: Set<pid_t> = []
-    /// Those with such a variable whose parents have died.
+    /// Worker processes whose parents have died.
     private(set) var orphans: Set<pid_t> = []
     /// The processes that have started the workers.
     private(set) var launchers: Set<pid_t> = []
-    /// Whether there is a launcher, if only by its name: workers may come and go unseen.
+    /// Whether a launcher was found, even if only by name: short-lived workers may be missed.
     private(set) var hasLauncher = false
 
     private static let variables = ["TORCHELASTIC_RUN_ID", "OMPI_COMM_WORLD_RANK", "PMI_RANK"]
@@ -19,10 +19,10 @@ struct Launch {
     /// MPICH and Intel MPI put proxies between the launcher and its workers.
     private static let proxyPrefix = "hydra_"
 
-    /// Asks `/proc`, and ignores what `client exec` has started; blocks.
+    /// Scans `/proc`, ignoring processes that `client exec` started; blocks.
     ///
-    /// `known` workers stay workers: a process shows no variables while it exits or is replaced, and
-    /// its children would then seem to be the topmost.
+    /// `known` workers stay workers: a process shows no variables during exit or exec, and its
+    /// children would then seem to be the topmost.
     init(in paths: ContainerPaths, _ processes: ContainerProcesses, known: Set<pid_t> = []) {
         let parent = paths.parent
         let living = processes.all(of: paths).filter { $0 != parent }

@@ -2,33 +2,33 @@ import Foundation
 import Glibc
 import Model
 
-/// What has become of a launcher's workers, kept on disk for those who judge the checkpoint folder.
+/// The persisted history of a launcher's workers, used to decide if a checkpoint is complete.
 ///
 /// Times are milliseconds since 1970.
 struct WorkerRecord: Codable, Equatable {
-    /// A time in which workers died, perhaps in the middle of a save.
+    /// An interval in which workers died, perhaps in the middle of a save.
     private struct Loss: Codable, Equatable {
-        /// When all were last seen alive.
+        /// When all workers were last seen alive.
         var start: Int64
-        /// From when a change to the folder is a new save.
+        /// Changes to the checkpoint folder from this time on count as a new save.
         var end: Int64
-        /// Whether the program has gone on to other work, and so accepts what the launcher left.
+        /// Whether the program continued after the launcher, which implies that its files are good.
         var isAccepted = false
     }
 
     /// How long a launcher may take to kill the other workers; torchrun gives them 30 s.
     static let lingerTimeMax: Duration = .seconds(40)
-    /// How many losses are kept apart; older ones are merged.
+    /// The most separate `Loss` intervals; older ones are merged.
     static let lossesMax = 16
 
-    /// Those that were alive at the last look.
+    /// The workers that were alive at the last poll.
     private(set) var workers: Set<pid_t> = []
-    /// Their launchers, or those of the last workers.
+    /// The launchers of the current or most recent workers.
     private(set) var launchers: Set<pid_t> = []
     /// Before this time there was no launcher.
     private var since: Int64
     private var losses: [Loss] = []
-    /// Whether workers are stopped, and the program's exit code will not tell how they ended.
+    /// Whether workers were signaled and the program's exit code will not show how they ended.
     var isExitCodeBlind = false
     private var success: Int64?
 
@@ -37,7 +37,7 @@ struct WorkerRecord: Codable, Equatable {
     /// Reads the record; `nil` if the container was never seen with a launcher.
     init?(of folder: CheckpointFolder) {
         guard let bytes = Files.read(Self.path(folder)) else { return nil }
-        // One that cannot be read vouches for nothing.
+        // Treat an unreadable record as if workers may have died at any time.
         self =
             (try? JSONDecoder().decode(WorkerRecord.self, from: Data(bytes)))
             ?? WorkerRecord(since: WallTime(milliseconds: 0))
@@ -51,7 +51,7 @@ struct WorkerRecord: Codable, Equatable {
 
     // MARK: Events
 
-    /// These workers are alive; any other that is known has died since `lastLook`.
+    /// Records the living workers; any other known worker has died since `lastLook`.
     mutating func see(_ living: Set<pid_t>, lastLook: WallTime, at now: WallTime) {
         if !workers.isSubset(of: living) {
             let end = (now + Self.lingerTimeMax).milliseconds
@@ -73,20 +73,20 @@ struct WorkerRecord: Codable, Equatable {
         workers = living
     }
 
-    /// The program has gone on from the known launchers: to these, or to something else.
+    /// Records that the program continued past its launchers; `others` are the new ones, if any.
     mutating func replaceLaunchers(with others: Set<pid_t>) {
         for index in losses.indices { losses[index].isAccepted = true }
         launchers = others
     }
 
-    /// All workers have answered the stop by exiting with 0.
+    /// Records that all workers exited with 0 after the stop signal.
     mutating func succeed(at now: WallTime) {
         (success, isExitCodeBlind) = (now.milliseconds, false)
     }
 
     // MARK: Queries
 
-    /// Whether workers that exited with 0 vouch for a folder that last changed then.
+    /// Whether all workers exited with 0 at or after the folder's last change at `time`.
     func vouches(forChangeAt time: WallTime) -> Bool {
         success.map { time.milliseconds <= $0 } ?? false
     }
@@ -97,7 +97,7 @@ struct WorkerRecord: Codable, Equatable {
             .map { WallTime(milliseconds: $0.start) }
     }
 
-    /// For an ended container whose last workers' end nobody saw: the earliest that it may have been.
+    /// The earliest time that workers may have died, if their end was not observed.
     var unseenLoss: WallTime? {
         losses.isEmpty || !workers.isEmpty ? WallTime(milliseconds: since) : nil
     }

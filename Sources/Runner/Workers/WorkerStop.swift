@@ -1,16 +1,16 @@
 import Glibc
 import Model
 
-/// Asks a container's program to end; of a launcher it asks the workers instead.
+/// Sends the stop signal to a container's program, or to its workers if it has a launcher.
 ///
-/// A launcher answers the signal, and also the death of one worker, by killing the others. And the
-/// container ends with its program. So that every worker has its grace period, the launcher learns of
-/// no exit until all workers have ended, and the exit of a script around it waits for the launcher's.
+/// A launcher kills its workers when it is signaled or one of them dies, and the container ends
+/// with its program. To give every worker its grace period, exits are hidden from the launcher
+/// until all workers have ended, and a wrapper script's exit is held until the launcher's.
 struct WorkerStop {
     /// How many workers' exits are held at a time; each takes a thread.
     static let holdsMax = 256
     private static let lookIntervalMicroseconds: UInt32 = 100_000
-    /// How many looks a launcher has to end by itself, once its workers have.
+    /// How many polls to wait for a launcher to exit after its workers have.
     private static let lingerLooksMax = 50
 
     private let paths: ContainerPaths
@@ -31,7 +31,7 @@ struct WorkerStop {
     /// Sends the signals, calls `didSignal`, and blocks until launchers and workers have ended.
     mutating func run(didSignal: () -> Void) {
         processes.endWait(paths)
-        // `magpie-chunk` must hear of the stop, and passes it on to its member.
+        // For a chunk, signal `magpie-chunk` itself, which forwards the signal to its member.
         let launch =
             signal == SIGKILL || paths.memberCount != nil ? nil : Launch(in: paths, processes)
         guard let launch, !launch.workers.isEmpty, let program = paths.program else {
@@ -42,7 +42,7 @@ struct WorkerStop {
             processes.signal(paths, signal)
             return didSignal()
         }
-        // `magpie-idle` passes the signal on to all processes, so its turn comes last.
+        // `magpie-idle` forwards the signal to all processes, so it is signaled last.
         let isIdle = ContainerProcess(program)?.name == RankFolder.Item.idle.rawValue
         let isLauncher = launch.launchers.contains(program)
         let script =
@@ -63,9 +63,9 @@ struct WorkerStop {
         if isIdle { processes.signal(paths, signal) }
     }
 
-    /// Workers may have saved and ended because another rank was stopped first.
+    /// Gives a launcher whose workers have ended time to exit before signaling it.
     ///
-    /// A signal now would replace the launcher's exit code, which alone vouches for that save.
+    /// They may have saved because another rank stopped first; only its own exit code proves that.
     private func stopIfLingering(_ launcher: pid_t) {
         for _ in 0..<Self.lingerLooksMax where ContainerProcess.isRunning(launcher) {
             usleep(Self.lookIntervalMicroseconds)
@@ -74,7 +74,7 @@ struct WorkerStop {
     }
 
     private mutating func step() {
-        // Before the look, which then finds what the ended ones have left behind.
+        // Check for exits first, so that the scan finds the orphans that they left.
         let ended = holds.values.filter(\.hasEnded)
         hasFailed = hasFailed || ended.contains { !$0.hasSucceeded }
         launchers = launchers.filter(ContainerProcess.isRunning)
@@ -85,11 +85,11 @@ struct WorkerStop {
         holds = [:]
     }
 
-    /// A worker that dies of the signal may be a script, whose child does the work.
+    /// Signals new workers, and orphans after a failure, since a worker may be a wrapper script.
     private mutating func signalNew(in launch: Launch) {
         launchers.formUnion(launch.launchers)
         let new = launch.workers.union(hasFailed ? launch.orphans : []).filter { holds[$0] == nil }
-        // All holds first: a worker may make another one exit.
+        // Hold all exits before signaling: one worker may make another exit.
         for process in new {
             holds[process] = HeldExit(
                 of: process, at: holds.count < Self.holdsMax ? .afterCleanup : nil)

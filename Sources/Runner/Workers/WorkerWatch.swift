@@ -13,12 +13,12 @@ final class WorkerWatch: @unchecked Sendable {
         var lookCount = 0
         /// When one of the record's launchers was last seen alive.
         var launcherSeen = WorkerWatch.now
-        /// Whether a worker had just died when the stop came; the others cannot vouch for it.
+        /// Whether a worker died just before the stop, so that the others' success does not count.
         var wasBrokenAtStop = false
     }
 
     private static let lookIntervalSeconds = 0.2
-    /// A search reads all processes, so only the first looks and then every fifth is one.
+    /// How many initial polls scan all processes; later only every fifth does, as it is costly.
     private static let firstSearchCount = 25
     private static let looksPerSearch = 5
 
@@ -47,7 +47,7 @@ final class WorkerWatch: @unchecked Sendable {
         }
     }
 
-    /// Whether a process has started the present workers, or the last ones.
+    /// Whether a process launched the current or most recent workers.
     func isLauncher(_ process: pid_t) -> Bool {
         state.withLock { $0.record?.launchers.contains(process) == true }
     }
@@ -107,7 +107,7 @@ final class WorkerWatch: @unchecked Sendable {
         if launch != nil { state.lastSearch = start }
     }
 
-    /// Never behind the time of a change to a file.
+    /// The precise wall time, which is never earlier than a file's change time.
     private static var now: WallTime {
         var time = timespec()
         clock_gettime(CLOCK_REALTIME, &time)

@@ -1,26 +1,26 @@
 import Model
 
-/// Folds one array's results, closes its chunks when it is stopped, and closes it when it has ended.
+/// Merges an array's results into its summary, closes its chunks on a stop, and closes the array.
 ///
 /// Any node may do each of these, any number of times. The first node in the array's ring does them
 /// at once, and each other one only after the array has made no progress for a while.
 struct ArrayCloser: Sendable {
     /// How many chunks one step closes at most; four full requests to the lock.
     static let batchMax = 256
-    /// How often results are folded at most.
+    /// The minimum time between merges of results into the summary.
     private static let foldInterval: Duration = .milliseconds(250)
     /// How much longer each node waits than the one before it in the ring.
     private static let backupDelay: Duration = .seconds(2)
-    /// How long the close waits for results that the summary names, while none arrives.
+    /// How long closing an array waits for missing results after the last progress.
     private static let resultsWait: Duration = .seconds(30)
     /// How long a collected chunk may lack a result before it is given up.
     private static let collectedWait: Duration = .seconds(600)
 
-    /// When the array last got a close or a result, or was stopped.
+    /// When a chunk's close or result last arrived, or the array was stopped.
     private var progressed: Instant
-    /// Since when there is something to fold, and nobody has folded.
+    /// Since when results have been waiting to be merged into the summary.
     private var unfoldedSince: Instant?
-    /// The pass that closes stopped chunks goes on here.
+    /// The chunk number at which the pass that closes stopped chunks resumes.
     private var cursor = 0
     private var stopRetry = RetryTimer()
     private var closeRetry = RetryTimer()
@@ -33,18 +33,18 @@ struct ArrayCloser: Sendable {
 
     // MARK: Events
 
-    /// The array has got a close or a result, or was stopped.
+    /// Records that a chunk's close or result arrived, or that the array was stopped.
     mutating func madeProgress(at now: Instant) { progressed = now }
 
-    /// The summary has grown.
+    /// Records that results were merged into the summary.
     mutating func folded() { unfoldedSince = nil }
 
-    /// Nobody holds a chunk any more.
+    /// Rewinds the stop pass to a chunk whose claim was released.
     mutating func released(_ number: Int) { cursor = min(cursor, number) }
 
     // MARK: Steps
 
-    /// Folds closed rows into the summary once that is due.
+    /// Merges closed chunks' rows into the array's summary once that is due.
     mutating func fold(isNeeded: Bool, _ context: ArrayContext, into step: inout ArrayStep) {
         guard isNeeded else { return unfoldedSince = nil }
         let since = unfoldedSince ?? context.now
@@ -52,9 +52,9 @@ struct ArrayCloser: Sendable {
         unfoldedSince = step.folds ? nil : since
     }
 
-    /// Closes the next open chunks below the gate, except those that a node will close itself.
+    /// Closes the next open chunks below `gateEnd`, except those that a node will close itself.
     ///
-    /// The lock does not answer for a chunk that is held, so passes repeat until all are closed.
+    /// The lock ignores the close of a claimed chunk, so passes repeat until all are closed.
     mutating func stopChunks(
         _ progress: ArrayProgress, isAttended: (Int) -> Bool, _ context: ArrayContext,
         into step: inout ArrayStep
@@ -89,7 +89,7 @@ struct ArrayCloser: Sendable {
         step.wake(at: closeRetry.due)
     }
 
-    /// Whether every result is here, or the missing ones were lost with the node that folded them.
+    /// Whether all results have arrived, or the wait for the missing ones has timed out.
     func hasAllResults(
         _ progress: ArrayProgress, _ context: ArrayContext, into step: inout ArrayStep
     ) -> Bool {
@@ -99,18 +99,18 @@ struct ArrayCloser: Sendable {
         return false
     }
 
-    /// Whether the cause of a stop would have arrived, unless it was lost with the node that knew it.
+    /// Whether the wait for a stop's cause has timed out; it may have been lost with its node.
     func hasWaitedForCause(_ context: ArrayContext, into step: inout ArrayStep) -> Bool {
         if progressed + Self.resultsWait <= context.now { return true }
-        // No event of the array tells that a parent was collected.
+        // Poll: the array gets no event when a parent is collected.
         step.wake(at: context.now + Self.backupDelay)
         return false
     }
 
-    /// Gives up chunks that were collected by nodes which were then lost with their results.
+    /// Gives up on collected chunks whose results were lost with the nodes that had them.
     ///
-    /// Repair brings the summary right after the collected births, so this needs a long wait, all
-    /// of it in touch with the lock.
+    /// Anti-entropy normally brings the summary right after the collection, so this waits long, and
+    /// the wait restarts whenever the node has no lease.
     mutating func giveUpCollected(
         _ progress: ArrayProgress, isCollected: (Int) -> Bool, _ context: ArrayContext,
         into step: inout ArrayStep
@@ -129,7 +129,7 @@ struct ArrayCloser: Sendable {
         -> Bool
     {
         let turn = start + Self.backupDelay * context.place
-        // The place changes with the members.
+        // Recheck soon: this node's place in the ring changes with membership.
         if turn > context.now { step.wake(at: min(turn, context.now + Self.backupDelay)) }
         return turn <= context.now
     }

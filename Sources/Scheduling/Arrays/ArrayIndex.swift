@@ -3,14 +3,14 @@ import Table
 
 /// Finds chunks by their task IDs, and counts arrays and rows, so that nothing needs a scan.
 struct ArrayIndex: Sendable {
-    /// The chunks without a row that the stealer has.
+    /// The chunks without a row that are offered to the stealer.
     var offers: [TaskID: ChunkID] = [:]
     /// The chunks that the lock was asked to close, and that may have no row.
     var closing: [TaskID: ChunkID] = [:]
     private(set) var rows: [TaskID: ChunkID] = [:]
     /// The complete and stopped rows, which await collection.
     private var spentRows: Set<TaskID> = []
-    /// The arrays without a close; those that have started; those whose chunks this node wants.
+    /// The IDs of arrays that are not closed, are running, or offer chunks on this node.
     private(set) var open: Set<TaskID> = []
     private(set) var running: Set<TaskID> = []
     private(set) var offering: Set<TaskID> = []
@@ -26,7 +26,7 @@ struct ArrayIndex: Sendable {
         spentRows.set(row.id, isMember: kind == .complete || kind == .canceled)
     }
 
-    /// Takes chunks without a row from the stealer.
+    /// Withdraws offered chunks from the stealer.
     mutating func withdraw(_ numbers: [Int], of names: PartNames) -> [Action] {
         numbers.map { number in
             let task = names.id(ofChunk: number)
@@ -41,7 +41,7 @@ struct ArrayIndex: Sendable {
         return rows.removeValue(forKey: task)
     }
 
-    /// Counts an array in its present state; `nil` when it is gone.
+    /// Updates an array's entries in `open`, `running` and `offering`; `nil` removes them.
     mutating func count(_ id: TaskID, as array: TrackedArray?) {
         open.set(id, isMember: array.map { $0.outcome == nil } ?? false)
         running.set(id, isMember: array?.isRunning ?? false)

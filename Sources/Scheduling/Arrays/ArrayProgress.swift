@@ -3,44 +3,44 @@ import Table
 
 /// What one node knows about the chunks of an array, and which of them may start.
 ///
-/// It joins the array's summary, its result pages and the chunks' rows. Committed closes only add
-/// up, so a node that knows less starts a chunk late, never wrongly.
+/// It combines the array's summary, its result pages and the chunks' rows. Committed closes only
+/// accumulate, so a node that is behind starts a chunk late, never wrongly.
 package struct ArrayProgress: Sendable {
     /// The members of one chunk that did not succeed.
     private struct Failure: Sendable {
         var isLost: Bool
-        /// `nil` for all members.
+        /// The failed members; `nil` if all failed.
         var members: MemberBitmap?
         var count: Int
-        /// How many have failed for certain: one, until the chunk's outcome is here.
+        /// A lower bound on the failed members: 1 until the chunk's outcome arrives.
         var certainCount: Int
     }
 
     let spec: ArraySpec
     /// The chunks with a committed close.
     private(set) var closed = NumberSet()
-    /// Those of them that were not stopped.
+    /// The closed chunks, except those closed because the array was stopped.
     private(set) var finished = NumberSet()
     /// The chunks that are closed or have a row.
     private(set) var begun = NumberSet()
     /// The closed chunks that ran, and whose result is on this node.
     private(set) var readable = NumberSet()
-    /// The finished chunks whose result is not.
+    /// The finished chunks whose result is not on this node.
     package private(set) var unreadable = NumberSet()
-    /// The open rows, by state.
+    /// The unclosed chunks that have a row, by state.
     private(set) var requeued = NumberSet()
     private var claimed = NumberSet()
     private var running = NumberSet()
-    /// The finished chunks that are not complete.
+    /// The finished chunks that did not succeed.
     private var failed = NumberSet()
     private var failures: [Int: Failure] = [:]
     private(set) var failedMemberCount = 0
     private(set) var lostMemberCount = 0
-    /// The failed chunks whose members were canceled alone.
+    /// The failed chunks whose member was canceled individually.
     private(set) var canceled = NumberSet()
-    /// The cancels that the array's close has made final.
+    /// The final list of member cancels, from the array's close.
     private var finalCancels: FinalCancels?
-    /// How many members are known to have failed or been lost; never too many.
+    /// A lower bound on the number of failed or lost members.
     private(set) var certainFailureCount = 0
     /// The chunks below this one may start: at most `parallelMax` of them are not finished.
     private(set) var gateEnd: Int
@@ -52,18 +52,18 @@ package struct ArrayProgress: Sendable {
 
     // MARK: Changes
 
-    /// Takes in committed closes; returns whether any is news.
+    /// Records committed closes; returns whether any is new.
     @discardableResult
     mutating func close(_ chunks: Range<Int>, as end: ChunkEnd) -> Bool {
         guard end == .failed, let start = finalCancels?.start, chunks.upperBound > start else {
             return count(chunks, as: end)
         }
-        // The cancels that count are finished already, and stay so.
+        // Cancels in `finalCancels` are already finished; other failures count as stopped.
         let isNew = count(max(chunks.lowerBound, start)..<chunks.upperBound, as: .stopped)
         return count(min(chunks.lowerBound, start)..<start, as: end) || isNew
     }
 
-    /// Takes in the cancels that the array's close names, and takes back all later ones.
+    /// Applies the member cancels listed in the array's close, and reverts all later ones.
     mutating func settle(_ cancels: FinalCancels) {
         guard finalCancels == nil else { return }
         for number in failed.ranges.joined() where cancels.excludes(number) {
@@ -101,7 +101,7 @@ package struct ArrayProgress: Sendable {
         return !added.isEmpty || !corrected.isEmpty
     }
 
-    /// Takes in the committed outcome of a chunk that ran; returns whether it is news.
+    /// Records the committed outcome of a chunk that ran; returns whether it is new.
     @discardableResult
     mutating func read(_ outcome: TaskOutcome, of number: Int) -> Bool {
         close(number..<number + 1, as: ChunkEnd(outcome.kind))
@@ -119,12 +119,12 @@ package struct ArrayProgress: Sendable {
         return true
     }
 
-    /// Takes in a result page; returns whether it has news.
+    /// Records a result page; returns whether it has new results.
     mutating func read(_ page: ResultPage, number: Int) -> Bool {
         let first = number * ResultPage.chunkCount
         let chunks = (first..<first + ResultPage.chunkCount).clamped(to: 0..<spec.chunkCount)
         let news = readable.gaps(in: chunks).joined().filter { page.contains($0 - first) }
-        // Most pages tell nothing that needs decoding.
+        // Skip decoding if all new entries are known successes, as in most pages.
         if news.allSatisfy({ finished.contains($0) && !failed.contains($0) }) {
             for chunk in news { markReadable(chunk) }
         } else {
@@ -133,7 +133,7 @@ package struct ArrayProgress: Sendable {
         return !news.isEmpty
     }
 
-    /// Takes in the state of a row without a close; `nil` when the row is gone.
+    /// Records the state of an unclosed chunk's row; `nil` when the row is gone.
     mutating func setOpenRow(_ number: Int, to state: TaskState?) {
         guard number < spec.chunkCount, !closed.contains(number) else { return }
         forgetRows(number..<number + 1)
@@ -141,7 +141,7 @@ package struct ArrayProgress: Sendable {
         case nil: begun.remove(number)
         case .queued: requeued.insert(number)
         case .claimed: claimed.insert(number)
-        // An end counts once it is committed.
+        // A chunk counts as running until its close is committed.
         case .running, .complete, .failed, .canceled, .lost: running.insert(number)
         }
         if state != nil { begun.insert(number) }
@@ -157,9 +157,9 @@ package struct ArrayProgress: Sendable {
     /// Whether a chunk was closed because the array was stopped.
     var hasStoppedChunks: Bool { closed.count > finished.count }
 
-    /// The cancels to name in the array's close, if it has reached only the chunks below `end`.
+    /// The member cancels to list in the array's close, if only chunks below `end` could start.
     func cancels(from end: Int) -> FinalCancels {
-        // Chunks have run beyond the gate only if the results of earlier ones were lost.
+        // Chunks beyond `end` can have run only if the results of earlier ones were lost.
         let lastRun = finished.parts(of: end..<spec.chunkCount).joined().last {
             !canceled.contains($0) && !(failed.contains($0) && unreadable.contains($0))
         }
@@ -167,7 +167,7 @@ package struct ArrayProgress: Sendable {
         return FinalCancels(from: start, finished.parts(of: start..<spec.chunkCount))
     }
 
-    /// How many members are in each state; those of chunks that have not begun are in `rest`.
+    /// The member count per state; members that have not started count under `rest`.
     func counts(rest: TaskState) -> [TaskState: Int] {
         let (finishedCount, closedCount) = (memberCount(in: finished), memberCount(in: closed))
         var counts: [TaskState: Int] = [
@@ -180,7 +180,7 @@ package struct ArrayProgress: Sendable {
         return counts
     }
 
-    /// The members that `counts` has in some states.
+    /// The members in the given states, classified as in `counts`.
     func members(in states: Set<TaskState>, rest: TaskState) -> MemberIndices {
         var found: [Range<Int>] = []
         forEachRun(rest: rest) { positions, state in
@@ -265,7 +265,7 @@ package struct ArrayProgress: Sendable {
         if failure == nil { failed.remove(number) } else { failed.insert(number) }
     }
 
-    /// Moves the gate past this many more chunks that are not finished.
+    /// Advances `gateEnd` past `count` more unfinished chunks.
     private mutating func advanceGate(by count: Int) {
         var left = count
         while left > 0, gateEnd < spec.chunkCount {

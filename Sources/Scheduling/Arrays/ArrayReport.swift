@@ -2,9 +2,9 @@ package import Messaging
 package import Model
 package import Table
 
-/// Tells clients how far an array has come.
+/// An array's progress, as reported to clients.
 package struct ArrayReport {
-    /// What this node knows of it.
+    /// This node's state of the array.
     package let array: TrackedArray
 
     init(_ array: TrackedArray) {
@@ -29,7 +29,7 @@ package struct ArrayReport {
         array.progress.begun.first(from: number)
     }
 
-    /// The members in some states.
+    /// The members in the given states.
     package func members(in states: Set<TaskState>) -> MemberIndices {
         array.progress.members(in: states, rest: restState)
     }
@@ -39,7 +39,7 @@ package struct ArrayReport {
         MemberStates(progress: array.progress, rest: restState)
     }
 
-    /// Why no node starts another chunk, whatever room it has; `nil` when one may.
+    /// Why no further chunk can start, regardless of free capacity; `nil` if one can.
     package var obstacle: String? {
         guard array.outcome == nil else { return nil }
         if let reason = array.stopReason { return "\(reason); no more members will start" }
@@ -47,7 +47,7 @@ package struct ArrayReport {
         return array.hasUnbegunChunks ? parallelLimit : "all members have started"
     }
 
-    /// The chunk that best shows why nodes do not run the array: one that they have given back.
+    /// The first requeued chunk, which best shows why nodes do not run the array.
     package var requeuedChunk: ChunkID? {
         guard array.outcome == nil, let number = array.progress.requeued.first else { return nil }
         return ChunkID(array: array.names.array, number: number)
@@ -60,7 +60,7 @@ package struct ArrayReport {
             array: array.names.array, number: array.progress.closed.firstMissing(from: 0))
     }
 
-    /// The wait of the members that `--max-parallel` holds back.
+    /// The wait reason of the members that `--max-parallel` holds back.
     package var limitWait: WaitReason? {
         guard array.outcome == nil, !array.isStopped else { return nil }
         return parallelLimit.map { WaitReason(.arrayLimit, $0) }

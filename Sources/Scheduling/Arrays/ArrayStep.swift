@@ -7,52 +7,52 @@ struct ArrayContext {
     let now: Instant
     /// How many nodes come before this one in the array's ring.
     let place: Int
-    /// This node's rank in that ring, from 0; it grows with the logarithm of the place.
+    /// This node's stealing rank for the array, from 0; it grows with the logarithm of `place`.
     let rank: Int
     /// How many chunks the array may have on offer.
     let windowCount: Int
     /// Whether table and lock have room for chunks that have no row yet.
     let mayBegin: Bool
-    /// Whether they have room for more closes.
+    /// Whether the table and the lock have room for more closes.
     let mayClose: Bool
     let isLeaseHeld: Bool
-    /// Whether every member can read `FinalCancels`.
+    /// Whether every node's release can read `FinalCancels`.
     let namesCancels: Bool
 
-    /// When to go on with long work, so that other events come in between.
+    /// When to resume long work, so that other events run in between.
     var soon: Instant { now + TaskArrays.stepInterval }
 }
 
 /// What one step of an array asks of its node; chunks are named by their numbers.
 struct ArrayStep {
-    /// Chunks without a row to take from the stealer, and to give to it.
+    /// The chunks to withdraw from the stealer, and those to offer to it.
     var withdrawn: [Int] = []
     var offered: [ChunkWindow.Offer] = []
     /// See `ChunkWindow.backlogTime`.
     var backlogTime = Duration.zero
-    /// Rows that were held back and may run.
+    /// Chunks with a row that were held back and may now run.
     var admitted: [Int] = []
     /// Chunks to close in the lock as stopped.
     var stopped: [Int] = []
     /// Collected chunks whose results will never come.
     var givenUp: [Int] = []
-    /// Whether they count as stopped, and not as lost.
+    /// Whether the `givenUp` chunks count as stopped rather than lost.
     var isStopped = false
-    /// Whether to fold closed rows into the summary.
+    /// Whether to merge closed chunks' rows into the array's summary.
     var folds = false
-    /// The close of the array to ask the lock for.
+    /// The outcome with which to close the array in the lock.
     var outcome: TaskOutcome?
     /// Whether the array needs another step once `mayBegin` holds, or `mayClose`.
     var waitsToBegin = false
     var waitsToClose = false
-    /// Whether clients may see something new.
+    /// Whether the array's state, as clients see it, may have changed.
     var isChanged = false
     /// When the array needs another step at the latest.
     private(set) var deadline: Instant?
 
     mutating func wake(at instant: Instant?) { deadline.bringForward(to: instant) }
 
-    /// Turns the step into actions, and notes the chunks for which the lock may answer.
+    /// Turns the step into actions, and records offered and closing chunks in `index`.
     func actions(
         for array: TaskRecord, _ names: PartNames, wall: WallTime, _ index: inout ArrayIndex
     ) -> [Action] {

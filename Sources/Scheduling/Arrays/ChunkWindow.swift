@@ -1,11 +1,11 @@
 import Model
 
-/// The lowest chunks of one array that have no row, which this node offers to its stealer.
+/// The lowest chunks of one array that have no table row yet, offered to this node's stealer.
 struct ChunkWindow: Sendable {
     /// A chunk for the stealer.
     struct Offer: Sendable {
         let number: Int
-        /// For how long the chunk could have been claimed already; the steal delay counts from then.
+        /// How long the chunk has been claimable; this counts toward the steal delay.
         let waited: Duration
     }
 
@@ -15,19 +15,19 @@ struct ChunkWindow: Sendable {
         var time: Instant
     }
 
-    /// How often the gate's position is noted; longer than most steal delays.
+    /// How often `gateEnd` is sampled; longer than most steal delays.
     private static let markInterval: Duration = .seconds(1)
-    /// With this many refused chunks the node's table is far behind, and the window slows down.
+    /// With this many deferred chunks the node's table is far behind, and offers slow down.
     private static let deferredCountHigh = 128
-    /// It then pauses for `pause` after this many more.
+    /// Above `deferredCountHigh`, offers pause once per this many deferred chunks.
     private static let pauseEvery = 64
     private static let pause: Duration = .milliseconds(250)
 
-    /// The chunks that the stealer has.
+    /// The chunks currently offered to the stealer.
     private(set) var offered = NumberSet()
     /// Every chunk below this one has begun, or is offered, deferred or returned.
     private var cursor = 0
-    /// Chunks that the lock has answered for, and whose row is expected.
+    /// Chunks that the lock has replied about, and whose row has yet to arrive.
     private var deferred = NumberSet()
     /// Chunks to offer again.
     private var returned = NumberSet()
@@ -36,16 +36,16 @@ struct ChunkWindow: Sendable {
     private var marks: (older: Mark, newer: Mark)?
     /// How many of the next offers need no steal delay.
     private var promptCount = 0
-    /// The time in which chunks were on offer, less the time in which none was.
+    /// The time with chunks on offer, minus the time with none.
     ///
-    /// The delay for missing data counts it as waited. A chunk's own time would not do: under a limit
-    /// on parallel members each may wait only briefly, and the array would never leave its first nodes.
+    /// It is subtracted from the delay for missing data. A chunk's own wait would not do: under
+    /// `--max-parallel` each waits only briefly, and the array would never leave its first nodes.
     private(set) var backlogTime = Duration.zero
     private var lastRefill: (time: Instant, hadOffers: Bool)?
 
     // MARK: Events
 
-    /// A chunk has a row; returns whether the stealer had it.
+    /// Removes a chunk that now has a row; returns whether it was on offer.
     mutating func remove(_ number: Int) -> Bool {
         deferred.remove(number)
         return offered.remove(number)
@@ -60,17 +60,17 @@ struct ChunkWindow: Sendable {
         pausedUntil = now + Self.pause
     }
 
-    /// A short chunk of this node has ended; the one that the gate lets in for it may follow at once.
+    /// Lets the next offer skip the steal delay, after a short chunk ended on this node.
     mutating func slotFreed() { promptCount += 1 }
 
-    /// Takes back the offers of chunks that have begun, and returns them.
+    /// Withdraws the offers of chunks that have begun, and returns them.
     mutating func withdraw(_ begun: NumberSet) -> [Int] {
         let gone = offered.ranges.flatMap(begun.parts)
         for range in gone { offered.remove(range) }
         return Array(gone.joined())
     }
 
-    /// Takes back all offers, and returns them.
+    /// Withdraws all offers, and returns them.
     mutating func withdrawAll() -> [Int] {
         defer { self = ChunkWindow() }
         return Array(offered.ranges.joined())
@@ -135,7 +135,7 @@ struct ChunkWindow: Sendable {
         if now - newer.time >= Self.markInterval { marks = (newer, mark) }
     }
 
-    /// A chunk that the gate has just let in waits in full, or all idle nodes would ask at once.
+    /// How long a chunk has been claimable; 0 if new, or all idle nodes would ask for it at once.
     private func waited(_ number: Int, _ isPrompt: Bool, at now: Instant) -> Duration {
         let mark = marks.flatMap { [$0.older, $0.newer].first { number < $0.end } }
         return max(mark.map { now - $0.time } ?? .zero, isPrompt ? Self.markInterval : .zero)

@@ -3,17 +3,17 @@ package import Lock
 package import Model
 package import Table
 
-/// Says when the lock's leader looks for entries of chunks that were collected without its notice.
+/// Decides when the lock's leader scans for stale entries of collected chunks.
 ///
 /// A leader frees an entry when its table drops the row. But a chunk is collected within seconds of
-/// its end, so a leader that was behind may hear of the collection without ever having had the row.
+/// its end, so a lagging leader may learn of the collection without ever having had the row.
 package struct CollectionSweep: Sendable {
-    /// How often it looks at most; each look reads the whole lock.
+    /// The minimum time between scans; each reads the whole lock.
     private static let interval: Duration = .seconds(10)
 
     private var last: (collected: UInt64, appliedIndex: UInt64, time: Instant)?
 
-    /// Whether to look now: this node leads, and table or lock have changed since the last look.
+    /// Whether to scan now: this node leads, and the table or lock changed since the last scan.
     package mutating func isDue(_ table: TaskTable, _ lock: LockNode, at now: Instant) -> Bool {
         guard lock.isLeader, !table.collected.isEmpty else { return false }
         let (collected, appliedIndex) = (table.collected.fingerprint, lock.appliedIndex)

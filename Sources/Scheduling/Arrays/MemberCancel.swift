@@ -10,7 +10,7 @@ struct MemberCancel {
     /// The chunk, which need not have a row.
     let chunk: TaskRecord
 
-    /// Checks the request; `failureCount` includes the array's other cancels that are under way.
+    /// Validates the cancel; `failureCount` includes the array's other pending cancels.
     init(_ id: ChunkID, _ table: TaskTable, _ lock: LockNode, failureCount: Int) throws(Refusal) {
         guard let chunk = table.chunk(id), let array = table.record(id.array)?.spec.array else {
             throw .noSuchTask(id.array)
@@ -33,7 +33,7 @@ struct MemberCancel {
         self.chunk = chunk
     }
 
-    /// What the lock is asked; `nil` if the member does not wait.
+    /// The close request for the lock; `nil` unless the member is queued.
     var close: LockEvent? {
         guard chunk.state == .queued else { return nil }
         return .close(chunk.id, nil, .canceledMember, birth: chunk.birth)

@@ -1,7 +1,7 @@
 package import Model
 package import Table
 
-/// The states of an array's members at one moment, to be counted away from the node's thread.
+/// A snapshot of the states of an array's members, for counting off the node's thread.
 package struct MemberStates: Sendable {
     let progress: ArrayProgress
     /// The state of the members whose chunks have not begun.
@@ -10,9 +10,9 @@ package struct MemberStates: Sendable {
     /// The members' indices, by position.
     package var indices: MemberIndices { progress.spec.indices }
 
-    /// Cuts some positions into cells, and counts each cell's members by state.
+    /// Splits a range of member positions into cells, and counts each cell's members by state.
     ///
-    /// The work grows with the number of cells and of failed chunks, not with that of the members.
+    /// The cost grows with the number of cells and failed chunks, not of members.
     package func counts(in positions: Range<Int>, cellSize: Int) -> [TaskState: [Int]] {
         let empty = [Int](repeating: 0, count: (positions.count + cellSize - 1) / cellSize)
         var counts: [TaskState: [Int]] = [:]

@@ -2,7 +2,7 @@ import Model
 
 /// A set of integers, kept as ranges; a million in a row take as little room as one.
 package struct NumberSet: Hashable, Sendable {
-    /// Rising, not empty, and with a gap between neighbours.
+    /// Sorted, non-empty ranges that neither overlap nor touch.
     private(set) var ranges: [Range<Int>] = []
     private(set) var count = 0
 
@@ -86,7 +86,7 @@ package struct NumberSet: Hashable, Sendable {
         return start..<end
     }
 
-    /// The first range with a number that is at least this one.
+    /// The index of the first range that ends after `number`.
     private func firstIndex(endingAfter number: Int) -> Int {
         ranges.partitionPoint { $0.upperBound <= number }
     }

@@ -1,7 +1,7 @@
 import Model
 import Table
 
-/// When to ask the lock again: after 1 s, doubled each time up to 16 s.
+/// The backoff for retrying a lock request: 1 s, doubled each time up to 16 s.
 struct RetryTimer: Sendable {
     private static let doublingsMax = 4
 

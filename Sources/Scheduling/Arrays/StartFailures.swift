@@ -2,21 +2,21 @@ import Content
 import Model
 import Table
 
-/// Notices that no chunk of an array can start, because its image or its inputs are gone.
+/// Detects that no chunk of an array can start, because its image or its inputs are gone.
 ///
-/// All chunks need the same ones. Once one chunk has waited as long as a task does, this node fails
-/// the others as it claims them, and the array reaches `failuresMax` without a wait for each.
+/// All chunks need the same data. Once one chunk has timed out waiting for it, this node fails the
+/// others as it claims them, and the array reaches `failuresMax` without a wait for each.
 struct StartFailures: Sendable {
-    /// How long the finding holds; longer than any chunk's backoff.
+    /// How long a detected failure stays valid; longer than any chunk's backoff.
     private static let validity = RestartBackoff.delayMax * 3
 
-    /// How long a chunk waits for what no node can get.
+    /// How long a chunk waits for an image or inputs that no node can get.
     private let wait: Duration
     /// When a chunk was last seen to have started, on any node.
     private var lastStart: Instant?
-    /// When a chunk was first seen to lack the image since then.
+    /// When a chunk was first seen to lack the image, after `lastStart`.
     ///
-    /// The attempts' backoffs alone may say too much: a holder with a stale table chooses a shorter one.
+    /// Summing backoffs may overstate the wait: a holder with a stale table chooses a shorter one.
     private var imageLackedSince: Instant?
     private var finding: (reason: OutcomeReason, until: Instant)?
 
@@ -24,7 +24,7 @@ struct StartFailures: Sendable {
         self.wait = wait
     }
 
-    /// Takes in a change of a chunk's row; only this node's own attempts are recent for certain.
+    /// Records a change to a chunk's row; only this node's own attempts are known to be recent.
     mutating func observe(_ row: TaskRecord, node: NodeID, at now: Instant) {
         guard let attempt = row.latestAttempt else { return }
         if attempt.started != nil {
@@ -40,13 +40,13 @@ struct StartFailures: Sendable {
         finding = (OutcomeReason(reason), now + Self.validity)
     }
 
-    /// How a chunk fails that is claimed now; `nil` when it may be able to start.
+    /// The outcome with which to fail a chunk claimed now; `nil` if it may be able to start.
     func outcome(at now: Instant) -> TaskOutcome? {
         guard let finding, now < finding.until else { return nil }
         return TaskOutcome(kind: .failed, exit: ExitStatus(code: 125), reason: finding.reason)
     }
 
-    /// What the newest attempt lacked, if the chunk has waited long enough for it.
+    /// The image or inputs that the newest attempt lacked, if the chunk has waited long enough.
     private func finalObstacle(to row: TaskRecord, at now: Instant) -> String? {
         let waited = min(now - (imageLackedSince ?? now), MissingImage.backoffs(of: row))
         return switch row.latestAttempt?.phase {

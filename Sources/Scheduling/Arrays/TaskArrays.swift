@@ -13,17 +13,17 @@ package import Table
 package struct TaskArrays: Sendable {
     /// How many arrays may be open before submissions are refused.
     static let openCountMax = 4_096
-    /// How many steps follow one event; the rest follows after `stepInterval`.
+    /// The most steps run per event; more follow after `stepInterval`.
     package static let stepsMax = 64
     static let stepInterval: Duration = .milliseconds(1)
     /// How many chunks an array offers for each reachable node, up to the stealer's own window.
     ///
-    /// Enough for nodes to find different ones. A task that is submitted later waits behind these only.
+    /// Enough for nodes to pick different chunks. A later task queues only behind these offers.
     private static let offersPerNode = 8
     /// How many chunks all arrays offer together, beside the first of each.
     static let offersMax = 2_048
-    /// With this many closed rows awaiting collection no new chunk is offered; with twice as many,
-    /// none is stopped.
+    /// At this many uncollected closed rows, no new chunk is offered; at twice as many, stopping
+    /// chunks pauses too.
     static let spentRowsMax = 16_384
 
     private let node: NodeID
@@ -54,7 +54,7 @@ package struct TaskArrays: Sendable {
 
     // MARK: The table
 
-    /// Takes in a record that has grown.
+    /// Updates the arrays' state after a table record changed.
     package mutating func changed(_ task: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
         guard let record = table.record(task) else { return [] }
         switch record.spec.arrayRole {
@@ -80,7 +80,7 @@ package struct TaskArrays: Sendable {
         return index.withdraw(array.withdrawAll(), of: array.names)
     }
 
-    /// Takes in what an array's dependencies have come to, and whether this node can run it.
+    /// Records the state of an array's dependencies, and whether this node can run it.
     mutating func review(
         _ array: TaskID, _ verdict: DependencyVerdict, isHeldBack: Bool, isEligible: Bool,
         at now: Instant
@@ -93,9 +93,9 @@ package struct TaskArrays: Sendable {
 
     // MARK: The lock
 
-    /// Whether a task may be claimed and run; a chunk's row is reconsidered once it may.
+    /// Whether a task may be claimed and run; a refused chunk is reconsidered once it may.
     ///
-    /// An end that was reported needs its close, whatever has become of the array.
+    /// A chunk that has ended is always admitted, since it still needs to be closed.
     mutating func admits(_ record: TaskRecord) -> Bool {
         guard let chunk = record.spec.chunk, !record.state.isTerminal else { return true }
         return tracked[chunk.array]?.admits(chunk.number) ?? false
@@ -104,12 +104,12 @@ package struct TaskArrays: Sendable {
     /// The lock has granted a task; returns its record, or `nil` if it is to be released.
     mutating func granted(_ task: TaskID, _ table: TaskTable, at now: Instant) -> TaskRecord? {
         guard let record = candidate(task, table) else { return nil }
-        // A lock that was recovered may have forgotten what the table has collected.
+        // After a forced quorum, the lock may grant a chunk that the table has collected.
         if setAside(task, at: now) != nil, table.isCollected(record.birth) { return nil }
         return admits(record) ? record : nil
     }
 
-    /// How a granted chunk fails without being tried; `nil` for every task that may be able to start.
+    /// The outcome with which to fail a granted chunk without starting it; otherwise `nil`.
     mutating func failure(of record: TaskRecord, _ table: TaskTable, at now: Instant)
         -> TaskOutcome?
     {
@@ -121,7 +121,7 @@ package struct TaskArrays: Sendable {
         return outcome
     }
 
-    /// Asks the lock to close a member, if it waits and its array may still start it.
+    /// Asks the lock to cancel a member, if it is queued and its array is not stopped.
     package mutating func cancel(member id: ChunkID, _ table: TaskTable, _ lock: LockNode)
         throws(Refusal)
         -> [Action]
@@ -161,7 +161,7 @@ package struct TaskArrays: Sendable {
         return .closeChunk(chunk, TaskOutcome(kind: .complete), token: nil, wall: wall)
     }
 
-    /// The stealer has dropped a task; if it is a chunk without a row, it leaves the window for a while.
+    /// Defers an offered chunk that the stealer has dropped; returns `nil` for any other task.
     @discardableResult
     mutating func setAside(_ task: TaskID, at now: Instant) -> ChunkID? {
         guard let chunk = index.offers.removeValue(forKey: task) else { return nil }
@@ -188,7 +188,7 @@ package struct TaskArrays: Sendable {
         }
     }
 
-    /// Serves the next array that needs it; `nil` when there is none.
+    /// Steps the next ready array; `nil` when there is none.
     package mutating func step(
         _ table: TaskTable, _ scheduler: Scheduler, _ membership: Membership, _ lock: LockNode,
         _ features: FeatureGate, _ clock: WallClock, at now: Instant
@@ -220,13 +220,13 @@ package struct TaskArrays: Sendable {
 
     // MARK: Queries
 
-    /// A task's row, or the made-up record of a chunk that is on offer.
+    /// A task's record, or a synthesized one for a chunk that is on offer.
     package func candidate(_ task: TaskID, _ table: TaskTable) -> TaskRecord? {
         table.record(task)
             ?? index.offers[task].flatMap { table.record($0.array)?.queuedChunk($0.number) }
     }
 
-    /// The task that clients know: the array for a chunk, and any other task itself.
+    /// The task ID that clients see: a chunk's array, or else the task itself.
     package func owner(of task: TaskID) -> TaskID {
         (index.offers[task] ?? index.rows[task])?.array ?? task
     }
@@ -241,7 +241,7 @@ package struct TaskArrays: Sendable {
         record.spec.chunk.flatMap { tracked[$0.array]?.isCanceled } ?? false
     }
 
-    /// The close of a task that can never start; that of an array makes its counts final.
+    /// The closing outcome of a task that can never start; an array's lists its final cancels.
     func close(of task: TaskID, as outcome: TaskOutcome, _ features: FeatureGate) -> TaskOutcome {
         guard features.isOpen(.release4), let array = tracked[task] else { return outcome }
         return array.namingCancels(outcome)
@@ -250,7 +250,7 @@ package struct TaskArrays: Sendable {
     /// What clients see of an array; `nil` for any other task.
     package func report(_ id: TaskID) -> ArrayReport? { tracked[id].map(ArrayReport.init) }
 
-    /// A task's visible state; the table takes an open array for queued.
+    /// A task's state for clients; the table shows even a running array as queued.
     package func state(of record: TaskRecord) -> TaskState {
         index.running.contains(record.id) ? .running : record.state
     }
@@ -264,9 +264,9 @@ package struct TaskArrays: Sendable {
         return counts
     }
 
-    /// The arrays without a close, and those of them that have started.
+    /// The arrays that are not closed.
     package var openIDs: Set<TaskID> { index.open }
-    /// The arrays of which a member runs.
+    /// The open arrays that have started.
     package var runningIDs: Set<TaskID> { index.running }
 
     /// How many members the open arrays have in each state.
@@ -276,10 +276,10 @@ package struct TaskArrays: Sendable {
         }
     }
 
-    /// How many chunks without a row the stealer has.
+    /// How many chunks are on offer to the stealer.
     var offeredCount: Int { index.offers.count }
 
-    /// Why a spec is refused as one open array too many; `nil` when it is not.
+    /// Refuses a new array when `openCountMax` arrays are open; otherwise `nil`.
     func refusal(of spec: TaskSpec) -> Refusal? {
         guard spec.array != nil, index.open.count >= Self.openCountMax else { return nil }
         return Refusal(
@@ -315,7 +315,7 @@ package struct TaskArrays: Sendable {
         var actions: [Action] = []
         if record.isCancelRequested, wasCanceled != true { actions.append(.endChunks(of: id)) }
         guard wasCanceled == nil else { return actions }
-        // Its parts may have arrived first.
+        // The array's result pages and chunk rows may have arrived before its record.
         for (number, page) in table.resultPages(of: id) {
             modify(id) { $0.update(page, number: number, at: now) }
         }
@@ -335,7 +335,7 @@ package struct TaskArrays: Sendable {
         return wasOffered == true ? [.scheduler(.withdrawn(row.id))] : []
     }
 
-    /// An array's share of the offers; at least one, so that arrays that find no room block no other.
+    /// An array's share of the offers; at least one, so that blocked arrays starve no other.
     private func windowCount(of id: TaskID, nodeCount: Int) -> Int {
         let share = Self.offersMax / max(index.offering.count, 1)
         let left = Self.offersMax - index.offers.count + (tracked[id]?.offeredCount ?? 0)

@@ -9,7 +9,7 @@ struct BlobDirectory: Sendable {
     /// The unit in which file systems usually allocate space.
     private static let blockSizeBytes: UInt64 = 4_096
 
-    /// The disk space that a blob of this size is counted with.
+    /// A blob's size rounded up to whole disk blocks.
     static func diskBytes(for sizeBytes: UInt64) -> UInt64 {
         max(1, (sizeBytes + blockSizeBytes - 1) / blockSizeBytes) * blockSizeBytes
     }
@@ -39,18 +39,18 @@ struct BlobDirectory: Sendable {
         return descriptor
     }
 
-    /// Reads a small blob, and checks it.
+    /// Reads and verifies a small blob.
     ///
-    /// - Throws: `.corrupt` when it is not what its name says; it is removed then.
+    /// - Throws: `.corrupt` when it does not match its digest; it is then removed.
     func verified(_ digest: ImageDigest, sizeBytesMax: Int) throws(ImageError) -> [UInt8] {
         let bytes = try BlobFile(digest, in: self).read(from: 0, count: sizeBytesMax + 1)
         guard ImageDigest(hashing: bytes) == digest else { throw removeDamaged(digest) }
         return bytes
     }
 
-    /// Reads a whole blob, and checks it.
+    /// Verifies a blob of any size.
     ///
-    /// - Throws: `.corrupt` when it is not what its name says; it is removed then.
+    /// - Throws: `.corrupt` when it does not match its digest; it is then removed.
     func verify(
         _ digest: ImageDigest, until deadline: ContinuousClock.Instant
     ) throws(ImageError) {
@@ -59,24 +59,24 @@ struct BlobDirectory: Sendable {
         guard try stream.finish(sizeBytesMax: .max) == digest else { throw removeDamaged(digest) }
     }
 
-    /// Removes a blob that is damaged, and says so.
+    /// Removes a damaged blob, and returns the error to throw.
     func removeDamaged(_ digest: ImageDigest) -> ImageError {
         unlink(path(of: digest))
         return .damaged(digest)
     }
 
-    /// Makes a flushed file a blob; what was there under the same digest is replaced.
+    /// Renames a synced file into the store, replacing any blob with the same digest.
     func adopt(_ file: String, as digest: ImageDigest) throws(ImageError) {
         guard rename(file, path(of: digest)) == 0 else { throw .system("rename", file) }
     }
 
-    /// Has the names of all blobs on disk.
+    /// Fsyncs the directory, making the blobs' names durable.
     func sync() throws(ImageError) { try Files.flush(path) }
 
     /// All blobs that are here.
     var all: [ImageDigest] { Files.names(in: path).compactMap { ImageDigest(hex: $0) } }
 
-    /// Visits the names in the folder without holding them all; a missing folder has none.
+    /// Streams the names in the folder; a missing folder has none.
     ///
     /// - Throws: When the folder cannot be listed completely.
     func forEachName(_ body: (String) -> Void) throws(ImageError) {
@@ -84,7 +84,7 @@ struct BlobDirectory: Sendable {
         guard code == 0 || code == ENOENT else { throw .system("list", path, errno: code) }
     }
 
-    /// Visits the blobs without holding them all.
+    /// Streams the blobs' digests, without loading the whole list.
     func forEachBlob(_ body: (ImageDigest) -> Void) throws(ImageError) {
         try forEachName { name in
             if let digest = ImageDigest(hex: name) { body(digest) }

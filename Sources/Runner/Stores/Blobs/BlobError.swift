@@ -4,7 +4,7 @@ import FileTrees
 package typealias BlobError = ImageError
 
 extension BlobError {
-    /// Runs code that reads a tree's manifest; what the format rejects becomes `.malformed`.
+    /// Runs code that reads a tree's manifest, mapping format errors to `.malformed`.
     static func readingManifest<Value>(_ body: () throws -> Value) throws(BlobError) -> Value {
         do {
             return try body()

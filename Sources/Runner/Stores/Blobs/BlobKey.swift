@@ -3,8 +3,8 @@ import Model
 
 /// The first 64 bits of a digest, for tables that keep blobs from being removed.
 ///
-/// Such tables have an entry for each blob, and a whole digest takes ten times the memory. Two blobs
-/// with the same key only keep each other for longer than needed.
+/// Such tables have an entry for each blob, and a whole digest takes ten times the memory. A
+/// collision only keeps a blob for longer than needed.
 struct BlobKey: Hashable, Sendable {
     private let value: UInt64
 

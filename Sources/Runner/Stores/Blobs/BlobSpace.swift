@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 import Model
 
-/// The disk of a blob store, and the amounts of free space at which tasks suffer.
+/// The state of a blob store's disk, and the free-space thresholds for stopping tasks.
 package struct BlobDisk: Sendable {
     /// How much can still be written.
     package let freeBytes: UInt64
@@ -10,20 +10,20 @@ package struct BlobDisk: Sendable {
     package let totalBytes: UInt64
     /// With less than this free, the largest writer is stopped.
     package let floorBytes: UInt64
-    /// The same on a disk that was short already.
+    /// The lowest stop threshold, for a disk that was already nearly full.
     package let leastBytes: UInt64
-    /// Less than this is no reason to stop a task.
+    /// A task that uses less than this is never stopped.
     package let significantBytes: UInt64
     /// Whether the operator has set the store's budget.
     package let isBudgetStrict: Bool
-    /// Whether it has too few inodes left for a task.
+    /// Whether the disk has too few inodes left for a task.
     package let lacksInodes: Bool
 }
 
-/// Decides whether a transfer may use more disk space, and when leftovers have to go.
+/// Decides whether a transfer may use more disk space, and when to remove leftover blobs.
 package final class BlobSpace: @unchecked Sendable {
     let budgetBytes: UInt64
-    /// Whether the operator has set the budget, so that it holds for unfetched results too.
+    /// Whether the operator has set the budget, which then applies to unfetched results too.
     let isBudgetStrict: Bool
 
     private let directory: String
@@ -37,10 +37,10 @@ package final class BlobSpace: @unchecked Sendable {
     private var uploads: (first: Int64, last: Int64) = (0, 0)
     /// What does not count against the budget; guarded by `lock`.
     private var exemptBytes: UInt64 = 0
-    /// Gives way before a blob is refused; guarded by `lock`.
+    /// The cache that is evicted before a blob is refused; guarded by `lock`.
     private weak var unpacked: (any DiskCache)?
 
-    /// `directory` is on the store's file system, and exists; a `nil` budget is a quarter of that.
+    /// `directory` must exist on the store's file system; a `nil` budget is a quarter of its size.
     init(
         directory: String, budgetBytes: UInt64?, blobs: TreeBlobs, sweeper: BlobSweeper,
         limits: BlobStoreLimits, clock: @escaping @Sendable () -> Int64
@@ -64,7 +64,7 @@ package final class BlobSpace: @unchecked Sendable {
         }
     }
 
-    /// Leaves what unfetched results take out of the budget.
+    /// Exempts the size of unfetched results from the budget.
     func exempt(_ bytes: UInt64) { lock.withLock { exemptBytes = bytes } }
 
     /// How full the disk is; `nil` where the file system states no size.
@@ -78,7 +78,7 @@ package final class BlobSpace: @unchecked Sendable {
             lacksInodes: space.fileCount ?? .max < DiskSpace.fileCountMin)
     }
 
-    /// Removes unpacked trees and leftovers until so much of the disk is free; blocks.
+    /// Removes unpacked trees and leftover blobs until `bytes` are free; blocks.
     func clearCaches(untilFree bytes: UInt64) {
         let isShort = { [self] in disk.map { $0.freeBytes < bytes } ?? false }
         lock.withLock { unpacked }?.evict(while: isShort)
@@ -87,7 +87,7 @@ package final class BlobSpace: @unchecked Sendable {
 
     /// Makes room for a transferred blob; blocks.
     ///
-    /// - Throws: `.noSpace`. The transfer ends with that, so all leftovers are removed, its own too.
+    /// - Throws: `.noSpace`. That ends the transfer, so all uncommitted blobs are removed.
     func admit(_ diskBytes: UInt64) throws(BlobError) {
         guard shortage(for: diskBytes) != nil else { return }
         relieve()
@@ -105,17 +105,17 @@ package final class BlobSpace: @unchecked Sendable {
                 + "task files; send fewer files, or " + remedy)
     }
 
-    /// Has unpacked trees removed when the disk is too full for a blob.
+    /// Sets the cache to evict when the disk is too full for a blob.
     package func takeSpace(from trees: any DiskCache) { lock.withLock { unpacked = trees } }
 
-    /// Why the disk cannot take this much more without going below its reserve, if so; may block.
+    /// An error if writing `diskBytes` would cut into the disk's reserve; may block.
     func diskShortage(for diskBytes: UInt64) -> BlobError? {
         guard presentShortage(for: diskBytes) != nil else { return nil }
         lock.withLock { unpacked }?.evict { presentShortage(for: diskBytes) != nil }
         return presentShortage(for: diskBytes)
     }
 
-    /// Waits a while for the disk to take this much, if the store has trees that could make room; blocks.
+    /// Blocks, with a timeout, until `diskBytes` fit, if dropping stored trees could make room.
     func awaitRoom(for diskBytes: UInt64) {
         let end = ContinuousClock.now + limits.roomWait
         while let disk, blobs.usage.durableBytes >= disk.significantBytes,
@@ -138,7 +138,7 @@ package final class BlobSpace: @unchecked Sendable {
                 + "up space in \(directory), or send fewer files")
     }
 
-    /// Removes what interrupted transfers have left, sparing the uploads under way; blocks.
+    /// Removes the blobs of interrupted transfers, except uploads in progress; blocks.
     func relieve() {
         let now = clock()
         let (first, last) = lock.withLock { uploads }
@@ -164,7 +164,7 @@ package final class BlobSpace: @unchecked Sendable {
         return overflows ? .max : bytes
     }
 
-    /// By default the limit follows from the disk, which a higher one would only fill.
+    /// Advice for a full store; raising the budget above its default would only fill the disk.
     private var remedy: String {
         let disk = DiskSpace(of: directory)?.totalSizeBytes ?? .max
         return budgetBytes < BlobSpace.usualBudgetBytes(in: directory)
@@ -194,8 +194,8 @@ package final class BlobSpace: @unchecked Sendable {
     }
 }
 
-/// Files on the store's disk that can be made again.
+/// A cache of files on the store's disk that can be recreated.
 package protocol DiskCache: AnyObject, Sendable {
-    /// Removes those that are unused, for as long as their space is needed; blocks.
+    /// Evicts unused files while `isNeeded` returns true; blocks.
     func evict(while isNeeded: () -> Bool)
 }

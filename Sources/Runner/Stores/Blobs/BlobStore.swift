@@ -19,14 +19,14 @@ package final class BlobStore: @unchecked Sendable {
     let trees: TreeBlobs
     let catalog: TreeCatalog
     let sweeper: BlobSweeper
-    /// Its budget, and the room on its disk.
+    /// The store's budget and free disk space.
     package let space: BlobSpace
     /// The time in nanoseconds since 1970, as on files.
     let clock: @Sendable () -> Int64
 
     private let directory: String
     private let transfers = BlockingQueue(width: BlobStore.transfersMax)
-    /// Apart from `transfers`, so that reads do not wait for syncs.
+    /// Separate from `transfers`, so that reads do not wait for syncs.
     private let commits = BlockingQueue(width: BlobStore.commitsMax)
     /// Held while the store is loaded or its folders are made.
     private let setup = NSLock()
@@ -41,7 +41,7 @@ package final class BlobStore: @unchecked Sendable {
     /// Opens the store of a data directory, without reading it yet.
     ///
     /// - Parameters:
-    ///   - dataDirectory: It must exist; one process at a time.
+    ///   - dataDirectory: Must exist, and be used by only one process.
     ///   - budgetBytes: How much file trees may take; `nil` for a quarter of the file system.
     package convenience init(dataDirectory: String, budgetBytes: UInt64? = nil) {
         self.init(
@@ -68,7 +68,7 @@ package final class BlobStore: @unchecked Sendable {
     /// How much file trees may take, in bytes.
     package var budgetBytes: UInt64 { space.budgetBytes }
 
-    /// How full its disk is; `nil` where the file system states no size.
+    /// How full the disk is; `nil` where the file system states no size.
     package var disk: BlobDisk? { space.disk }
 
     // MARK: Events and upkeep
@@ -88,18 +88,18 @@ package final class BlobStore: @unchecked Sendable {
         }
     }
 
-    /// Reports nothing more.
+    /// Stops reporting events.
     package func stopObserving() async {
         await transfers.run { [catalog] in catalog.stopObserving() }
     }
 
-    /// Removes the trees that were not committed again since, and then reports the usage.
+    /// Removes trees unless they were committed again meanwhile, then reports the usage.
     package func drop(_ records: [StoredTree]) { sweeper.drop(records) }
 
-    /// Leaves what unfetched results take out of the budget.
+    /// Exempts the size of unfetched results from the budget.
     package func exempt(_ bytes: UInt64) { space.exempt(bytes) }
 
-    /// Begins to remove unpacked trees and leftovers until so much of the disk is free.
+    /// Starts removing unpacked trees and leftover blobs until `bytes` are free.
     package func clearCaches(untilFree bytes: UInt64) {
         commits.add { [space] in space.clearCaches(untilFree: bytes) }
     }
@@ -111,12 +111,12 @@ package final class BlobStore: @unchecked Sendable {
         }
     }
 
-    /// Removes the blobs that wait for a commit from the store of a stopped daemon; blocks.
+    /// Removes uncommitted blobs from a stopped daemon's store; blocks.
     package func removeLeftovers() { Files.remove(trees.staged.path) }
 
     // MARK: Uploads
 
-    /// Those of the blobs that are not here; the others are kept for a while.
+    /// Returns the missing digests, and protects the present blobs from removal for a while.
     package func missing(_ digests: [BlobDigest]) async -> [BlobDigest] {
         await transfers.run { [self] in
             guard (try? load()) != nil else { return digests }
@@ -160,7 +160,7 @@ package final class BlobStore: @unchecked Sendable {
         try await commits.run { Result { () throws(BlobError) in try writer.commit(tree) } }.get()
     }
 
-    /// Begins a tree.
+    /// Creates a writer for a new tree.
     package func writer(for purpose: TreeWriter.Purpose) -> TreeWriter {
         TreeWriter(store: self, purpose: purpose)
     }
@@ -182,7 +182,7 @@ package final class BlobStore: @unchecked Sendable {
         await transfers.run { [self] in (try? load()) != nil && catalog[tree] != nil }
     }
 
-    /// Whether the sound blobs of a damaged tree are here.
+    /// Whether the intact blobs of a damaged tree are here.
     package func has(damaged tree: BlobDigest) async -> Bool {
         await transfers.run { [self] in catalog[tree] == nil && catalog.anyRecord(of: tree) != nil }
     }
@@ -222,7 +222,7 @@ package final class BlobStore: @unchecked Sendable {
         return try trees.open(digest)
     }
 
-    /// Removes such a blob if it is damaged.
+    /// Removes a blob of a still-arriving tree if it is damaged.
     package func verify(arrived digest: BlobDigest) async {
         await transfers.run { [self] in
             do throws(BlobError) { _ = try trees.read(digest) } catch {
@@ -236,7 +236,7 @@ package final class BlobStore: @unchecked Sendable {
         try BlobFile(digest, in: images)
     }
 
-    /// Runs a short operation that blocks on one of the store's threads.
+    /// Runs a short blocking operation on one of the store's threads.
     package func perform<Value: Sendable>(
         _ body: @escaping @Sendable () throws(BlobError) -> Value
     ) async throws(BlobError) -> Value {
@@ -245,7 +245,7 @@ package final class BlobStore: @unchecked Sendable {
 
     // MARK: For readers and writers
 
-    /// Reads what an earlier run has left, once; blocks.
+    /// Loads the store's state from disk, once; blocks.
     func load() throws(BlobError) {
         setup.lock()
         defer { setup.unlock() }
@@ -271,7 +271,7 @@ package final class BlobStore: @unchecked Sendable {
         hasFolders = true
     }
 
-    /// Reports a tree as lost if a failed read means that it is not whole; blocks.
+    /// Reports a tree as lost if a failed read shows that it is incomplete; blocks.
     ///
     /// Other trees may share the blob, so they are all checked in the background.
     func check(_ tree: BlobDigest, after error: BlobError) {

@@ -1,20 +1,20 @@
-/// The bounds and waiting times of a blob store.
+/// The limits and timeouts of a blob store.
 struct BlobStoreLimits: Sendable {
-    /// How long the blobs of an interrupted transfer stay, and those that were reported as present.
+    /// How long to keep blobs of interrupted transfers, and blobs reported to clients as present.
     var leftoverTime: Duration = .seconds(3_600)
     /// After this pause, uploads count as interrupted: their blobs go first when space is needed.
     var uploadPauseMax: Duration = .seconds(30)
     /// How long blobs are spared when space is needed and uploads never pause.
     var busyLeftoverTime: Duration = .seconds(900)
-    /// The most blobs that are protected because they were reported as present.
+    /// The most blobs that are protected because a client was told that they are present.
     ///
-    /// Further ones may be swept; the commit then says so, and the client sends them.
+    /// Further ones may be swept; the commit then fails, and the client sends them.
     var leasesMax = 1 << 19
     /// The free space that transfers leave on the disk.
     ///
-    /// It is more than a node needs to accept tasks, so that an upload cannot stop those.
+    /// It exceeds what a node needs to accept tasks, so that an upload cannot block new tasks.
     var reserveBytes = DiskSpace.sizeBytesMin + (8 << 20)
-    /// How long a blob of outputs waits for the core to drop other trees when the disk is full.
+    /// How long writing an output blob to a full disk waits for the core to drop other trees.
     var roomWait: Duration = .seconds(15)
     /// How many times its budget the store may hold before it refuses transfers.
     ///

@@ -1,11 +1,11 @@
 import Foundation
 import Model
 
-/// Removes the blobs that no tree names, and reports how much space the others take.
+/// Garbage-collects unreferenced blobs, and reports how much space the others take.
 ///
-/// It counts the trees that name each blob. The counts are built from all manifests when they are
-/// first needed; after that, a drop reads only the dropped tree's manifest. A commit keeps its blobs
-/// pinned until they are counted here.
+/// It keeps a reference count for each blob. The counts are built from all manifests when they are
+/// first needed; after that, a drop reads only the dropped tree's manifest. A commit keeps its
+/// blobs pinned until they are counted here.
 ///
 /// The methods return at once unless they say otherwise. Their work runs in order on one thread.
 final class BlobSweeper: @unchecked Sendable {
@@ -14,15 +14,15 @@ final class BlobSweeper: @unchecked Sendable {
     private let blobs: TreeBlobs
     private let catalog: TreeCatalog
     private let lock = NSLock()
-    /// Drops that wait for the thread, so that one sync serves them all; guarded by `lock`.
+    /// Queued tree removals, batched so that one sync serves them all; guarded by `lock`.
     private var pendingDrops: [StoredTree] = []
-    /// Whether a recount waits for the thread; guarded by `lock`.
+    /// Whether a recount is queued; guarded by `lock`.
     private var isRecountPending = false
 
-    /// How many of the `counted` trees name each blob; `nil` when they must be counted first.
+    /// Each blob's reference count from the `counted` trees; `nil` when a recount is needed.
     private var references: [BlobKey: UInt32]?
     private var counted: Set<BlobDigest> = []
-    /// Blobs that no tree names, but that were pinned or leased when they were to be removed.
+    /// Unreferenced blobs whose removal was deferred because they were pinned or leased.
     private var spared: [BlobKey: (digest: BlobDigest, diskBytes: UInt64)] = [:]
     private var sparedBytes: UInt64 = 0
     private var reportedBytes: UInt64?
@@ -39,7 +39,7 @@ final class BlobSweeper: @unchecked Sendable {
         queue.add { [self] in
             if references != nil { count(tree, keys) }
             blobs.unpin(keys)
-            // The core may have dropped it before it was counted.
+            // The core may have dropped the tree before it was counted.
             if !catalog.isNeeded(tree) { release([tree]) }
             reportUsage()
         }
@@ -66,7 +66,7 @@ final class BlobSweeper: @unchecked Sendable {
         }
     }
 
-    /// A reader has ended.
+    /// Releases a finished reader's hold on a tree.
     func endHold(on tree: BlobDigest) {
         queue.add { [self] in
             guard catalog.release(tree) else { return }
@@ -109,9 +109,9 @@ final class BlobSweeper: @unchecked Sendable {
         done.wait()
     }
 
-    /// Reports the space of the stored trees; only on `queue`.
+    /// Reports the space of the stored trees; call only on `queue`.
     ///
-    /// Spared blobs are left out: dropping more trees would not free them.
+    /// Blobs in `spared` are left out: dropping more trees would not free them.
     func reportUsage(always: Bool = false) {
         let durableBytes = blobs.usage.durableBytes
         let usedBytes = durableBytes - min(durableBytes, sparedBytes)
@@ -130,10 +130,10 @@ final class BlobSweeper: @unchecked Sendable {
         }
     }
 
-    /// Removes the blobs that only these trees named.
+    /// Removes the blobs that only these trees referenced.
     private func release(_ trees: [BlobDigest]) {
         guard !trees.isEmpty else { return }
-        // A record must not come back after a power cut when its blobs are gone.
+        // Sync first, so that a power cut cannot restore a tree's record without its blobs.
         guard references != nil, (try? catalog.directory.sync()) != nil else { return recount() }
         for tree in trees where !catalog.isNeeded(tree) && counted.remove(tree) != nil {
             var seen: Set<BlobKey> = []
@@ -152,9 +152,9 @@ final class BlobSweeper: @unchecked Sendable {
         }
     }
 
-    /// Reads all manifests, reports the damaged trees as lost, and removes the blobs that none names.
+    /// Reads all manifests, reports the damaged trees as lost, and removes unreferenced blobs.
     ///
-    /// If anything is unreadable for another reason, no blob is removed and the next sweep tries again.
+    /// After any other read error, no blob is removed and the next sweep tries again.
     private func recount() {
         (references, counted, spared, sparedBytes) = ([:], [], [:], 0)
         do throws(BlobError) {
@@ -170,7 +170,7 @@ final class BlobSweeper: @unchecked Sendable {
         }
     }
 
-    /// Reports a tree that is not whole; returns its blobs, unless its manifest cannot name them.
+    /// Reports a tree if it is incomplete; returns its blobs, or `nil` if its manifest is damaged.
     func inspect(_ tree: BlobDigest) throws(BlobError) -> Set<BlobKey>? {
         let records = catalog.anyRecord(of: tree).map { [$0] } ?? []
         var (keys, isWhole) = (Set<BlobKey>(), true)

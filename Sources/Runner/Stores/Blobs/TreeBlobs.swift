@@ -12,13 +12,13 @@ final class TreeBlobs: @unchecked Sendable {
     let durable: BlobDirectory
     let staged: BlobDirectory
 
-    /// Guards the state below, and makes each check of it atomic with the rename or unlink it allows.
+    /// Guards the state below, and makes each check atomic with its rename or unlink.
     private let lock = NSLock()
     private var pins: [BlobKey: Int] = [:]
-    /// When each blob was last reported as present, in nanoseconds since 1970.
+    /// When each blob was last reported to a client as present, in nanoseconds since 1970.
     private var leases: [BlobKey: Int64] = [:]
     private var unverified: Set<BlobDigest> = []
-    /// The `Checksum`s of the blobs that were hashed lately, which spare them a second hash.
+    /// The `Checksum`s of recently hashed blobs, which let reads skip hashing them again.
     private var checksums: [BlobKey: UInt64] = [:]
     private var durableBytes: UInt64 = 0
     private var stagedBytes: UInt64 = 0
@@ -26,7 +26,7 @@ final class TreeBlobs: @unchecked Sendable {
     private var addedMeanwhile: [BlobDigest: UInt64]?
     private let leasesMax: Int
 
-    /// Enough for 80 GiB of large files.
+    /// The size limit of `checksums`; enough for 80 GiB of large files.
     private static let checksumsMax = 65_536
 
     init(directory: String, leasesMax: Int) {
@@ -68,7 +68,7 @@ final class TreeBlobs: @unchecked Sendable {
 
     // MARK: Protection
 
-    /// Keeps a blob from being swept until it is unpinned as often.
+    /// Keeps a blob from being swept until a matching `unpin`.
     func pin(_ key: BlobKey) { lock.withLock { pins[key, default: 0] += 1 } }
 
     func unpin(_ keys: Set<BlobKey>) {
@@ -156,20 +156,20 @@ final class TreeBlobs: @unchecked Sendable {
         }
     }
 
-    /// Makes a verified file a staged blob, unless the blob is here.
+    /// Stages a verified file as a blob, unless the blob already exists.
     func stage(_ file: String, as digest: BlobDigest, at now: Int64) throws(BlobError) {
         TreeBlobs.touch(file, at: now)
         lock.lock()
         defer { lock.unlock() }
         guard durable.sizeBytes(of: digest) == nil else { return }
-        // A commit may have synced the file that is there, and is about to move it.
+        // Keep an existing staged file: a commit may have synced it and be about to move it.
         guard staged.sizeBytes(of: digest) == nil else { return }
         try staged.adopt(file, as: digest)
         unverified.remove(digest)
         stagedBytes += staged.diskBytes(of: digest) ?? 0
     }
 
-    /// Syncs a pinned blob and moves it among the durable ones; the caller then syncs that folder.
+    /// Syncs a pinned blob and moves it to the durable folder, which the caller then syncs.
     func makeDurable(_ digest: BlobDigest) throws(BlobError) {
         guard durable.sizeBytes(of: digest) == nil else { return }
         do {
@@ -177,7 +177,7 @@ final class TreeBlobs: @unchecked Sendable {
         } catch {
             // Another commit has moved it meanwhile.
             if durable.sizeBytes(of: digest) != nil { return }
-            // After a failed sync the kernel may have dropped the content, and would not say so again.
+            // After a failed fsync the kernel may drop the data, and reports the error only once.
             lock.withLock { unlinkStaged(digest) }
             throw error
         }

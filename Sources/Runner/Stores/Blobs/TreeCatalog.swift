@@ -2,7 +2,7 @@ import Foundation
 import Glibc
 package import Model
 
-/// What a blob store reports, in the order in which it happened.
+/// The events of a blob store, reported in order.
 package enum BlobStoreEvent: Hashable, Sendable {
     /// The trees on disk; the first event.
     case inventory([StoredTree])
@@ -10,7 +10,7 @@ package enum BlobStoreEvent: Hashable, Sendable {
     case stored(StoredTree)
     /// Trees were damaged, and are no longer stored.
     case lost([BlobDigest])
-    /// The sound blobs of a lost tree stay until it is dropped or whole; also follows the inventory.
+    /// A lost tree's intact blobs stay until it is dropped or repaired; also sent at startup.
     case damaged(StoredTree)
     /// How much space the trees take.
     case usage(usedBytes: UInt64)
@@ -28,7 +28,7 @@ final class TreeCatalog: @unchecked Sendable {
     private var records: [BlobDigest: StoredTree] = [:]
     private var damaged: [BlobDigest: StoredTree] = [:]
     private var lastSerial: UInt64 = 0
-    /// The trees whose files are being synced, counted; they cannot be dropped.
+    /// The number of record writes in progress per tree; such trees cannot be dropped.
     private var recording: [BlobDigest: Int] = [:]
     private var holds: [BlobDigest: Int] = [:]
     private var handler: (@Sendable (BlobStoreEvent) -> Void)?
@@ -127,7 +127,7 @@ final class TreeCatalog: @unchecked Sendable {
         }
     }
 
-    /// Reports trees as lost, and keeps their other blobs; one that was stored again since stays whole.
+    /// Reports trees as lost but keeps their intact blobs; skips trees stored again meanwhile.
     func markDamaged(_ trees: [StoredTree]) {
         lock.withLock {
             for tree in trees where records[tree.digest] == tree && recording[tree.digest] == nil {
@@ -141,7 +141,7 @@ final class TreeCatalog: @unchecked Sendable {
 
     // MARK: Holds
 
-    /// Keeps a tree's blobs until it is released as often; returns `false` when no part of it is stored.
+    /// Keeps a tree's blobs until a matching `release`; returns `false` if none of it is stored.
     func hold(_ tree: BlobDigest) -> Bool {
         lock.withLock {
             guard records[tree] != nil || damaged[tree] != nil else { return false }

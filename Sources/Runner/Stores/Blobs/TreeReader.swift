@@ -1,7 +1,7 @@
 import FileTrees
 package import Model
 
-/// Reads a stored tree, and keeps its blobs on disk for as long as it exists.
+/// Reads a stored tree, and keeps its blobs on disk for the reader's lifetime.
 package final class TreeReader: BlobSource, Sendable {
     private let tree: BlobDigest
     private let store: BlobStore

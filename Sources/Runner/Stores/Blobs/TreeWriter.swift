@@ -4,7 +4,7 @@ package import Model
 
 /// Collects the blobs of one tree, and commits it.
 ///
-/// The blobs that it has written or found stay on disk for as long as it exists. The methods block.
+/// Blobs that were written or found stay on disk for the writer's lifetime. The methods block.
 package final class TreeWriter: BlobSink, @unchecked Sendable {
     /// Where a tree comes from.
     package enum Purpose: Sendable {
@@ -13,11 +13,11 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         case outputs
         /// From a client or a peer. It is verified, and subject to the budget and the disk's reserve.
         case transfer
-        /// The same, but a result that nobody has fetched: the default budget does not limit it.
+        /// A transfer of a result that nobody has fetched; the default budget does not limit it.
         case result
     }
 
-    /// How large outputs may be that go into the disk's reserve, in bytes; larger ones would fill the
+    /// The largest outputs, in bytes, that may use the disk's reserve; larger ones would fill the
     /// disk for all other tasks.
     private static let smallSizeBytesMax: UInt64 = 8 << 20
 
@@ -25,7 +25,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
     private let purpose: Purpose
     private let isUsable: @Sendable (BlobDigest) -> Bool
     private let lock = NSLock()
-    /// Guarded by `lock`, like the rest.
+    /// The blobs that this writer pinned; guarded by `lock`, like the other variables.
     private var pinned: Set<BlobKey> = []
     private var writtenBytes: UInt64 = 0
     /// Whether there was no room for the tree, so that its blobs are not worth keeping.
@@ -54,11 +54,11 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         return store.trees.locate(digest) != nil
     }
 
-    /// Writes a blob, unless it is here and sound.
+    /// Writes a blob, unless an intact copy is here.
     ///
     /// - Throws: `.corrupt` when it does not match the digest, `.tooLarge`, `.noSpace`.
     package func put(_ bytes: [UInt8], as digest: BlobDigest) throws(BlobError) {
-        // The bytes at hand may be the only sound ones; `read` removes a damaged blob.
+        // These bytes may be the only intact copy; `read` removes a damaged stored blob.
         guard try !contains(digest) || (try? read(digest)) == nil else { return }
         do {
             try write(bytes, as: digest)
@@ -96,12 +96,12 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         return try IncomingBlob(digest, in: store, verifies: purpose != .outputs)
     }
 
-    /// The manifest at a root that is here.
+    /// Reads the manifest from a locally stored root blob.
     package func manifest(_ root: BlobDigest) throws(BlobError) -> TreeManifest {
         try BlobError.readingManifest { try TreeManifest(rootBlob: read(root)) }
     }
 
-    /// The data blobs that a page names and that are not here.
+    /// The missing data blobs of a manifest page.
     package func missingBlobs(inPage page: BlobDigest) throws(BlobError) -> [BlobDigest] {
         try BlobError.readingManifest {
             try TreeManifest.dataBlobs(inPage: read(page)).filter { try !contains($0) }
@@ -135,7 +135,7 @@ package final class TreeWriter: BlobSink, @unchecked Sendable {
         store.sweeper.committed(tree.digest, pinning: handedOver)
     }
 
-    /// Pins a tree's blobs, and checks that they are all here and that the manifest is sound.
+    /// Pins a tree's blobs, and checks that they are all here and that the manifest is valid.
     private func survey(
         _ tree: FileTree
     ) throws(BlobError) -> (keys: Set<BlobKey>, diskBytes: UInt64, hasStagedBlobs: Bool) {

@@ -4,7 +4,7 @@ package struct ImageLimits: Hashable, Sendable {
     package var manifestSizeBytesMax = 4 << 20
     /// The largest configuration, in bytes.
     package var configurationSizeBytesMax = 4 << 20
-    /// The most layers; docker makes 127.
+    /// The maximum number of layers; docker allows 127.
     package var layersMax = 128
     /// The largest single blob, in bytes.
     package var blobSizeBytesMax: UInt64 = 32 << 30
@@ -12,10 +12,10 @@ package struct ImageLimits: Hashable, Sendable {
     package var unpackedSizeBytesMax: UInt64 = 128 << 30
     /// The most files that an image's layers may hold together.
     package var entriesMax = 2_000_000
-    /// The most that names and attributes of one layer's directories may take, in bytes: they are
-    /// held in memory until the layer ends.
+    /// The memory limit, in bytes, for the names and attributes of one layer's directories, which
+    /// are held until the layer ends.
     package var directoriesSizeBytesMax = 128 << 20
-    /// The most images that the store knows.
+    /// The maximum number of stored images.
     package var imagesMax = 10_000
     /// The most names that the store keeps.
     package var namesMax = 10_000

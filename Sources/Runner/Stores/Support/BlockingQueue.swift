@@ -1,12 +1,12 @@
 import Foundation
 
-/// Threads for what blocks, so many at a time.
+/// A bounded thread pool for blocking work.
 ///
-/// They are its own, and are made when there is work for them. Dispatch's shared threads, which
-/// Swift's tasks use too, are as few as the cores: long work on them would hold up everything else.
+/// It creates its own threads on demand. Dispatch's shared threads, which Swift's tasks use too,
+/// are as few as the cores: long work on them would hold up everything else.
 package final class BlockingQueue: @unchecked Sendable {
     private let width: Int
-    /// Guards the rest; signaled when work is added and when work ends.
+    /// Guards the variables below; signaled when work is added and when work ends.
     private let condition = NSCondition()
     private var waiting: [@Sendable () -> Void] = []
     private var threadCount = 0
@@ -53,10 +53,9 @@ package final class BlockingQueue: @unchecked Sendable {
         return waiting.removeFirst()
     }
 
-    /// Runs something as soon as a thread is free, and gives its result.
+    /// Runs `body` as soon as a thread is free, and returns its result.
     ///
-    /// What the body held is let go of before the caller goes on, so that whatever was claimed by it
-    /// is free again then.
+    /// The closure's captures are released before the caller resumes, so their resources are free.
     package func run<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
         let work = Work(body)
         return await withCheckedContinuation { continuation in
@@ -72,9 +71,9 @@ package final class BlockingQueue: @unchecked Sendable {
     }
 }
 
-/// Something to run once; afterwards nothing of it is left.
+/// A closure that runs once and then releases its captures.
 ///
-/// A closure by itself lives until the thread that ran it drops it, which may be after its result has
+/// A plain closure lives until the thread that ran it drops it, which may be after its result has
 /// been used elsewhere.
 private final class Work<Value: Sendable>: @unchecked Sendable {
     private var body: (@Sendable () -> Value)?

@@ -1,19 +1,19 @@
 import Glibc
 
-/// File operations that fail as the stores do.
+/// File operations that throw `ImageError`.
 extension Files {
-    /// Has a file's content, or a directory's entries, on disk.
+    /// Fsyncs a file or directory.
     static func flush(_ path: String) throws(ImageError) {
         let file = try Descriptor(path, to: "open")
         guard fsync(file.number) == 0 else { throw .system("write", path) }
     }
 
-    /// Writes a whole file, in place of what was there.
+    /// Writes a whole file, replacing any existing one.
     static func put(_ bytes: [UInt8], at path: String) throws(ImageError) {
         do { try write(bytes, to: path) } catch { throw ImageError(error) }
     }
 
-    /// Makes a file that was not there, for writing.
+    /// Creates a file for writing; fails if it exists.
     static func create(_ path: String) throws(ImageError) -> Descriptor {
         try Descriptor(path, O_RDWR | O_CREAT | O_EXCL, to: "create")
     }

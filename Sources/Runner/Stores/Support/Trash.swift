@@ -1,23 +1,22 @@
 import Glibc
 
-/// Trees that nobody needs any more, out of everybody's way until they are removed.
+/// A directory for files and trees that await deletion.
 ///
-/// Disks take minutes over large trees, and no time over a rename. Whoever throws something away has the
-/// trash emptied afterwards, on a thread that may block; what is left when the process ends, the next
-/// one removes.
+/// Deleting a large tree takes minutes, while a rename is instant. Callers empty the trash
+/// afterwards, on a thread that may block. The next process removes whatever is left.
 package struct Trash: Sendable {
-    /// On the file system of what comes into it; made with the first thing that does.
+    /// The trash directory, created on first use; must be on the same file system as its items.
     let directory: String
 
-    /// Uses a directory that need not be there.
+    /// The directory need not exist.
     package init(directory: String) { self.directory = directory }
 
     /// Whether there is nothing to remove.
     package var isEmpty: Bool { Files.names(in: directory).isEmpty }
 
-    /// Moves a file or a tree away, if it is there.
+    /// Moves a file or a tree to the trash, if it exists.
     ///
-    /// - Throws: When it can't be moved, as on a disk that has no room for a name; it is where it was.
+    /// - Throws: When the move fails, as on a full disk; the item then stays in place.
     package func take(_ path: String) throws(ImageError) {
         guard Files.exists(path) else { return }
         guard mkdir(directory, 0o700) == 0 || errno == EEXIST else {
@@ -27,7 +26,7 @@ package struct Trash: Sendable {
         guard rename(path, "\(directory)/\(name)") == 0 else { throw .system("remove", path) }
     }
 
-    /// Moves a file or a tree away; what can't be moved is removed at once.
+    /// Moves a file or a tree to the trash, or deletes it at once if that fails.
     ///
     /// - Throws: When it is still there.
     func clear(_ path: String) throws(ImageError) {
@@ -38,7 +37,7 @@ package struct Trash: Sendable {
         }
     }
 
-    /// Removes all that is in it and can be removed; blocks.
+    /// Deletes the trash's contents, ignoring errors; blocks.
     package func empty() {
         for name in Files.names(in: directory) { Files.remove("\(directory)/\(name)") }
     }

@@ -1,6 +1,6 @@
-/// Directory trees that strangers filled: names are bytes, and links are never followed.
+/// Operations on untrusted directory trees: names are bytes, and links are never followed.
 package enum Tree {
-    /// Removes all that it can of a file or a tree, but for the inodes that are kept.
+    /// Removes as much of a file or tree as possible, except inodes that `isKept` selects.
     package static func remove(_ path: [UInt8], unless isKept: (UInt64) -> Bool = { _ in false })
         throws(ImageError)
     {

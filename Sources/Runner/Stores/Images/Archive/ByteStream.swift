@@ -1,21 +1,21 @@
 import FileTrees
 import Model
 
-/// Reads a file, or what a program makes, from beginning to end, and hashes all of it on the way.
+/// Streams a file or a program's output, hashing it on the way.
 ///
-/// Belongs to one thread. A program that has not ended when the stream goes away is killed.
+/// Not thread-safe. A program that is still running when the stream is released is killed.
 final class ByteStream {
     /// The hash of all bytes that were fetched.
     private(set) var hash = BlobHasher()
     /// How many bytes were fetched.
     private(set) var countBytes: UInt64 = 0
-    /// What the stream is of, for errors.
+    /// The stream's name in error messages.
     let subject: String
 
     private let descriptor: Descriptor
-    /// What it means when the program fails.
+    /// The error code to throw when the program fails.
     private let failureCode: ImageError.Code
-    /// Gets a copy of everything.
+    /// A file that receives a copy of all bytes read.
     private let sink: Descriptor?
     private let deadline: ContinuousClock.Instant
     private let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 128 << 10, alignment: 16)
@@ -67,7 +67,7 @@ final class ByteStream {
         buffer.deallocate()
     }
 
-    /// Hands over some of what comes next, at most `limit` bytes and at least one.
+    /// Passes the next 1 to `limit` bytes to `body`.
     ///
     /// - Returns: How many bytes; 0 at the end.
     func next(
@@ -92,7 +92,7 @@ final class ByteStream {
         return bytes
     }
 
-    /// Passes over bytes; fewer than `count` only at the end.
+    /// Skips `count` bytes; fewer only at the end.
     func skip(_ count: UInt64) throws(ImageError) -> UInt64 {
         var skipped: UInt64 = 0
         while skipped < count {
@@ -103,7 +103,7 @@ final class ByteStream {
         return skipped
     }
 
-    /// Reads what is left, up to a bound, and makes sure that the program was content.
+    /// Reads the rest, up to a limit, and checks that the program succeeded.
     ///
     /// - Returns: The digest of everything.
     func finish(sizeBytesMax: UInt64) throws(ImageError) -> ImageDigest {
@@ -141,7 +141,7 @@ final class ByteStream {
         try waitForInput()
         guard let count = descriptor.readPart(into: buffer) else { throw .system("read", subject) }
         end = count
-        // A decompressor that gives up must not look like an archive that ends there.
+        // A failed decompressor must not look like the end of the archive.
         if count == 0 { try reap() }
         countBytes += UInt64(count)
         let fresh = UnsafeRawBufferPointer(rebasing: buffer[..<count])
@@ -159,7 +159,7 @@ final class ByteStream {
         }
     }
 
-    /// Keeps the beginning of what the program complains about, and drops the rest.
+    /// Keeps the beginning of the program's stderr, and drops the rest.
     private func readErrors() {
         guard let part = errors?.read(atMost: 4_096) else { return errors = nil }
         errorBytes += part.prefix(ByteStream.errorsSizeBytesMax - errorBytes.count)

@@ -1,41 +1,41 @@
 import CShims
 import Glibc
 
-/// Makes a directory of an image's layers, one after the other.
+/// Unpacks an image's layers, in order, into one directory.
 ///
-/// Nothing that a layer says leads out of the directory: each member's parent is opened as if the
-/// directory were the root (`openat2`), and its last name is never followed.
+/// No path in a layer can escape the directory: each entry's parent is opened as if the directory
+/// were the root (`openat2`), and its last component is never followed.
 ///
-/// Source: OCI image specification, `layer.md`: whiteouts, and what replaces what. As docker does it, a
-/// directory takes the place of a link.
+/// Source: OCI image specification, `layer.md`: whiteouts, and what replaces what. As in docker, a
+/// directory replaces a link.
 struct LayerUnpacker: ~Copyable {
     private let root: Descriptor
     private let limits: ImageLimits
     private let isPrivileged = geteuid() == 0
-    /// Who there is on an ordinary user's node; what is another's belongs to root there.
+    /// A rootless node's ID mapping; files with unmapped owners belong to root.
     private let node: RootlessUser?
-    /// The first owner who is nobody on this node.
+    /// The first file owner that is unmapped on this node.
     private(set) var foreigner: String?
-    /// The directory of the last member: the next one is mostly in the same.
+    /// The last entry's directory, cached because the next entry usually shares it.
     private var parentPath: [UInt8]?
     private var parent: Descriptor
-    /// What this layer has made, by inode: its whiteouts are for the layers below.
+    /// The inodes that this layer created; its whiteouts apply only to lower layers.
     private var fresh: Set<UInt64> = []
     private var isLowest = true
-    /// Directories get their status last: what is put into them changes it.
+    /// Directories whose metadata is set last, since adding entries changes it.
     private var directories: [TarEntry] = []
     private var directoriesSizeBytes = 0
     private var entriesCount = 0
-    /// What all files hold together.
+    /// The total size of the unpacked files.
     private(set) var sizeBytes: UInt64 = 0
 
-    /// The deepest real path inside the root, in bytes, so that it can be removed by path.
+    /// The longest real directory path, in bytes, so that files can still be removed by path.
     private static let depthBytesMax = 3_500
     private static let whiteout = Array(".wh.".utf8)
     private static let opaque = Array(".wh..wh..opq".utf8)
     private static let reserved = Array(".wh..wh.".utf8)
 
-    /// Begins with a directory that is there, and empty.
+    /// `path` must be an existing, empty directory.
     init(
         root path: String, limits: ImageLimits, node: RootlessUser? = .current
     ) throws(ImageError) {
@@ -62,7 +62,7 @@ struct LayerUnpacker: ~Copyable {
         isLowest = false
     }
 
-    /// The member with owners whom this node has.
+    /// The entry with unmapped owners replaced by root.
     private mutating func owned(_ entry: TarEntry) -> TarEntry {
         guard let node else { return entry }
         var entry = entry
@@ -84,7 +84,7 @@ struct LayerUnpacker: ~Copyable {
             if entry.kind == .directory { try settleLater(entry) }
             return
         }
-        // What an ancient union file system kept for itself.
+        // Skip the metadata files of AUFS.
         if entry.path.starts(with: LayerUnpacker.reserved), name != LayerUnpacker.opaque { return }
         try enter(directory)
         if name.starts(with: LayerUnpacker.whiteout) { return try hide(name, entry) }
@@ -106,7 +106,7 @@ struct LayerUnpacker: ~Copyable {
         remember(name)
     }
 
-    /// Takes away what stands where the member goes; whether nothing is left to be done.
+    /// Removes any file in the entry's way; returns whether the entry is already in place.
     private mutating func isReady(_ entry: TarEntry, _ name: [UInt8]) throws(ImageError) -> Bool {
         guard let status = parent.rawStatus(of: FileName(name)) else { return false }
         if entry.kind == .directory, status.isDirectory {
@@ -114,7 +114,7 @@ struct LayerUnpacker: ~Copyable {
             remember(name)
             return true
         }
-        // A link to itself would take its own target away.
+        // For a hard link to itself, removing the old file would destroy the target.
         if entry.kind == .hardLink, try identity(ofTarget: entry) == status.st_ino { return true }
         try Tree.remove(path(of: name))
         return false
@@ -166,7 +166,7 @@ struct LayerUnpacker: ~Copyable {
         return directory.rawStatus(of: FileName(name))?.st_ino
     }
 
-    /// A device that may not be made is left out: containers have their own `/dev`.
+    /// Creates a device or FIFO, skipping it on EPERM: containers have their own `/dev`.
     private mutating func makeNode(_ entry: TarEntry, _ name: [UInt8]) throws(ImageError) {
         let kind: mode_t
         switch entry.kind {
@@ -174,7 +174,7 @@ struct LayerUnpacker: ~Copyable {
         case .blockDevice: kind = S_IFBLK
         default: kind = S_IFIFO
         }
-        // To an overlay this device is a whiteout.
+        // overlayfs treats character device 0:0 as a whiteout.
         if kind == S_IFCHR, entry.major == 0, entry.minor == 0 { return }
         let result = magpie_make_node(
             parent.number, FileName(name).text, kind | 0o600, entry.major, entry.minor)
@@ -186,7 +186,7 @@ struct LayerUnpacker: ~Copyable {
     // MARK: Whiteouts
 
     private mutating func hide(_ name: [UInt8], _ entry: TarEntry) throws(ImageError) {
-        // What is below the lowest layer is nothing.
+        // The lowest layer has nothing below it to hide.
         guard !isLowest else { return }
         let fresh = fresh
         if name == LayerUnpacker.opaque {
@@ -209,7 +209,7 @@ struct LayerUnpacker: ~Copyable {
 
     // MARK: Directories
 
-    /// Opens the directory in which the next member is, and makes it if it is not there.
+    /// Opens the next entry's parent directory, creating it if needed.
     private mutating func enter(_ directory: [UInt8]) throws(ImageError) {
         guard directory != parentPath else { return }
         parent = try open(directory)
@@ -229,7 +229,7 @@ struct LayerUnpacker: ~Copyable {
         guard !directory.isEmpty, errno == ENOENT || errno == ENOTDIR else {
             throw missing(directory)
         }
-        // Layers need not name the directories above their files.
+        // A layer may omit the entries for its files' parent directories.
         let above = directory.lastIndex(of: 0x2F).map { Array(directory[..<$0]) } ?? []
         let name = directory.lastIndex(of: 0x2F).map { Array(directory[($0 + 1)...]) } ?? directory
         let parent = try open(above)
@@ -254,9 +254,9 @@ struct LayerUnpacker: ~Copyable {
     }
 
     private mutating func settleDirectories() throws(ImageError) {
-        // The deepest first: a directory that may not be entered keeps nobody out of it.
+        // Deepest first, so that a parent's restrictive mode cannot block access to its children.
         for entry in directories.reversed() {
-            // Something else may have taken its place since.
+            // A later entry may have replaced the directory.
             guard let directory = find(entry.path, O_NOFOLLOW) else { continue }
             try settle(entry, descriptor: directory.number)
         }
@@ -281,13 +281,13 @@ struct LayerUnpacker: ~Copyable {
         }
     }
 
-    /// Attributes of overlays would be obeyed by the overlay above.
+    /// Whether an xattr may be set; overlay xattrs would affect the container's overlayfs.
     static func isAllowed(_ name: String) -> Bool {
         name == "security.capability"
             || (name.hasPrefix("user.") && !name.hasPrefix("user.overlay."))
     }
 
-    /// For what can't be opened.
+    /// Sets the owner, mode and time by name, for symlinks, devices and FIFOs.
     private func settle(_ entry: TarEntry, _ name: [UInt8]) throws(ImageError) {
         var times = [timespec](
             repeating: timespec(tv_sec: Int(entry.seconds), tv_nsec: 0), count: 2)
@@ -298,7 +298,7 @@ struct LayerUnpacker: ~Copyable {
         else { throw failure("set the owner, mode or time of", entry) }
     }
 
-    /// A path to something in the current directory that is as short as can be.
+    /// A short path to a name in the current directory, through `/proc/self/fd`.
     private func path(of name: [UInt8]) -> [UInt8] {
         Array("/proc/self/fd/\(parent.number)/".utf8) + name
     }
@@ -307,7 +307,7 @@ struct LayerUnpacker: ~Copyable {
         -> ImageError
     {
         let error = ImageError.system(operation, "image file \(entry.shown)", errno: code)
-        // A member that refers to what is not there is the image's fault.
+        // An entry that refers to a missing file means that the image is invalid.
         return error.code == .notFound ? ImageError(.notAnImage, error.description) : error
     }
 }

@@ -11,16 +11,16 @@ struct TarEntry: Hashable {
     }
 
     var kind = Kind.regular
-    /// Below the root, without `.`, `..` and doubled slashes; empty for the root itself.
+    /// The path below the root, without `.`, `..` and doubled slashes; empty for the root itself.
     var path: [UInt8] = []
-    /// Where a link leads: for a hard link a path like `path`, else as it stands.
+    /// The link's target: normalized like `path` for a hard link, verbatim for a symlink.
     var link: [UInt8] = []
     /// Permission bits, with set-user-ID and the like.
     var mode: UInt32 = 0
     var user: UInt32 = 0
     var group: UInt32 = 0
     var sizeBytes: UInt64 = 0
-    /// When it was changed, in seconds since 1970.
+    /// The modification time, in seconds since 1970.
     var seconds: Int64 = 0
     var major: UInt32 = 0
     var minor: UInt32 = 0
@@ -34,14 +34,14 @@ struct TarEntry: Hashable {
         return (Array(path[..<slash]), Array(path[(slash + 1)...]))
     }
 
-    /// What its names and attributes take in memory, in bytes.
+    /// The memory used by the entry's names and attributes, in bytes.
     var textsSizeBytes: Int {
         attributes.reduce(path.count + link.count) {
             $0 + MemoryLayout<TarAttribute>.stride + $1.name.utf8.count + $1.value.count
         }
     }
 
-    /// The path for people.
+    /// The path as text, for messages.
     var shown: String { String(decoding: path, as: UTF8.self) }
 }
 
@@ -53,14 +53,14 @@ struct TarAttribute: Hashable {
 
 /// The rules for paths in archives.
 enum TarPath {
-    /// The longest path, in bytes, as the kernel has it.
+    /// The kernel's limit on a path's length, in bytes.
     static let sizeBytesMax = 4_095
     /// The longest single name, in bytes.
     static let nameSizeBytesMax = 255
 
-    /// The path without what means nothing; a leading slash means the archive's own root.
+    /// Removes `.`, `..` and extra slashes; a leading slash means the archive's own root.
     ///
-    /// - Throws: `.unsafePath` for a `..` that leads out or to the root, and for what no file system takes.
+    /// - Throws: `.unsafePath` for a `..` that reaches the root or above, a NUL, or a long name.
     static func normalised(_ path: [UInt8]) throws(ImageError) -> [UInt8] {
         let shown = String(decoding: path.prefix(200), as: UTF8.self)
         guard path.count <= sizeBytesMax, !path.contains(0) else {

@@ -4,11 +4,11 @@
 ///
 /// Source: POSIX.1-2017, "pax", "ustar Interchange Format"; GNU tar's manual, "Basic Tar Format".
 struct TarReader {
-    /// The most bytes of all records before one member together.
+    /// The limit on the total size of the extended headers before one member.
     static let recordsSizeBytesMax: UInt64 = 1 << 20
 
     private let stream: ByteStream
-    /// Whether an archive without its closing zeros is cut; what is verified by digest is not.
+    /// Whether missing end blocks mean truncation; false for archives verified by digest.
     private let needsEnd: Bool
     private var left: UInt64 = 0
     private var padding: UInt64 = 0
@@ -17,7 +17,7 @@ struct TarReader {
     private var hasBegun = false
     private var hasEnded = false
 
-    /// Reads from the stream's current place.
+    /// Reads from the stream's current position.
     init(_ stream: ByteStream, needsEnd: Bool) {
         self.stream = stream
         self.needsEnd = needsEnd
@@ -25,7 +25,7 @@ struct TarReader {
 
     /// The next member; `nil` at the end.
     ///
-    /// What was not read of the last one's content is passed over.
+    /// Skips any unread content of the previous member.
     mutating func next() throws(ImageError) -> TarEntry? {
         guard !hasEnded else { return nil }
         var overrides = TarRecords()
@@ -58,9 +58,9 @@ struct TarReader {
         }
     }
 
-    /// Hands over the content of the member that was returned last, piece by piece.
+    /// Passes the current member's content to `body`, piece by piece.
     ///
-    /// `seek` is told where the next piece of a sparse file belongs; what is left out is zeros.
+    /// For a sparse file, `seek` gets the offset of each piece; the gaps are zeros.
     mutating func content(
         seek: (UInt64) throws(ImageError) -> Void = { _ in },
         _ body: (UnsafeRawBufferPointer) throws(ImageError) -> Void
@@ -106,7 +106,7 @@ struct TarReader {
         let skipped = try stream.skip(padding)
         defer { padding = 0 }
         if skipped == padding { return true }
-        // Some writers stop right after the last byte; a cut hardly ever falls exactly there.
+        // Some writers omit the final padding; truncation exactly there is unlikely.
         guard !needsEnd || skipped == 0 else { throw truncated }
         return false
     }
@@ -139,7 +139,7 @@ struct TarReader {
     }
 }
 
-/// What comes before a member and takes the place of fields in its header.
+/// The pax and GNU extended headers that override fields of the next member's header.
 struct TarRecords {
     private var texts: [String: [UInt8]] = [:]
     private(set) var attributes: [TarAttribute] = []
@@ -154,7 +154,7 @@ struct TarRecords {
     var group: Int64? { number("gid") }
     var seconds: Int64? { number("mtime") }
 
-    /// The value of a record as it stands.
+    /// A record's raw value.
     subscript(key: String) -> [UInt8]? { texts[key] }
 
     private static let attributePrefix = "SCHILY.xattr."
@@ -166,11 +166,11 @@ struct TarRecords {
         case "L": texts["path"] = Array(content.prefix { $0 != 0 })
         case "K": texts["linkpath"] = Array(content.prefix { $0 != 0 })
         case "x": try takeRecords(content, subject)
-        default: break  // what holds for all members: comments, in practice
+        default: break  // global headers: only comments, in practice
         }
     }
 
-    /// `LENGTH KEY=VALUE\n`, one after another; the length counts itself.
+    /// Parses pax records, `LENGTH KEY=VALUE\n`, where the length includes its own digits.
     private mutating func takeRecords(_ content: [UInt8], _ subject: String) throws(ImageError) {
         let damaged = ImageError(.corrupt, "\(subject) is damaged: invalid pax record")
         var rest = content[...]
@@ -198,7 +198,7 @@ struct TarRecords {
         }
     }
 
-    /// The whole part of a decimal number.
+    /// The integer part of a decimal record.
     private func number(_ key: String) -> Int64? {
         guard let text = texts[key] else { return nil }
         return Int64(String(decoding: text.prefix { $0 != 0x2E }, as: UTF8.self))
@@ -231,7 +231,7 @@ struct TarHeader {
         sizeBytes = size
     }
 
-    /// The member, with what came before it.
+    /// Builds the entry from this header and its extended headers.
     func entry(
         _ records: TarRecords, sizeBytes: UInt64, _ subject: String
     ) throws(ImageError) -> TarEntry {
@@ -285,7 +285,7 @@ struct TarHeader {
     private var name: [UInt8] {
         let name = text(0..<100)
         let isPosix = Array(block[257..<263]) == Array("ustar\0".utf8)
-        // The star format keeps two times behind a shorter prefix.
+        // The star format shortens the prefix field to fit two timestamps.
         let isStar = block[508..<512].elementsEqual("tar\0".utf8)
         let prefix = isPosix ? text(345..<(isStar ? 476 : 500)) : []
         return prefix.isEmpty ? name : prefix + [UInt8(ascii: "/")] + name

@@ -10,15 +10,15 @@ struct TarSparseMap {
 
     /// The size of the whole file, holes included.
     let sizeBytes: UInt64
-    /// In rising order, within the file; together exactly the stored bytes.
+    /// The extents by ascending offset; together they cover exactly the stored bytes.
     let extents: [Extent]
 
     /// How many blocks of 512 bytes one map may take.
     static let blocksMax = 2_048
 
-    /// Reads the map of the member whose header was just read; `nil` for an ordinary file.
+    /// Reads the map of the member whose header was just read; `nil` if the file is not sparse.
     ///
-    /// `stored` is the count of the member's bytes; a map at their start is taken off it.
+    /// `stored` is the member's byte count; the size of a map in front of the data is subtracted.
     static func read(
         _ header: TarHeader, _ records: TarRecords, from stream: ByteStream, stored: inout UInt64
     ) throws(ImageError) -> TarSparseMap? {

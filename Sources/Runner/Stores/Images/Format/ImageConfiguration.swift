@@ -1,44 +1,44 @@
 import Foundation
 package import Model
 
-/// What an image says about the process that is to run in it.
+/// An image's default settings for its process.
 ///
 /// Source: OCI image specification, `config.md`.
 package struct ImageConfiguration: Hashable, Sendable {
-    /// What always begins the command line; empty for none.
+    /// The start of the command line; empty for none.
     package var entrypoint: [String] = []
-    /// What follows the entrypoint unless the task says something else.
+    /// The default arguments after the entrypoint; a task can override them.
     package var command: [String] = []
     /// `KEY=VALUE` settings, in the image's order.
     package var environment: [String] = []
     /// `name`, `uid`, `uid:gid` or `name:group`; empty for root.
     package var user = ""
-    /// Where the program starts; empty when nothing is said.
+    /// The program's working directory; empty if unset.
     package var workingDirectory = ""
-    /// The signal that asks the program to end, as the image names it; empty when nothing is said.
+    /// The stop signal, as the image spells it; empty if unset.
     package var stopSignal = ""
-    /// What the image's makers attached to it.
+    /// The image's labels.
     package var labels: [String: String] = [:]
-    /// The operating system for which it was made.
+    /// The operating system that the image was built for.
     package var operatingSystem = ""
-    /// The architecture for which it was made, as Go names it.
+    /// The architecture that the image was built for, as Go names it.
     package var architecture = ""
     /// The digests of the uncompressed layers, lowest first.
     package var layers: [ImageDigest] = []
 
-    /// The most words of a command line or settings of an environment.
+    /// The maximum number of command-line arguments or environment variables.
     package static let wordsMax = 4_096
-    /// The most labels.
+    /// The maximum number of labels.
     package static let labelsMax = 4_096
     /// The longest single word, setting, label or path, in bytes.
     package static let wordSizeBytesMax = 128 << 10
 
-    /// Makes a configuration that says nothing.
+    /// Makes an empty configuration.
     package init() {}
 
     /// Reads a configuration blob.
     ///
-    /// - Throws: `.notAnImage` when it is no such JSON, `.tooLarge` when a bound is exceeded.
+    /// - Throws: `.notAnImage` for invalid JSON or fields, `.tooLarge` when a limit is exceeded.
     package init(_ bytes: [UInt8], limits: ImageLimits = ImageLimits()) throws(ImageError) {
         guard bytes.count <= limits.configurationSizeBytesMax else {
             throw ImageError(.tooLarge, "the image's configuration is too large")
@@ -69,7 +69,7 @@ package struct ImageConfiguration: Hashable, Sendable {
     }
 }
 
-/// A JSON object that somebody else wrote, read field by field with bounds.
+/// An untrusted JSON object, read field by field with size limits.
 struct JSONText {
     private let fields: [String: Any]
     private let subject: String
@@ -80,18 +80,18 @@ struct JSONText {
         return JSONText(fields: fields, subject: subject)
     }
 
-    /// A text, empty when it is missing or null.
+    /// A string field, empty when it is missing or null.
     func text(_ key: String) throws(ImageError) -> String {
         guard let value = value(key) else { return "" }
         return try checked(value, key)
     }
 
-    /// A list of texts, empty when it is missing or null.
+    /// A list of strings, empty when it is missing or null.
     func texts(_ key: String, countMax: Int) throws(ImageError) -> [String] {
         try list(key, countMax).map { (element) throws(ImageError) in try checked(element, key) }
     }
 
-    /// An object whose values are texts, empty when it is missing or null.
+    /// An object with string values, empty when it is missing or null.
     func textMap(_ key: String, countMax: Int) throws(ImageError) -> [String: String] {
         guard let value = value(key) else { return [:] }
         guard let map = value as? [String: Any] else { throw wrong(key) }
@@ -101,7 +101,7 @@ struct JSONText {
         return texts
     }
 
-    /// An object inside; `nil` when it is missing or null.
+    /// A nested object; `nil` when it is missing or null.
     func object(_ key: String) throws(ImageError) -> JSONText? {
         guard let value = value(key) else { return nil }
         guard let fields = value as? [String: Any] else { throw wrong(key) }
@@ -122,7 +122,7 @@ struct JSONText {
         return list
     }
 
-    /// A number that is whole and not negative.
+    /// A non-negative integer field.
     func count(_ key: String) throws(ImageError) -> UInt64 {
         guard let value = value(key) as? NSNumber, let count = UInt64(exactly: value.doubleValue)
         else { throw wrong(key) }

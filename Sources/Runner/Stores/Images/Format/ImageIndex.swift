@@ -1,13 +1,13 @@
 import Model
 
-/// A choice of images: for platforms, or the contents of a layout.
+/// An OCI index: an image's per-platform manifests, or the images in a layout.
 struct ImageIndex {
     struct Entry: Hashable {
         var blob: BlobDescriptor
         var isIndex: Bool
-        /// `OS/ARCHITECTURE[/VARIANT]`; empty when nothing is said.
+        /// `OS/ARCHITECTURE[/VARIANT]`; empty if unset.
         var platform: String
-        /// Whole names and bare tags that it has in a layout, the fullest first.
+        /// The entry's full names and bare tags in a layout, the fullest first.
         var names: [String]
     }
 
@@ -24,7 +24,7 @@ struct ImageIndex {
             guard let digest = ImageDigest(try entry.text("digest")) else { continue }
             let type = try entry.text("mediaType")
             let notes = try entry.textMap("annotations", countMax: ImageConfiguration.labelsMax)
-            // Attestations and signatures stand beside the images that they are about.
+            // Skip attestations and signatures, which are listed beside their images.
             guard notes["vnd.docker.reference.type"] == nil,
                 notes["io.containerd.manifest.subject"] == nil
             else { continue }
@@ -47,7 +47,7 @@ struct ImageIndex {
         return parts.filter { !$0.isEmpty }.joined(separator: "/")
     }
 
-    /// The entry with the wanted name that fits this machine best; of equally good ones the first.
+    /// The entry with the wanted name that fits this machine best; the first on a tie.
     func choose(
         tag: String, of name: ImageName? = nil, variants: [String] = Platform.variants
     ) throws(ImageError) -> Entry {
@@ -64,7 +64,7 @@ struct ImageIndex {
                     + "\(Set(named.map(\.platform)).sorted().joined(separator: ", ")), but this "
                     + "node is \(Platform.current)")
         }
-        // Platforms of one image, or copies of one manifest, are no choice for the user to make.
+        // Other platforms of the same image, or copies of its manifest, are not ambiguous.
         let rivals = fitting.map(\.entry).filter {
             $0.blob.digest != best.entry.blob.digest
                 && ($0.platform.isEmpty

@@ -1,6 +1,6 @@
 package import Model
 
-/// Names a blob, and says how large it is.
+/// A blob's digest and size.
 package struct BlobDescriptor: Hashable, Sendable {
     /// The blob's digest.
     package var digest: ImageDigest
@@ -21,9 +21,9 @@ package struct BlobDescriptor: Hashable, Sendable {
 package struct ImageManifest: Hashable, Sendable {
     /// One layer: a tar archive, perhaps compressed.
     package struct Layer: Hashable, Sendable {
-        /// The blob.
+        /// The layer's blob.
         package var blob: BlobDescriptor
-        /// How it is compressed.
+        /// How the layer is compressed.
         package var compression: Compression
     }
 
@@ -40,8 +40,8 @@ package struct ImageManifest: Hashable, Sendable {
 
     /// Reads a manifest.
     ///
-    /// - Throws: `.notAnImage` when it is none or names something else than layers, `.tooLarge` when
-    ///   it or what it announces exceeds a bound.
+    /// - Throws: `.notAnImage` for an invalid manifest or unknown layer type, `.tooLarge` when the
+    ///   manifest or a listed blob exceeds a limit.
     package init(_ bytes: [UInt8], limits: ImageLimits = ImageLimits()) throws(ImageError) {
         guard bytes.count <= limits.manifestSizeBytesMax else {
             throw ImageError(.tooLarge, "the image's manifest is too large")
@@ -94,16 +94,16 @@ package struct ImageManifest: Hashable, Sendable {
 
 /// How a tar archive is compressed.
 package enum Compression: Hashable, Sendable, CaseIterable {
-    /// Not at all.
+    /// Uncompressed.
     case none
-    /// By gzip.
+    /// gzip.
     case gzip
-    /// By xz; layers never are.
+    /// xz, which image layers never use.
     case xz
-    /// By zstd.
+    /// zstd.
     case zstd
 
-    /// Tells by a layer's media type; `nil` for one that is no layer in this store.
+    /// Detects the compression from a layer's media type; `nil` if unsupported.
     init?(layerType: String) {
         switch layerType.replacing(".nondistributable", with: "") {
         case "application/vnd.oci.image.layer.v1.tar",
@@ -117,7 +117,7 @@ package enum Compression: Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// Tells by the first six bytes.
+    /// Detects the compression from the first six bytes.
     init(magic: [UInt8]) {
         if magic.starts(with: [0x1F, 0x8B]) {
             self = .gzip
@@ -145,7 +145,7 @@ package enum Compression: Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// The program that takes it off, and the Debian package that has it.
+    /// The decompressor, and the Debian package that has it.
     var program: (name: String, package: String)? {
         switch self {
         case .none: nil

@@ -1,4 +1,4 @@
-/// The kind of machine that this is, as images name it.
+/// This machine's platform, in OCI terms.
 enum Platform {
     #if arch(arm64)
         static let architecture = "arm64"
@@ -12,7 +12,7 @@ enum Platform {
 
     static let current = "linux/\(architecture)"
 
-    /// The variants above the baseline that this machine runs, the lowest first.
+    /// The CPU variants above the baseline that this machine supports, lowest first.
     static let variants = variants(in: Files.text("/proc/cpuinfo") ?? "")
 
     /// Whether an image's architecture is this machine's.

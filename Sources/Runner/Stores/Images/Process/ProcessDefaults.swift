@@ -2,46 +2,46 @@ import Model
 
 /// A task's overrides of its image's process settings.
 package struct ProcessOverrides: Hashable, Sendable {
-    /// Takes the entrypoint's place; empty for none; `nil` for the image's own.
+    /// Replaces the entrypoint; empty for none; `nil` for the image's own.
     package var entrypoint: [String]?
-    /// Takes the place of the image's command; empty when nothing is said.
+    /// Replaces the image's command; empty if unset.
     package var command: [String]
-    /// `KEY=VALUE` settings over the image's; `KEY` alone takes one away.
+    /// `KEY=VALUE` settings that override the image's; `KEY` alone unsets a variable.
     package var environment: [String]
-    /// Where the program starts; `nil` when nothing is said.
+    /// The working directory; `nil` for the image's.
     package var workingDirectory: String?
-    /// Whom it runs as; `nil` when nothing is said.
+    /// The user to run as; `nil` for the image's.
     package var user: String?
-    /// The signal that asks it to end; `nil` when nothing is said.
+    /// The stop signal; `nil` for the image's.
     package var stopSignal: String?
 
-    /// Makes the overrides of a task that says nothing but its command.
+    /// Overrides only the command.
     package init(command: [String] = []) {
         self.command = command
         environment = []
     }
 }
 
-/// The process of a task in an image: the task's overrides, and the image's defaults below them.
+/// A task's process settings: its overrides merged over its image's defaults.
 ///
-/// Source: docker's rules. A task's entrypoint drops the image's command too; a task's command leaves
-/// the image's entrypoint alone.
+/// Source: docker's rules. A task's entrypoint drops the image's command too; a task's command
+/// leaves the image's entrypoint alone.
 package struct ProcessDefaults: Hashable, Sendable {
     /// The program and its arguments; at least one.
     package var arguments: [String]
     /// `KEY=VALUE` settings, each key once: the image's in their order, then the task's own.
     package var environment: [String]
-    /// Where the program starts: absolute.
+    /// The absolute working directory.
     package var workingDirectory: String
-    /// Whom it runs as, for `UserLookup`; empty for root.
+    /// The user to run as, for `UserLookup`; empty for root.
     package var user: String
-    /// The number of the signal that asks it to end.
+    /// The number of the stop signal.
     package var stopSignal: Int32
 
-    /// The search path of an image that has none.
+    /// The default `PATH`, for an image that sets none.
     package static let path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-    /// Why there is no process.
+    /// Why the process settings are invalid.
     package enum Failure: Error, Hashable, Sendable, CustomStringConvertible {
         /// Neither task nor image name a program.
         case noCommand
@@ -50,7 +50,7 @@ package struct ProcessDefaults: Hashable, Sendable {
         /// No such signal.
         case unknownSignal(String)
 
-        /// The sentence for people.
+        /// The error message.
         package var description: String {
             switch self {
             case .noCommand: "neither the image nor the task has a command; give the task a command"
@@ -61,7 +61,7 @@ package struct ProcessDefaults: Hashable, Sendable {
         }
     }
 
-    /// Merges what a task says into what its image says.
+    /// Merges a task's overrides into its image's configuration.
     package init(
         _ image: ImageConfiguration, _ task: ProcessOverrides
     ) throws(Failure) {
@@ -87,7 +87,7 @@ package struct ProcessDefaults: Hashable, Sendable {
         guard let entrypoint = task.entrypoint else {
             return image.entrypoint + (task.command.isEmpty ? image.command : task.command)
         }
-        // `--entrypoint ""` is how people ask for none.
+        // `--entrypoint ""` means no entrypoint.
         return (entrypoint == [""] ? [] : entrypoint) + task.command
     }
 

@@ -1,12 +1,12 @@
-/// Whom a process runs as, in numbers.
+/// The numeric user and groups that a process runs as.
 package struct ProcessUser: Hashable, Sendable {
     /// The user.
     package var user: UInt32
     /// The primary group.
     package var group: UInt32
-    /// The other groups, in ascending order.
+    /// The supplementary groups, in ascending order.
     package var otherGroups: [UInt32]
-    /// The home directory; `/` when nobody says where it is.
+    /// The home directory; `/` if unknown.
     package var home: String
 
     /// Makes a user.
@@ -17,35 +17,35 @@ package struct ProcessUser: Hashable, Sendable {
         self.home = home
     }
 
-    /// Whom a task runs as that names nobody.
+    /// The default user of a task.
     package static let root = ProcessUser(user: 0, group: 0, home: "/root")
 }
 
 /// Finds users and groups in a container's own `/etc/passwd` and `/etc/group`.
 ///
-/// A number is always an ID, a name must be known. Who is found in the password file has the primary
-/// group and the home that stand there, and the groups that list the name; with a group of one's own
-/// choice there are no others.
+/// A number is always an ID; a name must be listed. A user in `/etc/passwd` gets its primary group
+/// and home from there, and supplementary groups from `/etc/group`. An explicit group disables the
+/// supplementary groups.
 ///
 /// Source: the behaviour of docker (opencontainers/runc, `libcontainer/user`).
 package struct UserLookup: Sendable {
-    /// The largest file that is read, in bytes; what lies beyond is not seen.
+    /// The most bytes read from each file; the rest is ignored.
     package static let fileSizeBytesMax = 4 << 20
     /// The most groups that a user has; the kernel allows 65,536.
     package static let groupsMax = 1_024
-    /// The largest ID that is a user or group.
+    /// The largest valid UID or GID.
     package static let identifierMax: UInt32 = (1 << 31) - 1
 
     /// Why a user can't be found.
     package enum Failure: Error, Hashable, Sendable, CustomStringConvertible {
-        /// It is not `user`, or `user:group`.
+        /// The text is neither `user` nor `user:group`.
         case malformed(String)
-        /// The password file does not know the name.
+        /// The name is not in `/etc/passwd`.
         case unknownUser(String)
-        /// The group file does not know the name.
+        /// The name is not in `/etc/group`.
         case unknownGroup(String)
 
-        /// The sentence for people.
+        /// The error message.
         package var description: String {
             switch self {
             case .malformed(let text): "invalid user '\(text)'; use USER or USER:GROUP"
@@ -75,8 +75,7 @@ package struct UserLookup: Sendable {
         self.init(passwd: text("etc/passwd"), group: text("etc/group"))
     }
 
-    /// Finds whom `wanted` means: `name`, `uid`, `name:group`, `uid:gid` and the mixtures; empty for
-    /// root.
+    /// Resolves `name`, `uid`, `name:group`, `uid:gid` or a mix of these; empty means root.
     package func find(_ wanted: String) throws(Failure) -> ProcessUser {
         let parts = wanted.split(separator: ":", omittingEmptySubsequences: false)
         guard parts.count <= 2, !wanted.utf8.contains(0), !wanted.utf8.contains(0x0A) else {
@@ -132,7 +131,7 @@ package struct UserLookup: Sendable {
         return found.sorted()
     }
 
-    /// The number that a word is; `nil` for a name, an error for a number out of range.
+    /// Parses a numeric ID; returns `nil` for a name, and throws for a number out of range.
     private func identifier(_ word: String, in whole: String) throws(Failure) -> UInt32? {
         guard word.utf8.allSatisfy({ (0x30...0x39).contains($0) }) else { return nil }
         guard let number = UserLookup.identifier(Substring(word)) else { throw .malformed(whole) }

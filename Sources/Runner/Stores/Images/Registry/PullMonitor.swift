@@ -1,10 +1,10 @@
 import Synchronization
 
-/// Connects a pull on its own thread with whoever asked for it: progress out, cancellation in.
+/// Carries progress and cancellation between a pull's thread and its caller.
 package final class PullMonitor: Sendable {
     /// What a pull reports.
     package enum Event: Hashable, Sendable {
-        /// This much of the image is here, in bytes; the total is `nil` when nothing states it.
+        /// The bytes downloaded so far; the total is `nil` when unknown.
         case progress(doneBytes: UInt64, totalBytes: UInt64?)
         /// A step failed for a transient reason, and retry `number` of `count` follows.
         case retry(number: Int, count: Int, cause: String)
@@ -16,7 +16,7 @@ package final class PullMonitor: Sendable {
     /// Makes a monitor; `report` is called on the pull's thread and must not block.
     package init(report: @escaping @Sendable (Event) -> Void = { _ in }) { self.report = report }
 
-    /// Ends the pull within a fraction of a second, unless all of the image has come.
+    /// Ends the pull within a fraction of a second, unless the download is complete.
     package func cancel() { canceled.store(true, ordering: .relaxed) }
 
     /// Throws once the pull is canceled.

@@ -76,7 +76,7 @@ final class RegistryPull {
             totalBytes = manifest.blobs.reduce(0) { $0 + $1.sizeBytes }
             for layer in manifest.layers.map(\.blob) where blobs.has(layer) {
                 let place = "\(skopeo.layout)/blobs/sha256/\(layer.digest.hex)"
-                // Without the link the layer is downloaded again.
+                // Reuse the stored layer; if linking fails, it is downloaded again.
                 _ = link(blobs.path(of: layer.digest), place)
             }
         }
@@ -89,7 +89,7 @@ final class RegistryPull {
         monitor.report(.progress(doneBytes: all, totalBytes: all))
     }
 
-    /// Runs one step, and again after each transient error until the pauses are used up.
+    /// Runs a step, retrying after transient errors once for each of `retryPauses`.
     private func retrying<Value>(
         _ step: () throws(ImageError) -> Value
     ) throws(ImageError) -> Value {

@@ -47,7 +47,7 @@ package struct RegistryHost: Hashable, Sendable, LosslessStringConvertible {
 
     private init(checked description: String) { self.description = description }
 
-    /// Whether it is on this machine, where it may speak plain HTTP.
+    /// Whether the registry is on this machine, where plain HTTP is allowed.
     var isLoopback: Bool {
         let host = RegistryHost.split(description).host
         let numbers = host.split(separator: ".")

@@ -7,7 +7,7 @@ struct Skopeo {
     private let subject: String
     private let limits: ImageLimits
     private let deadline: ContinuousClock.Instant
-    /// Called several times a second while skopeo runs; what it throws ends skopeo.
+    /// Called several times a second while skopeo runs; throwing kills skopeo.
     var watch: () throws(ImageError) -> Void = {}
 
     /// The most that is read of skopeo's errors, in bytes.
@@ -32,7 +32,7 @@ struct Skopeo {
     /// The OCI layout that `copy` writes; blobs that are already in it are not fetched.
     var layout: String { "\(work)/layout" }
 
-    /// How much is in the layout, blobs that are still coming included.
+    /// The layout's size, including partly downloaded blobs.
     var layoutSizeBytes: UInt64 {
         [layout, "\(layout)/blobs/sha256"].reduce(0) { sum, folder in
             Files.names(in: folder).reduce(sum) { sum, name in
@@ -46,7 +46,7 @@ struct Skopeo {
 
     /// Copies one image into the layout, without its signatures: a layout cannot hold them.
     func copy(from source: String, options: [String] = []) throws(ImageError) {
-        // What a killed run left of a blob would count as progress.
+        // Remove partial blobs of a killed run, which would count as progress.
         for name in Files.names(in: layout) where name.hasPrefix("oci-put-blob") {
             unlink("\(layout)/\(name)")
         }
@@ -88,7 +88,7 @@ struct Skopeo {
         guard code == 0 else { throw SkopeoFailure.error(text, subject: subject) }
     }
 
-    /// Reads skopeo's errors until it ends; the last ones are kept.
+    /// Reads skopeo's stderr until it closes, and returns the tail.
     private func drain(_ errors: Descriptor) throws(ImageError) -> String {
         var text: [UInt8] = []
         while true {
@@ -117,7 +117,7 @@ struct Skopeo {
         "--tmpdir", "scratch", "--override-os", "linux", "--override-arch", Platform.architecture,
     ]
 
-    /// The proxy settings of the daemon hold for its tools too.
+    /// The daemon's proxy variables, which are passed on to skopeo.
     private static var proxies: [String] {
         let names = ["HTTP_PROXY", "HTTPS_PROXY", "NO_PROXY"]
         return (names + names.map { $0.lowercased() }).compactMap { (name: String) -> String? in

@@ -1,13 +1,13 @@
 import Foundation
 
-/// Tells from skopeo's message what went wrong.
+/// Classifies skopeo's error messages.
 enum SkopeoFailure {
     /// What Go says when a server answers a TLS handshake with plain HTTP.
     static let plainHTTP = "server gave HTTP response to HTTPS"
 
     private typealias Row = (code: ImageError.Code, sentence: String, words: [String])
 
-    /// The first row with a matching word counts; `.unreachable` is what a retry may cure.
+    /// The first row with a matching phrase wins; `.unreachable` errors are retried.
     private static let table: [Row] = [
         (.noSpace, "the disk is full", ["no space left on device", "disk quota exceeded"]),
         (
@@ -45,7 +45,7 @@ enum SkopeoFailure {
                 "network is unreachable", "connection reset", "TLS handshake", "broken pipe",
                 "failure in name resolution", "server misbehaving", "EOF", "stream error", "GOAWAY",
                 "connection timed out", "connection broken", "closed idle connection",
-                // What skopeo concludes when `/v2/` fails and the next request does not.
+                // skopeo reports this when `/v2/` fails but the next request succeeds.
                 "can't talk to a V1",
             ]
         ),
@@ -54,7 +54,7 @@ enum SkopeoFailure {
     /// The error for what skopeo wrote before it failed.
     static func error(_ output: String, subject: String) -> ImageError {
         let reason = Programs.lastLine(output)
-        // The body of an error page may say anything: its status comes first.
+        // Check the HTTP status first, since an error page's body may contain anything.
         let busy = #/(?i)status[a-z :]{0,24}(5\d\d|408|429)\b|too ?many ?requests|HTTP (408|429) /#
         if output.contains(busy) {
             return ImageError(

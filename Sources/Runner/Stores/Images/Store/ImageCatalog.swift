@@ -2,33 +2,33 @@ import Foundation
 import Glibc
 import Model
 
-/// What the store knows about its images, and the small files that keep it.
+/// The image store's metadata, and the small files that persist it.
 struct ImageCatalog {
-    /// What is known about an image.
+    /// One image's metadata.
     struct Record {
         var manifest: ImageManifest
         /// In nanoseconds since 1970.
         var lastUse: Int64
-        /// The last use that is on disk.
+        /// The `lastUse` value that was last written to disk.
         var lastUseOnDisk: Int64
     }
 
-    /// How old the last use on disk may be, in nanoseconds.
+    /// How far `lastUseOnDisk` may lag behind `lastUse`, in nanoseconds.
     static let lastUseAgeMax: Int64 = 60_000_000_000
 
     private(set) var names: [ImageName: ImageDigest] = [:]
     private(set) var images: [ImageDigest: Record] = [:]
-    /// What somebody works with at the moment: images and blobs that must stay.
+    /// The images and blobs in use, which must not be removed.
     var held: Set<ImageDigest> = []
 
     let directory: String
     let blobs: BlobDirectory
-    /// Where what was unpacked goes; whoever called empties it without the lock.
+    /// Receives removed unpacked images; the caller empties it outside the lock.
     let trash: Trash
     private let limits: ImageLimits
     private let clock: @Sendable () -> Int64
 
-    /// Reads the files.
+    /// Loads the image names from disk.
     init(
         directory: String, blobs: BlobDirectory, trash: Trash, limits: ImageLimits,
         clock: @escaping @Sendable () -> Int64
@@ -43,7 +43,7 @@ struct ImageCatalog {
 
     // MARK: Images
 
-    /// Makes an image known whose manifest is among the blobs; on disk when this returns.
+    /// Durably registers an image whose manifest blob is stored.
     mutating func register(
         _ image: ImageDigest, _ manifest: ImageManifest
     ) throws(ImageError) {
@@ -63,7 +63,7 @@ struct ImageCatalog {
         touch(image)
     }
 
-    /// Notes a use.
+    /// Updates an image's last-use time.
     mutating func touch(_ image: ImageDigest) {
         guard var record = images[image] else { return }
         record.lastUse = max(clock(), record.lastUse)
@@ -78,9 +78,9 @@ struct ImageCatalog {
         images[image] = record
     }
 
-    /// The blobs of an image that are not here, or not whole.
+    /// The blobs of an image that are missing or incomplete.
     func missing(of image: ImageDigest) throws(ImageError) -> [BlobDescriptor] {
-        // A manifest that was found damaged has been removed, and must come again first.
+        // A damaged manifest is removed, and must be fetched again first.
         guard let record = images[image], blobs.sizeBytes(of: image) != nil else {
             throw ImageError(.notFound, "image \(image) is not on this node")
         }
@@ -118,7 +118,7 @@ struct ImageCatalog {
         try write(changed)
     }
 
-    /// Takes names away, in one write.
+    /// Removes the matching names, in one write.
     mutating func removeNames(where isGone: (ImageName, ImageDigest) -> Bool) throws(ImageError) {
         let kept = names.filter { !isGone($0.key, $0.value) }
         if kept.count < names.count { try write(kept) }
@@ -166,44 +166,44 @@ struct ImageCatalog {
 
     func unpackedPath(of image: ImageDigest) -> String { "\(directory)/unpacked/\(image.hex)" }
 
-    /// Marks what is unpacked and on disk.
+    /// The marker file of an unpacked image that has been synced to disk.
     static let flushedMark = "flushed"
 
-    /// Says with which users an image was unpacked, on an ordinary user's node.
+    /// The file that records the ID mapping with which a rootless node unpacked an image.
     static let usersMark = "users"
 
-    /// Whether an image was unpacked with the users that this node has now: its files have their owners.
+    /// Whether an image was unpacked with the current ID mapping, so that its owners are right.
     static func isOurs(_ path: String) -> Bool {
         Files.text("\(path)/\(usersMark)") == RootlessUser.current?.mark
     }
 
-    /// Whether what is unpacked is on disk.
+    /// Whether the unpacked image has been synced to disk.
     func isFlushed(_ image: ImageDigest) -> Bool {
         Files.exists("\(unpackedPath(of: image))/\(ImageCatalog.flushedMark)")
     }
 
-    /// Whether all of an unpacked image can still be there: it was flushed, or nothing can have lost it
-    /// since, as the machine has not been started anew.
+    /// Whether an unpacked image is usable: it has the current ID mapping, and was synced or the
+    /// machine has not rebooted since.
     private func isIntact(_ image: ImageDigest) -> Bool {
         let path = unpackedPath(of: image)
         guard ImageCatalog.isOurs(path) else { return false }
         return isFlushed(image) || Files.text("\(path)/boot") == Files.bootID
     }
 
-    /// What an image takes unpacked; `nil` when it is not.
+    /// An image's unpacked size; `nil` if it is not unpacked.
     func unpackedSizeBytes(of image: ImageDigest) -> UInt64? {
         Files.number("\(unpackedPath(of: image))/size")
     }
 
     // MARK: Removal
 
-    /// Everything that the store takes on disk, blobs that images share counted once.
+    /// The store's total disk usage, counting shared blobs once.
     var sizeBytes: UInt64 {
         let stored = blobs.all.compactMap { blobs.sizeBytes(of: $0) }.reduce(0, +)
         return stored + images.keys.compactMap { unpackedSizeBytes(of: $0) }.reduce(0, +)
     }
 
-    /// Who may be removed, the first to go first: those without a name, then the longest unused.
+    /// The removable images in eviction order: unnamed ones first, then least recently used.
     func candidates(besides inUse: Set<ImageDigest>) -> [ImageDigest] {
         let named = Set(names.values)
         func isBefore(_ left: (ImageDigest, Record), _ right: (ImageDigest, Record)) -> Bool {
@@ -215,9 +215,9 @@ struct ImageCatalog {
             .sorted { isBefore(($0.key, $0.value), ($1.key, $1.value)) }.map(\.key)
     }
 
-    /// Removes an image with its names, what is unpacked, and the blobs that nobody else needs.
+    /// Removes an image with its names, its unpacked files, and its unshared blobs.
     mutating func remove(_ image: ImageDigest) throws(ImageError) {
-        // In this order a crash leaves nothing that looks whole and is not.
+        // In this order, a crash never leaves a partial image that looks complete.
         try removeNames { _, digest in digest == image }
         try trash.clear(unpackedPath(of: image))
         guard unlink(mark(image)) == 0 || errno == ENOENT else {
@@ -227,7 +227,7 @@ struct ImageCatalog {
         removeOrphans()
     }
 
-    /// Removes the blobs of which no image knows, and what came of some that nobody takes in.
+    /// Removes the blobs and partial downloads that no image or hold needs.
     func removeOrphans() {
         var needed: Set<ImageDigest> = []
         for (digest, record) in images {
@@ -245,9 +245,9 @@ struct ImageCatalog {
         }
     }
 
-    /// Finds the images of an earlier life, and removes what is left of half ones.
+    /// Loads the images of an earlier run, and removes broken ones.
     ///
-    /// - Returns: What was lost, for people.
+    /// - Returns: Messages about what was lost.
     mutating func tidy() throws(ImageError) -> [String] {
         var notices: [String] = []
         for file in Files.names(in: "\(directory)/images") {
@@ -274,7 +274,7 @@ struct ImageCatalog {
             }
             let path = "\(directory)/unpacked/\(folder)"
             if !ImageCatalog.isOurs(path) {
-                // Whom an ordinary user had for his tasks, he needs to have their files removed.
+                // Removing these files needs the rootless node's former ID mapping.
                 notices.append(
                     "an image was unpacked under a different UID mapping; files that this daemon "
                         + "cannot remove remain in "

@@ -1,9 +1,9 @@
 import Glibc
 package import Model
 
-/// Images made of files and directories of this machine.
+/// Importing images from local files and directories.
 extension ImageStore {
-    /// Takes in an image from this machine, and names it.
+    /// Imports an image from a local path, and names it.
     ///
     /// A directory or tar archive that is an OCI image layout is taken as it is, as is what `docker
     /// save` writes (with skopeo). Any other becomes the only layer of a new image. A tar archive may be
@@ -12,7 +12,7 @@ extension ImageStore {
     ///
     /// - Parameters:
     ///   - path: A file or directory; it must not change meanwhile.
-    ///   - name: What the image will be called; with several images in it, it chooses one.
+    ///   - name: The image's name; it also selects among several images in the source.
     /// - Returns: The image's digest, when all of it is on disk.
     /// - Throws: `.notFound`, `.notAnImage`, `.unsafePath`, `.empty`, `.truncated`, `.corrupt`,
     ///   `.tooLarge`, `.otherPlatform`, `.missingProgram`, `.noSpace`; nothing is left behind.
@@ -53,7 +53,7 @@ extension ImageStore {
         let tar = try tools.find("tar", package: "tar")
         let plain = "\(work)/layer.tar"
         let sink = try Files.create(plain)
-        // What a reproducible archive needs; devices, mounts and sockets are left out.
+        // Make the archive reproducible; devices, mounts and sockets are left out.
         let options = [
             "--create", "--file=-", "--directory=\(path)", "--sort=name", "--numeric-owner",
             "--format=posix", "--one-file-system", "--warning=no-file-ignored", "--xattrs",
@@ -82,7 +82,7 @@ extension ImageStore {
         let scan: ArchiveScan
         var copied: BlobDescriptor?
         if compression == .gzip {
-            // It can be the layer as it is; what is scanned must be what is kept.
+            // A gzip archive is used as the layer; scan the copy, which cannot change.
             let stream = try decompressed(path, .none, subject: path, copyingTo: sink)
             let digest = try stream.finish(sizeBytesMax: limits.blobSizeBytesMax)
             copied = BlobDescriptor(digest: digest, sizeBytes: stream.countBytes)
@@ -113,7 +113,7 @@ extension ImageStore {
         }
     }
 
-    /// Takes gzip off a file: skopeo 1.9 fails to read some compressed archives.
+    /// Gunzips a file in place: skopeo 1.9 fails to read some compressed archives.
     private func decompressInPlace(_ path: String, subject: String) throws(ImageError) {
         let plain = "\(path).plain"
         let sink = try Files.create(plain)
@@ -126,7 +126,7 @@ extension ImageStore {
         Compression(magic: try Descriptor(path, to: "read").read(limit: 6) ?? [])
     }
 
-    /// What a file holds once its compression is taken off.
+    /// A stream of a file's decompressed content.
     func decompressed(
         _ path: String, _ compression: Compression, subject: String,
         copyingTo sink: Descriptor? = nil
@@ -166,7 +166,7 @@ extension ImageStore {
         let input = try Descriptor(plain, to: "open")
         let packed = "\(work)/layer.tar.gz"
         let sink = try Files.create(packed)
-        // A quarter of the time of gzip's default, for a twelfth more bytes.
+        // Level 1 takes a quarter of the default's time, for a twelfth more bytes.
         let stream = try ByteStream(
             program: gzip, ["-n1c"], input: input, subject: "the layer", copyingTo: sink,
             failure: .failed, until: deadline)
@@ -193,7 +193,7 @@ extension ImageStore {
         return try commit(parts, as: name, in: work)
     }
 
-    /// Makes an image visible whose parts were verified, in one step for whoever removes things.
+    /// Adds an image's verified parts to the store, atomically with respect to removals.
     func commit(
         _ parts: ImageParts, as name: ImageName?, in work: String
     ) throws(ImageError) -> ImageDigest {
@@ -227,11 +227,11 @@ extension ImageStore {
 /// The parts of an image that are not in the store yet.
 struct ImageParts {
     var manifest: [UInt8]
-    /// Verified files, by the digest of what is in them.
+    /// The paths of verified files, by digest.
     var files: [ImageDigest: String] = [:]
 }
 
-/// One look at all of a tar archive: whether it is sound, and what it is.
+/// Validates a tar archive and detects its kind, in one pass.
 struct ArchiveScan {
     enum Kind {
         case rootFileSystem
@@ -242,14 +242,14 @@ struct ArchiveScan {
     }
 
     private(set) var kind = Kind.rootFileSystem
-    /// Whether there is nothing but perhaps the root.
+    /// Whether the archive has no entries except its root.
     private(set) var isEmpty = true
     /// The digest of the uncompressed archive.
     private(set) var digest: ImageDigest
     /// The content of `manifest.json`, unless it is larger than a manifest may be.
     private(set) var savedManifest: [UInt8] = []
 
-    /// Reads the stream to its end; `needsEnd` is for input that no checksum shows to be whole.
+    /// Reads the whole stream; set `needsEnd` if no checksum would detect truncation.
     init(_ stream: ByteStream, needsEnd: Bool, limits: ImageLimits) throws(ImageError) {
         var tar = TarReader(stream, needsEnd: needsEnd)
         var top: Set<[UInt8]> = []
@@ -291,7 +291,7 @@ struct ArchiveScan {
     private static let marks: Set<[UInt8]> = Set(
         ["oci-layout", "index.json", "blobs", "manifest.json"].map { Array($0.utf8) })
 
-    /// Layers and configurations by their digests, and a few files of fixed names.
+    /// Whether a top-level name is one that `docker save` writes: a digest or a fixed name.
     private static func isOfDockerArchive(_ name: [UInt8]) -> Bool {
         let text = String(decoding: name, as: UTF8.self)
         if ["manifest.json", "repositories", "blobs", "oci-layout", "index.json"].contains(text) {

@@ -1,14 +1,14 @@
 import Glibc
 import Model
 
-/// Images out of OCI image layouts.
+/// Importing images from OCI image layouts.
 ///
 /// Source: OCI image specification, `image-layout.md`.
 extension ImageStore {
-    /// How many indexes may stand between a layout and its manifest.
+    /// The deepest allowed nesting of image indexes.
     static let indexDepthMax = 4
 
-    /// Takes an image out of a layout; each blob is hashed on its way in.
+    /// Imports an image from a layout, verifying each blob.
     ///
     /// With `isOurs` the layout's files may be moved instead of copied.
     func importLayout(
@@ -71,7 +71,7 @@ extension ImageConfiguration {
     }
 }
 
-/// Somebody's directory with an image layout in it; links in it lead nowhere else.
+/// An untrusted OCI layout directory, read without letting symlinks escape.
 struct LayoutDirectory {
     let path: String
     let limits: ImageLimits
@@ -90,7 +90,7 @@ struct LayoutDirectory {
         return bytes
     }
 
-    /// Brings a blob into a file, and checks it on the way.
+    /// Verifies a blob and copies it to `file`, or moves it if `isOurs`.
     func take(
         _ blob: BlobDescriptor, to file: String, isOurs: Bool,
         until deadline: ContinuousClock.Instant
@@ -105,7 +105,7 @@ struct LayoutDirectory {
         let digest = try stream.finish(sizeBytesMax: blob.sizeBytes)
         try check(blob, digest, stream.countBytes)
         guard isOurs else { return }
-        // What was hashed is a plain file; a link in its place would be moved itself.
+        // Check the inode: `rename` would move a symlink, not the file that was hashed.
         let given = "\(path)/\(path(of: blob.digest))"
         guard Files.status(given)?.st_ino == status.st_ino, rename(given, file) == 0
         else { throw missing(blob) }

@@ -3,19 +3,19 @@ import Foundation
 import Glibc
 package import Model
 
-/// What nodes ask of each other, so that an image that one has runs on all.
+/// Transferring images between nodes.
 extension ImageStore {
     /// The most bytes that one read gives.
     package static let readSizeBytesMax = 1 << 20
 
-    // MARK: The giving side
+    // MARK: Sending
 
     /// Reads a part of a blob.
     ///
     /// - Parameters:
-    ///   - blob: Which one.
+    ///   - blob: The blob's digest.
     ///   - offset: The first byte.
-    ///   - count: How many bytes; never more than `readSizeBytesMax` come.
+    ///   - count: How many bytes; capped at `readSizeBytesMax`.
     /// - Returns: The bytes; fewer than asked for, or none, at the blob's end.
     /// - Throws: `.notFound` when it is not here.
     package func read(
@@ -27,7 +27,7 @@ extension ImageStore {
         }
     }
 
-    /// An excerpt of a blob as it travels between nodes.
+    /// A piece of a blob, for sending to a peer.
     ///
     /// - Throws: `.notFound` when the blob is not here, or ends before `offset`.
     package func chunk(
@@ -40,7 +40,7 @@ extension ImageStore {
         return ImageChunk(offset: offset, bytes: bytes, totalBytes: total)
     }
 
-    /// Hashes a blob, for a peer that got something else than its digest says.
+    /// Verifies a stored blob, after a peer reported a digest mismatch.
     ///
     /// - Throws: `.corrupt` when it was damaged on disk and is removed now.
     package func verify(_ blob: ImageDigest) async throws(ImageError) {
@@ -49,12 +49,12 @@ extension ImageStore {
         }
     }
 
-    // MARK: The taking side
+    // MARK: Receiving
 
-    /// Takes in a manifest: the image is known from then on, and its blobs may come.
+    /// Stores a manifest from a peer, so that the image's blobs can be received.
     ///
-    /// - Throws: `.corrupt` when the bytes are not what the digest says, `.notAnImage` and `.tooLarge`
-    ///   for what they announce; nothing is left behind.
+    /// - Throws: `.corrupt` on a digest mismatch, `.notAnImage` or `.tooLarge` for an invalid or
+    ///   oversized image; nothing is left behind.
     package func receive(manifest bytes: [UInt8], of image: ImageDigest) async throws(ImageError) {
         try await perform(on: light) { [self] () throws(ImageError) in
             guard bytes.count <= limits.manifestSizeBytesMax, ImageDigest(of: bytes) == image else {
@@ -67,18 +67,17 @@ extension ImageStore {
         }
     }
 
-    /// The blobs of an image that are not here, or not in their full length, in the order in which
-    /// they are needed.
+    /// An image's missing or incomplete blobs, in the order in which they are needed.
     ///
-    /// - Throws: `.notFound` when the image is not known: its manifest has to come first.
+    /// - Throws: `.notFound` when the image's manifest has not been received.
     package func missingBlobs(of image: ImageDigest) async throws(ImageError) -> [BlobDescriptor] {
         try await withCatalog { (catalog) throws(ImageError) in try catalog.missing(of: image) }
     }
 
-    /// Begins, or goes on, to take in a blob of an image that is known.
+    /// Starts or resumes receiving a blob of a registered image.
     ///
-    /// - Throws: `.notFound` when the image does not name such a blob, `.busy` when somebody else
-    ///   takes it in or there are too many at a time.
+    /// - Throws: `.notFound` when the image has no such blob, `.busy` when it is already being
+    ///   received or there are too many transfers.
     package func writer(
         for blob: ImageDigest, of image: ImageDigest
     ) async throws(ImageError) -> BlobWriter {
@@ -116,12 +115,12 @@ extension ImageStore {
     }
 }
 
-/// Takes in one blob from a peer, piece by piece, and shows it when it is whole and right.
+/// Receives one blob from a peer in pieces, and stores it once complete and verified.
 ///
-/// What has come stays when the writer goes away, so that the next one goes on behind it; until the
-/// store is opened anew. One caller at a time.
+/// Partial data outlives the writer, so the next writer can resume, until the store is reopened.
+/// One caller at a time.
 package final class BlobWriter: @unchecked Sendable {
-    /// What is being taken in.
+    /// The blob being received.
     package let blob: BlobDescriptor
 
     private let store: ImageStore
@@ -133,7 +132,7 @@ package final class BlobWriter: @unchecked Sendable {
     private var written: UInt64 = 0
     private var isOver = false
 
-    /// Takes over the claim on the blob; gives it back when it throws.
+    /// Takes over the blob's reservation, and releases it on failure.
     init(store: ImageStore, blob: BlobDescriptor, image: ImageDigest) throws(ImageError) {
         self.store = store
         self.blob = blob
@@ -146,7 +145,7 @@ package final class BlobWriter: @unchecked Sendable {
             throw error
         }
         do throws(ImageError) {
-            // The hash goes on where the file ends.
+            // Hash the partial file, to resume at its end.
             let stream = ByteStream(file: descriptor, subject: path, until: store.deadline)
             _ = try stream.finish(sizeBytesMax: blob.sizeBytes)
             hash = stream.hash
@@ -157,18 +156,18 @@ package final class BlobWriter: @unchecked Sendable {
         }
     }
 
-    // Also of a writer that could not read its file.
+    // Also runs when `init` fails to read the partial file.
     deinit {
         if !isOver { store.releaseBlob(blob.digest, of: image) }
     }
 
-    /// How much has come; the next piece begins here.
+    /// The bytes received so far; the next piece begins here.
     package var offset: UInt64 { store.lock.withLock { written } }
 
-    /// Takes in the next piece.
+    /// Writes the next piece.
     ///
-    /// - Throws: `.tooLarge` for more than the manifest announced: all that came is thrown away then.
-    ///   `.noSpace` and the like: the blob begins anew.
+    /// - Throws: `.tooLarge` beyond the manifest's size, or a write error such as `.noSpace`.
+    ///   Either discards the received data.
     package func append(_ bytes: [UInt8]) async throws(ImageError) {
         try await store.perform(on: store.light) { [self] () throws(ImageError) in
             guard store.lock.withLock({ !isOver }) else { throw over }
@@ -193,10 +192,10 @@ package final class BlobWriter: @unchecked Sendable {
         }
     }
 
-    /// Makes the blob visible, on disk when this returns.
+    /// Verifies the blob and stores it durably.
     ///
-    /// - Throws: `.truncated` when not all has come: the rest may still come. `.corrupt` when it is
-    ///   not what its digest says: all that came is thrown away.
+    /// - Throws: `.truncated` when data is missing; appending may continue. `.corrupt` on a digest
+    ///   mismatch, which discards the received data.
     package func finish() async throws(ImageError) {
         try await store.perform(on: store.light) { [self] () throws(ImageError) in
             guard store.lock.withLock({ !isOver }) else { throw over }
@@ -234,7 +233,7 @@ package final class BlobWriter: @unchecked Sendable {
         return error
     }
 
-    /// Whoever comes next may take the blob in, though somebody may still refer to this writer.
+    /// Releases the blob for other writers, even if this one is still referenced.
     private func end() {
         store.lock.withLock { isOver = true }
         store.releaseBlob(blob.digest, of: image)

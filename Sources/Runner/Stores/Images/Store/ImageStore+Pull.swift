@@ -2,30 +2,29 @@ import Foundation
 import Glibc
 package import Model
 
-/// How to speak to a registry.
+/// The credentials and TLS settings for a registry.
 package struct RegistryAccess: Hashable, Sendable {
     /// A file with credentials, as `podman login` and `docker login` write it; `nil` for none.
     ///
-    /// Nobody else's file is looked at.
+    /// No default credentials file is read.
     package var credentialsFile: String?
-    /// Credentials themselves: `USER:PASSWORD`, or what such a file holds; `nil` for none.
+    /// Inline credentials: `USER:PASSWORD`, or an auth file's content; `nil` for none.
     package var credentials: String?
-    /// The certificate, in PEM, of an authority that is trusted besides the system's.
+    /// An additional trusted CA certificate, in PEM.
     package var authority: String?
-    /// A directory with the certificates (`*.crt`) of authorities that are trusted besides the
-    /// system's, and a client's own (`*.cert`, `*.key`).
+    /// A directory with additional CA certificates (`*.crt`) and client ones (`*.cert`, `*.key`).
     package var certificatesDirectory: String?
-    /// Whether the registry may go without TLS, or with a certificate that nobody vouches for.
+    /// Whether to allow plain HTTP or an untrusted certificate.
     package var allowsInsecure = false
     /// The registry for names that have none, or `docker.io`.
     package var defaultRegistry = RegistryHost.dockerHub
 
-    /// Makes the access that anybody has.
+    /// Anonymous access.
     package init() {}
 
-    /// `USER:PASSWORD` as the file that tools read; such a file's content as it is.
+    /// Converts `USER:PASSWORD` to an auth file's JSON; JSON is returned unchanged.
     ///
-    /// - Throws: `.denied` for what is neither.
+    /// - Throws: `.denied` for any other text.
     static func credentialsFile(
         _ text: String, for host: RegistryHost
     ) throws(ImageError) -> String {
@@ -41,15 +40,15 @@ package struct RegistryAccess: Hashable, Sendable {
     }
 }
 
-/// Images out of registries.
+/// Pulling images from registries.
 extension ImageStore {
     /// Fetches an image from a registry, and names it.
     ///
     /// - Parameters:
-    ///   - reference: Where it is; with a digest, what it must be there.
+    ///   - reference: The image's location, with its tag or expected digest.
     ///   - access: Credentials and certificates.
-    ///   - name: What it will be called; `nil` for the name that it has in the reference.
-    ///   - monitor: Hears of progress and retries, and can cancel.
+    ///   - name: The local name; `nil` for the reference's name.
+    ///   - monitor: Receives progress and retries, and can cancel.
     /// - Returns: The digest of its manifest, which is the OCI one: docker's own are converted, and
     ///   have another digest in the registry.
     /// - Throws: `.denied`, `.untrusted`, `.unreachable`, `.notFound`, `.otherPlatform`, `.timedOut`,
@@ -83,7 +82,7 @@ extension ImageStore {
     ) throws(ImageError) -> [String] {
         var options: [String] = []
         if let text = access.credentials {
-            // The work directory is closed to others; a command line is not.
+            // Pass credentials in a private file: other users can read a command line.
             let content = try RegistryAccess.credentialsFile(text, for: host)
             try Files.put(Array(content.utf8), at: "\(work)/auth.json")
             options.append("authfile=auth.json")
@@ -93,7 +92,7 @@ extension ImageStore {
             }
             options.append("authfile=\(Files.realPath(file))")
         } else {
-            // Else it would look into the home directory of whoever runs the daemon.
+            // Otherwise skopeo would use credentials from the daemon user's home.
             options.append("no-creds")
         }
         if let directory = access.certificatesDirectory {

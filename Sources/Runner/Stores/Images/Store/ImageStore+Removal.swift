@@ -1,20 +1,20 @@
 package import Model
 
-/// Images that go, with all that only they need.
+/// Removing images and their unshared blobs.
 extension ImageStore {
-    /// What was removed, and what is left.
+    /// The result of removing images.
     package struct Removal: Hashable, Sendable {
-        /// The images that are gone, in the order in which they went.
+        /// The removed images, in order of removal.
         package var images: [ImageDigest] = []
-        /// The names that went with them.
+        /// The removed names.
         package var names: [ImageName] = []
-        /// What the store took before, in bytes.
+        /// The store's size before the removal.
         package var sizeBytesBefore: UInt64 = 0
-        /// What it takes now, in bytes.
+        /// The store's size after the removal.
         package var sizeBytesAfter: UInt64 = 0
     }
 
-    /// Takes a name away, and the image with it when it has no other name and is not in use.
+    /// Removes a name, and its image if that has no other name and is not in use.
     ///
     /// - Parameters:
     ///   - name: The name.
@@ -40,8 +40,7 @@ extension ImageStore {
         return removal
     }
 
-    /// Removes images until the store takes no more than a limit: first those without a name, then
-    /// those with one, and of each the longest unused first.
+    /// Evicts images down to a size limit: unnamed ones first, then least recently used.
     ///
     /// - Parameters:
     ///   - inUse: The images of tasks that are on this node, or will be: they stay, whatever the limit.

@@ -3,19 +3,17 @@ import Foundation
 import Glibc
 package import Model
 
-/// Root file systems out of images.
+/// Unpacking images into root file systems.
 extension ImageStore {
-    /// Unpacks an image, unless that was done before: the directory that is shared, read-only, below
-    /// the overlays of tasks.
+    /// Unpacks an image, if needed, into the read-only lower layer that tasks share.
     ///
-    /// Whoever asks while it is being unpacked waits for the same. Each layer's content is hashed as
-    /// it is unpacked.
+    /// Concurrent callers share one unpacking. Each layer is hashed as it is unpacked.
     ///
-    /// - Returns: The directory's path. It stays until the image is removed, which `prune` and `remove`
-    ///   do not do to what they are told is in use.
-    /// - Throws: `.notFound` and `.incomplete` when it is not here, `.corrupt` when a blob was damaged
-    ///   on disk and is removed now, `.otherPlatform`, `.tooLarge`, `.noSpace`, `.missingProgram`, and
-    ///   what is wrong with the image itself. Nothing is left behind.
+    /// - Returns: The directory's path. It stays until the image is removed; `prune` and `remove`
+    ///   skip images in `inUse`.
+    /// - Throws: `.notFound` and `.incomplete` when it is not here, `.corrupt` when a blob was
+    ///   damaged on disk and is removed now, `.otherPlatform`, `.tooLarge`, `.noSpace`,
+    ///   `.missingProgram`, and errors for an invalid image. Nothing is left behind.
     package func unpack(_ image: ImageDigest) async throws(ImageError) -> String {
         // An image that is ready must not queue behind others that are being unpacked.
         let ready = try await withCatalog { [self] (catalog) throws(ImageError) -> String? in
@@ -48,11 +46,11 @@ extension ImageStore {
         return isHere ? "\(path)/rootfs" : nil
     }
 
-    /// Whether this node, and not the image, is the reason that an image could not be unpacked.
+    /// Whether unpacking failed because of this node rather than the image.
     ///
-    /// Only then can another try, or another node, do better. A blob that was damaged on this disk
-    /// has been removed by now, so an image that is still whole is faulty in itself. An image that
-    /// overflows a disk which otherwise has room is too large for it.
+    /// Only then can a retry or another node help. Damaged blobs have been removed by now, so if
+    /// none is missing, the image itself is faulty. If space ran out but the disk is not full now,
+    /// the image is too large for it.
     package func isAtFault(for error: ImageError, unpacking image: ImageDigest) -> Bool {
         if error.isNodeFault { return true }
         if error.code == .noSpace { return DiskSpace(of: directory)?.isFull != false }
@@ -60,7 +58,7 @@ extension ImageStore {
         return missing?.isEmpty != true
     }
 
-    /// The first owner of files in an unpacked image who is nobody on this node: root has them here.
+    /// The first file owner in an unpacked image that is unmapped here, and was replaced by root.
     package func foreigner(in image: ImageDigest) -> String? {
         Files.text("\(directory)/unpacked/\(image.hex)/foreigner")
     }
@@ -102,12 +100,12 @@ extension ImageStore {
         }
     }
 
-    /// Has what was unpacked on disk in its own time, and marks it then.
+    /// Syncs an unpacked image in the background, and then marks it as flushed.
     ///
-    /// A task need not wait for that: until it is marked, it counts for this boot of the machine only.
-    /// The flush is that of the whole file system, and may have much of others' to write.
+    /// Tasks need not wait: an unmarked image is valid until the machine reboots. The sync covers
+    /// the whole file system, so it may be slow.
     func flushLater(_ image: ImageDigest) {
-        // By its descriptor: the image may be removed meanwhile, and be unpacked again.
+        // Use a descriptor: the image may be removed and unpacked again meanwhile.
         let path = "\(directory)/unpacked/\(image.hex)"
         guard let unpacked = Descriptor(path: path, O_DIRECTORY) else { return }
         sweep.add {
@@ -124,7 +122,7 @@ extension ImageStore {
             let digest = layer.blob.digest
             do throws(ImageError) {
                 guard blobs.images.has(layer.blob) else { throw blobs.images.removeDamaged(digest) }
-                // As with docker the content decides: media types are often wrong.
+                // Like docker, detect compression by content: media types are often wrong.
                 let path = blobs.images.path(of: digest)
                 let stream = try decompressed(
                     path, try compression(of: path), subject: "layer \(digest)")
@@ -137,7 +135,7 @@ extension ImageStore {
                             + "image's configuration")
                 }
             } catch {
-                // Damage on this disk, or an image that was made so? The blob's own digest tells.
+                // Verify the blob, to distinguish disk damage from a faulty image.
                 if error.code != .noSpace, blobs.images.sizeBytes(of: digest) != nil {
                     try blobs.images.verify(digest, until: deadline)
                 }

@@ -1,14 +1,14 @@
 import Glibc
 
-/// What clients send to be made an image.
+/// Receiving uploads to import as images.
 extension ImageStore {
-    /// Writes what comes into a file, which is gone once `body` has ended, and at the next start.
+    /// Writes an upload to a temporary file, removed after `body` or at the next start.
     ///
     /// - Parameters:
     ///   - pieces: The bytes, in order.
-    ///   - sizeBytesMax: How many there may be.
-    ///   - body: Is given the file's path.
-    /// - Returns: What `body` does.
+    ///   - sizeBytesMax: The size limit.
+    ///   - body: Receives the file's path.
+    /// - Returns: The result of `body`.
     /// - Throws: `.tooLarge`, `.noSpace`; what `pieces` and `body` throw. Nothing is left behind.
     package func withUpload<Value>(
         of pieces: some AsyncSequence<[UInt8], any Error>, sizeBytesMax: UInt64,
@@ -31,7 +31,7 @@ extension ImageStore {
         do {
             return try await body(path)
         } catch let error as ImageError {
-            // The sender knows no such path.
+            // The temporary path would mean nothing to the client.
             throw ImageError(
                 error.code, error.description.replacing(path, with: "the upload"))
         }

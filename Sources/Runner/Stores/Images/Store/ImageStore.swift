@@ -2,16 +2,15 @@ import Foundation
 import Glibc
 package import Model
 
-/// One node's images: content-addressed blobs, names for some of them, and what is unpacked.
+/// One node's images: content-addressed blobs, image names, and unpacked root file systems.
 ///
-/// An image is named by the digest of its manifest. Everything of it enters by way of `work/` or
-/// `incoming/`, is hashed there, flushed, and becomes visible by a rename; a crash leaves only what the
-/// next start removes. Names are this store's own.
+/// An image's ID is its manifest's digest. Files are hashed and synced in `work/` or `incoming/`,
+/// then renamed into place; the next start removes what a crash left. Names are local to the store.
 ///
 /// ```
 /// blobs/sha256/…   manifests, configurations and layers
-/// images/…         one empty file per image; its time of change is the image's last use
-/// names.json       what people call them
+/// images/…         one empty file per image; its mtime is the image's last use
+/// names.json       image names
 /// unpacked/…       root file systems, shared read-only below the overlays of tasks
 /// incoming/…       blobs that peers are sending
 /// work/…, trash/…  what is being made and removed
@@ -19,11 +18,11 @@ package import Model
 ///
 /// The directory is closed to others: layers hold set-user-ID programs and devices.
 ///
-/// What blocks runs on threads of the store's own, never on Swift's cooperative ones.
+/// Blocking work runs on the store's own threads, never on Swift's cooperative ones.
 package final class ImageStore: @unchecked Sendable {
     /// The store's bounds.
     package let limits: ImageLimits
-    /// What was found damaged and removed at the start, for people.
+    /// Messages about damaged data that was removed at startup.
     package let notices: [String]
     /// The node's blob store, which holds the images' blobs.
     package let blobs: BlobStore
@@ -31,30 +30,30 @@ package final class ImageStore: @unchecked Sendable {
     let directory: String
     let tools: ImageTools
     let trash: Trash
-    /// Guards what is in memory, and is never held while something is written or read.
+    /// Guards the in-memory state; never held during I/O.
     let lock = NSLock()
-    /// Held by whoever changes visible files, on the store's own threads; taken before `lock`.
+    /// Held while changing published files, on the store's own threads; taken before `lock`.
     let files = NSLock()
-    /// What is known about the images; guarded by `lock`, changed by whoever holds `files`.
+    /// The images' metadata; guarded by `lock`, and changed only while holding `files`.
     var catalog: ImageCatalog
-    /// Images and blobs that must stay, counted; guarded by `lock`.
+    /// The hold counts of images and blobs that must not be removed; guarded by `lock`.
     ///
-    /// Who has added one takes `files` once before relying on it: a removal may be under way.
+    /// After adding a hold, lock `files` once before relying on it: a removal may be under way.
     var holds: [ImageDigest: Int] = [:]
-    /// Who waits for an image that is being unpacked; guarded by `lock`.
+    /// The callers that wait for each image being unpacked; guarded by `lock`.
     var unpacking: [ImageDigest: [CheckedContinuation<Result<String, ImageError>, Never>]] = [:]
     /// The blobs that peers are sending; guarded by `lock`.
     var receiving: Set<ImageDigest> = []
-    /// Imports.
+    /// The queue for imports.
     let intake = BlockingQueue(width: ImageStore.heavyMax)
-    /// Pulls: a slow registry must not keep an import waiting.
+    /// The queue for pulls, so that a slow registry does not delay imports.
     let pulls = BlockingQueue(width: ImageStore.heavyMax)
-    /// Unpackings: a slow registry must not keep a task waiting.
+    /// The queue for unpacking, so that a slow registry does not delay tasks.
     let unpacks = BlockingQueue(width: ImageStore.heavyMax)
-    /// Everything that takes milliseconds.
+    /// The queue for operations that take milliseconds.
     let light = BlockingQueue(width: ImageStore.lightMax)
 
-    /// The removal of what nobody sees any more: disks take their time over large trees.
+    /// The queue for slow background work, such as deleting large trees.
     package let sweep: BlockingQueue
 
     /// How many imports run at a time, how many pulls, and how many unpackings.
@@ -66,13 +65,12 @@ package final class ImageStore: @unchecked Sendable {
 
     /// Opens the store in a directory, which is made if it is not there.
     ///
-    /// What an earlier life left unfinished is moved away, and removed after this returns: a daemon that
-    /// starts has no time for it. Blocks.
+    /// Blocks. An earlier run's unfinished files are removed in the background, to start quickly.
     ///
     /// - Parameters:
     ///   - directory: `images` below the node's data directory; one process at a time.
     ///   - blobs: The blob store of that data directory; `nil` for one with the default budget.
-    ///   - limits: The bounds of what is taken in.
+    ///   - limits: The limits on accepted images.
     ///   - searchPath: Where tools are looked for; `nil` for the usual directories.
     /// - Throws: When the directory can't be used, or `names.json` is not what the store wrote.
     package convenience init(
@@ -115,7 +113,7 @@ package final class ImageStore: @unchecked Sendable {
         if !trash.isEmpty { emptyTrashLater() }
     }
 
-    /// Has the trash emptied; waits only while the disk is full, since a daemon that starts needs some room.
+    /// Empties the trash in the background; blocks while the disk is full, as startup needs room.
     private func emptyTrashLater() {
         let isEmptied = DispatchSemaphore(value: 0)
         sweep.add { [trash] in
@@ -131,19 +129,19 @@ package final class ImageStore: @unchecked Sendable {
 
     // MARK: Queries
 
-    /// What one image is and takes.
+    /// One image's names, sizes and last use.
     package struct Summary: Hashable, Sendable {
         /// The digest of the manifest.
         package var digest: ImageDigest
-        /// What it is called, in order; often nothing.
+        /// The image's names, sorted; often empty.
         package var names: [ImageName]
-        /// The size of its blobs that are here; images may share some.
+        /// The size of the image's local blobs; images may share some.
         package var sizeBytes: UInt64
-        /// What it takes unpacked; `nil` when it is not.
+        /// The unpacked size; `nil` if the image is not unpacked.
         package var unpackedSizeBytes: UInt64?
         /// Whether all blobs are here.
         package var isComplete: Bool
-        /// When it was last used, in seconds since 1970.
+        /// When the image was last used, in seconds since 1970.
         package var lastUse: Int64
     }
 
@@ -152,10 +150,10 @@ package final class ImageStore: @unchecked Sendable {
         try await withCatalog { $0.summaries() }
     }
 
-    /// What an image says about its process.
+    /// Reads an image's configuration.
     ///
-    /// - Throws: `.notFound` and `.incomplete` when it is not here, `.corrupt` when it was damaged on
-    ///   disk and is removed now.
+    /// - Throws: `.notFound` and `.incomplete` when it is not here, `.corrupt` when it was damaged
+    ///   on disk and is removed now.
     package func configuration(_ image: ImageDigest) async throws(ImageError) -> ImageConfiguration
     {
         try await perform(on: light) { [self] () throws(ImageError) in
@@ -163,9 +161,9 @@ package final class ImageStore: @unchecked Sendable {
         }
     }
 
-    /// Keeps an image from being removed until `letGo` is called as often.
+    /// Keeps an image from being removed until a matching `letGo`.
     ///
-    /// For whoever is about to use it and stands in no list yet. Forgotten when the process ends.
+    /// For an image that is about to be used but is not yet listed as in use. Not persisted.
     ///
     /// - Throws: `.notFound` when it is not here; nothing is held then.
     package func hold(_ image: ImageDigest) async throws(ImageError) {
@@ -181,7 +179,7 @@ package final class ImageStore: @unchecked Sendable {
         }
     }
 
-    /// Takes one `hold` back.
+    /// Releases one `hold`.
     package func letGo(_ image: ImageDigest) {
         lock.withLock {
             let count = (holds[image] ?? 1) - 1
@@ -193,7 +191,7 @@ package final class ImageStore: @unchecked Sendable {
 
     // MARK: Helpers for the other files
 
-    /// Runs something that blocks, on a thread that may.
+    /// Runs blocking work on `queue`.
     func perform<Value: Sendable>(
         on queue: BlockingQueue, _ body: @escaping @Sendable () throws(ImageError) -> Value
     ) async throws(ImageError) -> Value {
@@ -207,7 +205,7 @@ package final class ImageStore: @unchecked Sendable {
         try await perform(on: light) { [self] () throws(ImageError) in try locked(body) }
     }
 
-    /// Changes what is visible: the files, then what is known about them, whatever comes of it.
+    /// Runs `body` while holding `files`, and publishes its catalog changes even if it throws.
     func locked<Value>(
         _ body: (inout ImageCatalog) throws(ImageError) -> Value
     ) throws(ImageError) -> Value {
@@ -222,7 +220,7 @@ package final class ImageStore: @unchecked Sendable {
         return try body(&changed)
     }
 
-    /// Runs with a directory that is gone afterwards, whatever comes of it.
+    /// Runs `body` with a temporary directory, which is always removed afterwards.
     func withWork<Value>(
         _ body: (String) throws(ImageError) -> Value
     ) throws(ImageError) -> Value {
