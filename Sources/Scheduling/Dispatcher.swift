@@ -11,7 +11,7 @@ package protocol SchedulingSettings: ExecutionSettings {
     var ackWait: Duration { get }
 }
 
-/// Routes a task between the components that take it in, hold it back, and claim it.
+/// Routes a task between the components that accept it, hold it back, and claim it.
 package struct Dispatcher: Sendable {
     /// Which task to claim, and when.
     package var scheduler: Scheduler
@@ -19,19 +19,18 @@ package struct Dispatcher: Sendable {
     package var gate: StartGate
     /// The submitters' limits.
     package var limits: LimitReplica
-    /// What counts against them.
+    /// Each submitter's usage that counts against the limits.
     package var ledger: LimitLedger
-    /// Submissions and cancels that wait for disks.
+    /// Submissions and cancels whose replies wait for disk writes.
     package var writes: PendingWrites
-    /// Cancels by label.
     var bulkCancels = BulkCancels()
     /// Which chunks may start, and when an array has ended.
     package var arrays: TaskArrays
-    /// When the lock is told what the table has collected.
+    /// Decides when to report the table's collected tasks to the lock.
     package var sweep = CollectionSweep()
-    /// Which runs are due.
+    /// Decides which scheduled runs are due.
     package var schedules: Schedules
-    /// Which ranks gather, start and stop.
+    /// Gathers, starts and stops the ranks of multi-node tasks.
     package var ranks: TaskRanks
     let mutation: NodeMutation?
     private let dataDelayMax: Duration
@@ -53,7 +52,7 @@ package struct Dispatcher: Sendable {
         (mutation, dataDelayMax) = (configuration.mutation, configuration.policy.dataDelayMax)
     }
 
-    /// When a component wants its next step although nothing happens.
+    /// The earliest time at which a component needs a step without an event.
     package var nextDeadline: Instant? {
         var next = limits.nextDeadline
         next.bringForward(to: scheduler.nextDeadline)
@@ -63,7 +62,7 @@ package struct Dispatcher: Sendable {
         return next
     }
 
-    /// Where this node stands among those that compete for tasks.
+    /// This node's position among the nodes that compete for tasks.
     package var ring: CandidateRing { scheduler.stealer.ring }
 
     /// Acts on a deadline, if it still matters.
@@ -79,14 +78,14 @@ package struct Dispatcher: Sendable {
         }
     }
 
-    /// Asks for the steps that `nextDeadline` stood for, but for that of the limits.
+    /// Wakes the components whose deadline has passed, except `limits`.
     package mutating func deadlineReached(at now: Instant) {
         if scheduler.nextDeadline ?? .distantFuture <= now { scheduler.wake() }
         if ranks.nextDeadline ?? .distantFuture <= now { ranks.wake(at: now) }
         arrays.deadlineReached(at: now)
     }
 
-    /// Gives the replica's limits to those who enforce them.
+    /// Passes the replicated limits to the ledger and the scheduler.
     package mutating func adoptLimits(_ table: TaskTable) {
         ledger.adopt(limits.table, table)
         scheduler.limit(to: ledger.allowances)
@@ -94,7 +93,7 @@ package struct Dispatcher: Sendable {
 
     // MARK: From the table to the queue
 
-    /// Keeps verdicts and limits in step with a record, which has changed or left the table.
+    /// Updates dependency verdicts and limit usage after a record changed or left the table.
     package mutating func index(_ task: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
         let record = table.record(task)
         scheduler.failures.observe(task, record, table, at: now)
@@ -103,7 +102,7 @@ package struct Dispatcher: Sendable {
             + gate.taskChanged(task, table, ring, at: now)
     }
 
-    /// Shows a record to the scheduler and to its kind; it is `nil` when the table does not have it.
+    /// Passes a record to the scheduler, arrays and ranks; `nil` if it is not in the table.
     package mutating func track(
         _ task: TaskID, _ record: TaskRecord?, _ table: TaskTable, at now: Instant
     ) -> [Action] {
@@ -122,13 +121,13 @@ package struct Dispatcher: Sendable {
         return ranks.changed(record, table, at: now)
     }
 
-    /// Makes a task a candidate, or withdraws it; returns whether it has just become one to run.
+    /// Offers a task for stealing, or withdraws it; returns whether it is a new candidate to run.
     package mutating func offer(
         _ record: TaskRecord, _ table: TaskTable, _ membership: Membership,
         _ context: ScheduleContext, using random: inout SeededGenerator
     ) -> Bool {
         let verdict = schedules.verdict(of: record, table, context)
-        // Clocks stop agreeing in an outage, and only the schedule's step waits for them.
+        // An outage can end clock agreement; only a step of the schedule waits for its return.
         if verdict.obstacle != nil, schedules.obstacle(to: record) == nil {
             schedules.changed(record.id, table)
         }
@@ -141,12 +140,12 @@ package struct Dispatcher: Sendable {
             record, isSkipped: verdict.isSkip, membership, at: context.now, using: &random)
     }
 
-    /// Puts off new candidates with this spec, which have waited since `start`, if their data is elsewhere.
+    /// Delays new candidates with this spec, counting from `start`, if this node lacks their data.
     package mutating func yieldToData(
         of spec: TaskSpec, _ tasks: [TaskID], since start: Instant, _ table: TaskTable,
         _ membership: Membership, _ content: ContentService, at now: Instant
     ) {
-        // Before the inventory, every tree looks missing.
+        // Until the stored trees have been listed, every tree looks missing.
         guard spec.files != nil || spec.entries != nil || spec.rootfs.imageName != nil,
             content.trees.hasInventory, !mutation.isOn(.ignoresMissingData)
         else { return }

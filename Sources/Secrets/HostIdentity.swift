@@ -5,9 +5,9 @@ package struct HostIdentity: Equatable, Sendable {
     /// The file in a data directory that names the machine that has last opened it.
     package static let fileName = "node.host"
 
-    /// The host name, with `_` for what is unfit for the name of a file or a unit.
+    /// The host name, with `_` for characters that are unsafe in a file or systemd unit name.
     package let name: String
-    /// Empty where there is no `/etc/machine-id`; clones of one image may share it.
+    /// The `/etc/machine-id`, or empty; machines cloned from one image may share it.
     private let machine: String
 
     /// Makes an identity by hand.
@@ -27,17 +27,17 @@ package struct HostIdentity: Equatable, Sendable {
         machine = (try? TextFile(path: "/etc/machine-id"))?.lines.first?.text ?? ""
     }
 
-    /// The machine that has last opened a data directory; releases before 0.4.0 have not noted it.
+    /// Reads which machine last opened a data directory; releases before 0.4.0 did not record it.
     package init?(owning directory: String) {
         let lines = (try? TextFile(path: "\(directory)/\(Self.fileName)"))?.lines.map(\.text) ?? []
         guard let name = lines.first, !name.isEmpty else { return nil }
         self.init(name: name, machine: lines.dropFirst().first ?? "")
     }
 
-    /// The content of that file.
+    /// The content of the `node.host` file.
     package var text: String { "\(name)\n\(machine)\n" }
 
-    /// Whether the other cannot be this machine under a former name.
+    /// Whether `other` is surely a different machine, and not this one renamed.
     package func isOtherMachine(to other: HostIdentity) -> Bool {
         name != other.name && (machine != other.machine || machine.isEmpty)
     }

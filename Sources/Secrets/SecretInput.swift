@@ -1,11 +1,11 @@
 import Foundation
 import Glibc
 
-/// Reads secrets where nobody sees them: not on command lines, nor in the environment.
+/// Reads secrets from files or standard input, never from arguments or the environment.
 package enum SecretInput {
-    /// Why there is no secret; nothing was changed.
+    /// Why no secret could be read; nothing was changed.
     package struct Failure: Error {
-        /// The subject, the cause, and what to do; nothing of what was read.
+        /// The subject, the cause, and what to do; never includes the input.
         package let message: String
 
         init(_ message: String) { self.message = message }
@@ -16,9 +16,9 @@ package enum SecretInput {
 
     private static let remedy = "provide only the token, as one word on the first line"
 
-    /// Reads the first line that is no comment from a file or pipe that nobody else can read.
+    /// Reads the first non-comment line of a file or pipe that only its owner can access.
     ///
-    /// - Throws: When it is open to others, can't be read, or is empty or longer than `sizeBytesMax`.
+    /// - Throws: If the file is open to others, unreadable, empty or longer than `sizeBytesMax`.
     package static func file(_ path: String) throws(Failure) -> String {
         let subject = "--token-file \(path)"
         guard access(path, R_OK) == 0 else {
@@ -38,23 +38,23 @@ package enum SecretInput {
         return try token(in: file, of: subject)
     }
 
-    /// Whether a file is there, and for its owner alone.
+    /// Whether a file exists, and only its owner has access.
     package static func isPrivate(_ path: String) -> Bool {
         var attributes = stat()
         return stat(path, &attributes) == 0 && attributes.st_mode & 0o077 == 0
     }
 
-    /// How the terminal was before it was told to hide what is typed.
+    /// The terminal settings from before echo was turned off.
     nonisolated(unsafe) private static var shown = termios()
 
-    /// Asks at the terminal without showing what is typed, or reads a line of the input.
+    /// Prompts for a token with terminal echo off, or reads a line of standard input.
     ///
-    /// - Throws: When the line is not one word of at most `sizeBytesMax`; the terminal is as it was.
+    /// - Throws: When the line is not one word of at most `sizeBytesMax`; echo is restored.
     package static func input(prompt: String) throws(Failure) -> String {
         try token(in: hiddenLine(prompt), of: isatty(0) != 0 ? "the terminal" : "the input")
     }
 
-    /// The same for a password, which is taken as it is typed; empty if there is none.
+    /// Reads a password verbatim, with terminal echo off; empty if there is none.
     package static func password(prompt: String) throws(Failure) -> String {
         try hiddenLine(prompt)?.lines.first?.text ?? ""
     }
@@ -66,7 +66,7 @@ package enum SecretInput {
         }
         var hidden = shown
         hidden.c_lflag &= ~tcflag_t(ECHO)
-        // Whoever interrupts wants to see again what is typed.
+        // Restore terminal echo on Ctrl-C.
         let former = signal(SIGINT) { _ in
             tcsetattr(0, TCSAFLUSH, &SecretInput.shown)
             _exit(130)

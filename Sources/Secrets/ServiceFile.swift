@@ -1,13 +1,13 @@
 import Glibc
 
-/// The systemd unit's environment file, which tells commands where the machine's service keeps its node.
+/// The systemd unit's environment file, from which commands learn the service's paths.
 package struct ServiceFile: Sendable {
-    /// Where the unit reads it.
+    /// The path from which the systemd unit reads the file.
     package static let path = "/etc/default/magpie"
-    /// The service's data directory unless the file names another; releases before 0.3.0 used no other.
+    /// The service's default data directory; releases before 0.3.0 used no other.
     package static let usualDirectory = "/var/lib/magpie"
 
-    /// Its variables; none if it is missing or unreadable.
+    /// The file's variables; empty if it is missing or unreadable.
     package private(set) var variables: [String: String] = [:]
 
     /// Reads `NAME=VALUE` lines as systemd does, and also those that begin with a shell's `export`.
@@ -31,7 +31,7 @@ package struct ServiceFile: Sendable {
         }
     }
 
-    /// The path that the service has for an option, by its variable or else by the configuration file.
+    /// The value of a path option, from its variable or else from the configuration file.
     package func path(for option: String) -> String? {
         let name = "MAGPIE_" + String(option.uppercased().map { $0 == "-" ? "_" : $0 })
         if let value = variables[name], !value.isEmpty { return Self.absolute(value) }
@@ -46,13 +46,13 @@ package struct ServiceFile: Sendable {
     /// The service's data directory.
     package var dataDirectory: String { path(for: "data-dir") ?? Self.usualDirectory }
 
-    /// The data directory of the service that runs now, which may have started before the file named one.
+    /// The running service's data directory; the service may predate the file's setting.
     package func runningDirectory(usual: String = ServiceFile.usualDirectory) -> String {
         let chosen = path(for: "data-dir") ?? usual
         return [chosen, usual].first { access("\($0)/api.sock", F_OK) == 0 } ?? chosen
     }
 
-    /// None for a pipe, which reads only once.
+    /// The lines of a regular file; none for a pipe, which can be read only once.
     private static func lines(of path: String) -> [String] {
         var status = stat()
         guard stat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG else { return [] }
@@ -81,7 +81,7 @@ package struct ServiceFile: Sendable {
         return String(result) + TextFile.trimmed(String(String.UnicodeScalarView(rest)))
     }
 
-    /// The service runs in `/`.
+    /// Resolves a relative path against `/`, the service's working directory.
     private static func absolute(_ path: String) -> String {
         path.utf8.first == UInt8(ascii: "/") ? path : "/" + path
     }

@@ -5,9 +5,9 @@ import Glibc
 /// It reads UTF-8, UTF-16 and UTF-32, with or without a byte order mark, and lines that end in LF,
 /// CRLF or CR. It works on bytes: `String` takes CRLF for one character.
 package struct TextFile: Sendable {
-    /// Why a file gives no text.
+    /// Why a file can't be read as text.
     package enum Failure: Error, Equatable, CustomStringConvertible {
-        /// The system refused, with this `errno`.
+        /// Opening or reading failed with this `errno`.
         case unreadable(Int32)
         /// The file is larger than its reader allows.
         case tooLarge(sizeBytesMax: Int)
@@ -27,14 +27,14 @@ package struct TextFile: Sendable {
 
     /// One line, without its line end.
     package struct Line: Equatable, Sendable {
-        /// Its position, from 1.
+        /// The line number, from 1.
         package let number: Int
-        /// Its text; U+FFFD stands for bytes that are not UTF-8.
+        /// The line's text; U+FFFD stands for bytes that are not UTF-8.
         package let text: String
-        /// Whether all of it was UTF-8; comments need not be.
+        /// Whether the whole line was valid UTF-8; comments need not be.
         package let isUTF8: Bool
 
-        /// Whether it is empty, only blanks, or a comment that starts with `#`.
+        /// Whether the line is empty, only blanks, or a comment that starts with `#`.
         package var isBlankOrComment: Bool {
             let first = text.unicodeScalars.first { !$0.properties.isWhitespace }
             return first == nil || first == "#"

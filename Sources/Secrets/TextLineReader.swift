@@ -5,11 +5,11 @@
 package struct TextLineReader: Sendable {
     /// Why a line cannot be read.
     package enum Failure: Error, Equatable {
-        /// It has a NUL character.
+        /// The line has a NUL character.
         case nul(line: Int)
-        /// It is broken UTF-16 or UTF-32.
+        /// The line is invalid UTF-16 or UTF-32.
         case brokenEncoding(line: Int)
-        /// It is longer than the reader allows.
+        /// The line is longer than the reader allows.
         case tooLong(line: Int)
     }
 

@@ -21,7 +21,7 @@ package struct UserNode: Sendable {
     /// The data directory that is named after this host.
     package var hostDirectory: String { "\(hostDirectories)/\(host.name)" }
 
-    /// What `/etc/default/magpie` is to root's node.
+    /// The rootless node's equivalent of `/etc/default/magpie`.
     package var optionsFile: String { "\(programs)/hosts/\(host.name)/options" }
 
     /// The default data directory.

@@ -3,8 +3,8 @@ package import NIOCore
 
 /// Turns a TCP connection into the frames that travel between the client and the task's node.
 ///
-/// A frame is a length of four bytes, big-endian, and that many bytes. The length 0 ends one direction.
-/// So half-closing works through TLS and relays, and a way that breaks is not taken for an end: the
+/// A frame is a 4-byte big-endian length and that many bytes. Length 0 ends one direction. So
+/// half-closing works through TLS and relays, and a broken transport is not mistaken for EOF: the
 /// TCP connection is reset then. Frames are passed on piece by piece, whatever their length.
 ///
 /// The channel must allow half-closure.
@@ -15,7 +15,7 @@ final class ForwardFraming: ChannelDuplexHandler {
     typealias OutboundOut = ByteBuffer
 
     private enum Output {
-        /// Some bytes of a length have come.
+        /// Reading a frame's length prefix.
         case length(UInt32, missingCount: Int)
         case content(missingCount: Int)
         case ended
@@ -25,10 +25,10 @@ final class ForwardFraming: ChannelDuplexHandler {
 
     private let delivered: () -> Void
     private var output = Output.nextFrame
-    /// Whether the input's end was passed on, or the connection broke and has none.
+    /// Whether the input's EOF was forwarded, or the connection broke without one.
     private var isInputOver = false
 
-    /// `delivered` is called once the kernel has all that the other side sent, and its end.
+    /// `delivered` is called once all of the other side's data and its EOF are in the kernel.
     init(delivered: @escaping () -> Void = {}) {
         self.delivered = delivered
     }
@@ -52,7 +52,7 @@ final class ForwardFraming: ChannelDuplexHandler {
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        // NIO reports the end of the second direction only as that of the whole connection.
+        // After a half-close, NIO reports the input's EOF only as `channelInactive`.
         if case .ended = output { endInput(context) }
         context.fireChannelInactive()
     }
@@ -114,7 +114,7 @@ final class ForwardFraming: ChannelDuplexHandler {
 }
 
 extension SpliceEnd {
-    /// The `ForwardFraming` that goes before an end on a TCP connection.
+    /// The `ForwardFraming` handler that goes before a `SpliceEnd` on a TCP connection.
     package static func framing(delivered: @escaping () -> Void = {}) -> any ChannelHandler {
         ForwardFraming(delivered: delivered)
     }

@@ -3,21 +3,21 @@ package import NIOCore
 
 /// One of two connections whose bytes are passed to each other; both are on one event loop.
 ///
-/// A connection is read only while the other one takes bytes, so each direction holds about
-/// `bufferSizeBytesMax` twice. When one ends, the other is closed once it has sent what it holds.
-/// Handlers behind it neither read nor write any more.
+/// A connection is read only while the other is writable, so each direction buffers about twice
+/// `bufferSizeBytesMax`. When one ends, the other is closed once it has flushed its buffer. Later
+/// handlers in the pipeline neither read nor write any more.
 package final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
-    /// What is passed on.
+    /// The bytes to forward to the partner connection.
     package typealias InboundIn = ByteBuffer
     /// What later handlers write is dropped unread.
     package typealias OutboundIn = NIOAny
-    /// What the partner has read.
+    /// The bytes that the partner connection has read.
     package typealias OutboundOut = ByteBuffer
 
     /// The most that is read at once, and that may wait to be written before reading stops.
     package static let bufferSizeBytesMax = 256 << 10
 
-    /// Lets a connection be quiet or stalled for any time, and ends a quiet one whose machine is gone.
+    /// No timeout for idle or stalled connections; keep-alive detects a dead peer when idle.
     private static let tcpOptions: [(name: Int32, value: Int)] = [
         (TCP_NODELAY, 1), (TCP_USER_TIMEOUT, 0), (TCP_KEEPIDLE, 30), (TCP_KEEPINTVL, 10),
         (TCP_KEEPCNT, 3),
@@ -26,10 +26,10 @@ package final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
     /// `nil` once nothing more arrives on the connection.
     private var context: ChannelHandlerContext?
     private var partner: SpliceEnd?
-    /// What arrived before there was a partner.
+    /// The bytes that arrived before `join`.
     private var early: [ByteBuffer] = []
     private var isReadingPaused = false
-    /// Only a socket has options.
+    /// Whether the channel is a socket, and so has socket options.
     private let isSocket: Bool
 
     /// Makes an end without a partner; a stream inside another connection is no socket.
@@ -56,14 +56,14 @@ package final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
             value: AdaptiveRecvByteBufferAllocator(
                 minimum: 4 << 10, initial: 4 << 10, maximum: size))
         try? options.setOption(.writeBufferWaterMark, value: .init(low: size / 2, high: size))
-        // A local socket has none of these.
+        // These options fail harmlessly on a Unix socket.
         try? options.setOption(.socketOption(.so_keepalive), value: 1)
         for (name, value) in Self.tcpOptions {
             try? options.setOption(.tcpOption(NIOBSDSocket.Option(rawValue: name)), value: value)
         }
     }
 
-    /// Ends the partner too.
+    /// Closes the partner connection too.
     package func handlerRemoved(context: ChannelHandlerContext) { end() }
 
     /// Passes bytes on, or keeps them until `join`.
@@ -76,9 +76,9 @@ package final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
     /// Flushes the partner.
     package func channelReadComplete(context: ChannelHandlerContext) { partner?.context?.flush() }
 
-    /// Reads only while the partner has room.
+    /// Reads only while the partner connection is writable.
     package func read(context: ChannelHandlerContext) {
-        // What nobody will take is read and dropped: a connection that closes must read the end of TLS.
+        // Keep reading and discarding once the partner is gone: TLS shutdown needs to read.
         let hasRoom = partner.map { $0.context?.channel.isWritable ?? true } ?? early.isEmpty
         isReadingPaused = !hasRoom && self.context != nil
         if !isReadingPaused { context.read() }
@@ -107,7 +107,7 @@ package final class SpliceEnd: ChannelDuplexHandler, @unchecked Sendable {
     /// Closes both connections.
     package func errorCaught(context: ChannelHandlerContext, error: any Error) { close(context) }
 
-    /// Ends the partner too.
+    /// Closes the partner connection too.
     package func channelInactive(context: ChannelHandlerContext) {
         end()
         context.fireChannelInactive()

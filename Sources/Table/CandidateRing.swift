@@ -1,20 +1,20 @@
 package import Model
 
-/// The members in a ring, in the order of their IDs: for each task the ring begins at another place,
-/// and those who stand there are its first candidates.
+/// The members in a ring, sorted by ID and rotated for each task; the nodes at the front are the
+/// task's first candidates.
 ///
-/// Members agree on it without talking, as far as they know the same members, and every member is
+/// Members agree on it without messages, as far as they know the same members, and every member is
 /// the first candidate of as many tasks as any other.
 package struct CandidateRing: Hashable, Sendable {
     /// How many members there are, this node included; 1 or more.
     package private(set) var count = 1
-    /// How many of them have a smaller ID than this node.
+    /// How many members have a smaller ID than this node.
     private(set) var index = 0
 
-    /// A node alone.
+    /// A ring with only this node.
     package init() {}
 
-    /// A node among others.
+    /// A ring of a node and its peers.
     package init(of node: NodeID, among peers: some Sequence<NodeID>) {
         for peer in peers {
             count += 1
@@ -28,19 +28,19 @@ package struct CandidateRing: Hashable, Sendable {
         return place < count ? place : place - count
     }
 
-    /// The member before which no other comes for a task; `nil` when it is `node` itself.
+    /// A task's first candidate; `nil` when it is `node` itself.
     ///
-    /// `peers` are the other members, and rise.
+    /// `peers` are the other members, sorted by ID.
     static func first(for task: TaskID, among peers: [NodeID], and node: NodeID) -> NodeID? {
         let count = peers.count + 1
         let index = (count - turn(for: task, count)) % count
-        // With `node` among them, those behind it stand one further.
+        // `peers` omits `node`, so the ring index of each peer after it is one higher.
         if index < peers.count, peers[index] < node { return peers[index] }
         guard index > 0, peers[index - 1] > node else { return nil }
         return peers[index - 1]
     }
 
-    /// How far the ring of so many members is turned for a task.
+    /// A task's rotation of a ring with `count` members.
     package static func turn(for task: TaskID, _ count: Int) -> Int {
         var generator = SeededGenerator(seed: task.value.high ^ task.value.low)
         return Int(generator.next() % UInt64(count))

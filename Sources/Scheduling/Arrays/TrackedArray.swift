@@ -3,29 +3,29 @@ import Table
 
 /// One array as a node sees it: its progress, whether it is stopped, and what the node does next.
 package struct TrackedArray: Sendable {
-    /// A chunk that ran for less is followed without a steal delay, which would cost much of its time.
+    /// After a chunk shorter than this, the next skips the steal delay, which would dominate.
     private static let shortRun: Duration = .seconds(1)
 
     let names: PartNames
     private let mutation: NodeMutation?
     /// Whether this node can run the chunks at all.
     var isEligible = false
-    /// How far its chunks have come.
+    /// The progress of the array's chunks.
     package private(set) var progress: ArrayProgress
     private var window = ChunkWindow()
     private var closer: ArrayCloser
     var startFailures: StartFailures
-    /// Rows that the scheduler was denied because the gate was shut.
+    /// Chunks with rows that `admits` refused, to be reconsidered when they may start.
     private var parked = NumberSet()
-    /// Whether a user has canceled it.
+    /// Whether a user has canceled the array.
     package private(set) var isCanceled = false
     /// The array's committed close.
     package private(set) var outcome: TaskOutcome?
-    /// How the array fails because a parent was collected.
+    /// The array's failed outcome if a parent was collected too early.
     private var orphanedOutcome: TaskOutcome?
     /// Whether its dependencies, or a bulk cancel, keep the array from starting chunks.
     private(set) var isHeldBack = true
-    /// When the first chunk started, of those that this node has seen.
+    /// The earliest chunk start that this node has seen.
     package private(set) var started: WallTime?
     /// Whether the wait for results is over, after the last chunk's close.
     private var hasAllResults = false
@@ -44,7 +44,7 @@ package struct TrackedArray: Sendable {
 
     // MARK: Events
 
-    /// Takes in the array's own record.
+    /// Applies a change of the array's own record.
     mutating func update(array record: TaskRecord, at now: Instant) {
         var isNews = isCanceled != record.isCancelRequested || outcome != record.outcome
         isCanceled = record.isCancelRequested
@@ -57,14 +57,13 @@ package struct TrackedArray: Sendable {
         if isNews { madeProgress(at: now) }
     }
 
-    /// Takes in a result page.
     mutating func update(_ page: ResultPage, number: Int, at now: Instant) {
         guard progress.read(page, number: number) else { return }
         if started == nil { started = page.entries.compactMap(\.result.started).min() }
         madeProgress(at: now)
     }
 
-    /// Takes in a chunk's row; returns whether the stealer had the chunk as one without a row.
+    /// Applies a chunk's row; returns whether the chunk was on offer to the stealer without one.
     mutating func update(row: TaskRecord, number: Int, node: NodeID, at now: Instant) -> Bool {
         let attempt = row.latestAttempt
         if let time = attempt?.started { started = min(started ?? time, time) }
@@ -98,7 +97,7 @@ package struct TrackedArray: Sendable {
     /// The lock has answered a claim of a chunk without a row.
     mutating func answered(_ number: Int, at now: Instant) { window.setAside(number, at: now) }
 
-    /// Takes in what the array's dependencies have come to.
+    /// Applies the verdict on the array's dependencies.
     mutating func review(_ verdict: DependencyVerdict, isHeldBack: Bool, at now: Instant) {
         self.isHeldBack = isHeldBack
         guard case .parentCollected(let outcome) = verdict, orphanedOutcome == nil else { return }
@@ -106,7 +105,7 @@ package struct TrackedArray: Sendable {
         madeProgress(at: now)
     }
 
-    /// Whether a chunk may start; if not, a later step names its row in `admitted` when it may.
+    /// Whether a chunk may start; if not, a later step lists it in `admitted` once it may.
     mutating func admits(_ number: Int) -> Bool {
         if mayStartChunks, number < gateEnd { return true }
         if !isStopped { parked.insert(number) }
@@ -146,18 +145,18 @@ package struct TrackedArray: Sendable {
         return step
     }
 
-    /// Takes back all offers, and returns them.
+    /// Withdraws all chunks offered to the stealer, and returns their numbers.
     mutating func withdrawAll() -> [Int] { window.withdrawAll() }
 
     // MARK: Queries
 
-    /// How many chunks the stealer has that have no row.
+    /// How many chunks without a row are on offer to the stealer.
     var offeredCount: Int { window.offered.count }
 
     /// Whether this node would claim chunks, if there are any.
     var wantsChunks: Bool { isEligible && mayStartChunks && hasUnbegunChunks }
 
-    /// Whether a chunk is neither closed nor has a row.
+    /// Whether any chunk is still open and has no row.
     var hasUnbegunChunks: Bool { progress.begun.count < progress.spec.chunkCount }
 
     /// Whether the array is open, and a chunk has started; members can be canceled before that.
@@ -177,7 +176,7 @@ package struct TrackedArray: Sendable {
 
     /// Whether this node starts no more chunks, and closes them instead.
     ///
-    /// A stopped chunk is proof enough: the cancel flag may have been lost with the node that raised it.
+    /// One stopped chunk is enough: the cancel flag may have been lost with the node that set it.
     var isStopped: Bool {
         isCanceled || hasTooManyFailures || orphanedOutcome != nil || outcome != nil
             || progress.hasStoppedChunks && !mutation.isOn(.countsStoppedChunks)
@@ -192,7 +191,7 @@ package struct TrackedArray: Sendable {
         return (orphanedOutcome ?? outcome)?.reason.message ?? "the array was stopped"
     }
 
-    /// A close that makes the counts final, by naming the cancels of members that were never reached.
+    /// Adds the cancels of members that were never reached to a close, so its counts are final.
     func namingCancels(_ close: TaskOutcome) -> TaskOutcome {
         let cancels = progress.cancels(from: close.isOfUnrunnableArray ? 0 : progress.gateEnd)
         guard cancels.start < progress.spec.chunkCount else { return close }
@@ -219,7 +218,7 @@ package struct TrackedArray: Sendable {
     /// It needs no closes of chunks, since no node can have started one.
     private var wasNeverRunnable: Bool { outcome?.isOfUnrunnableArray ?? false }
 
-    /// How an array that is over has ended.
+    /// The outcome of an array that is over.
     private var finalOutcome: TaskOutcome {
         let spec = progress.spec
         let isWhole = progress.finished.count == spec.chunkCount
@@ -236,10 +235,10 @@ package struct TrackedArray: Sendable {
         return TaskOutcome(kind: .failed, exit: ExitStatus(code: 1), reason: OutcomeReason(reason))
     }
 
-    /// Looks for the cause of a stop that only stopped chunks have shown; returns whether to close.
+    /// Looks for the cause when only stopped chunks show a stop; returns whether to close.
     ///
-    /// Another node may have found a parent collected whose end this one had seen. The array then
-    /// fails, and must not pass for canceled because that news is still on its way.
+    /// Another node may have found a parent collected, although this node saw the parent end. The
+    /// array must then fail, and not be closed as canceled while that update is in transit.
     private mutating func findCause(
         _ context: ArrayContext, _ table: TaskTable, into step: inout ArrayStep
     ) -> Bool {

@@ -1,6 +1,6 @@
 import Model
 
-/// Tasks that wait for their turn, first in first out, each at most once.
+/// A FIFO queue of tasks without duplicates.
 struct WorkQueue: Sendable {
     private var front: [TaskID] = []
     private var back: [TaskID] = []

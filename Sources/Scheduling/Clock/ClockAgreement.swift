@@ -3,9 +3,9 @@ package import Model
 
 /// A component that waits for a time of day.
 package enum ClockUser: CaseIterable, Sendable {
-    /// `DelayedStarts`.
+    /// Tasks with a start time.
     case delays
-    /// The schedules.
+    /// Schedules that wait for their next run.
     case schedules
 }
 
@@ -15,9 +15,9 @@ package enum ClockUser: CaseIterable, Sendable {
 package struct ClockAgreement: Sendable {
     /// The time between polls while the clocks agree: two in a row may be lost.
     static let pollInterval: Duration = .seconds(18)
-    /// The first wait while they do not; it doubles up to `pollInterval`.
+    /// The first poll interval while clocks disagree; it doubles up to `pollInterval`.
     private static let retryMin: Duration = .milliseconds(250)
-    /// An answer that took longer says too little about the peer's clock.
+    /// Answers with a longer round trip are ignored as too imprecise.
     private static let roundTripMax: Duration = .seconds(3)
     /// How long clocks must differ before the operator is warned: time servers step them one by one.
     static let warningDelay: Duration = .seconds(10)
@@ -52,7 +52,7 @@ package struct ClockAgreement: Sendable {
         stepSoon(at: now)
     }
 
-    /// This node's clock was read again, and had moved by this much against the monotonic clock.
+    /// Notes a new reading of this node's wall clock, and its jump against the monotonic clock.
     mutating func clockRead(jump: Duration, at now: Instant) {
         if max(jump, .zero - jump) > ClockReadings.tolerance { retryWait = Self.retryMin }
         lastOwnReading = now
@@ -65,7 +65,7 @@ package struct ClockAgreement: Sendable {
         stepSoon(at: now)
     }
 
-    /// Answers a query, or takes in an answer.
+    /// Answers a peer's clock query, or records its answer.
     mutating func received(
         _ message: ClockMessage, from peer: NodeID, own: WallTime, at now: Instant
     ) -> [Action] {
@@ -104,7 +104,7 @@ package struct ClockAgreement: Sendable {
         return actions
     }
 
-    /// Removes a user's alarm if its time has come, and returns the time that is reached.
+    /// Removes a user's alarm if it is due, and returns the time that most clocks have passed.
     package mutating func takeRungAlarm(of user: ClockUser, own: WallTime, at now: Instant)
         -> WallTime?
     {
@@ -121,10 +121,10 @@ package struct ClockAgreement: Sendable {
         verdict(on: own, at: now).reached
     }
 
-    /// The same, but by clocks that were all read after `start`; `nil` until they are.
+    /// Like `reached(own:at:)`, but `nil` until the clocks have been read after `start`.
     ///
-    /// A reading counts from its arrival, so one that has waited for a frozen node lags. One that was
-    /// taken after `start` at least shows no earlier time than that.
+    /// A reading is dated at its arrival, so it lags if this node was frozen while it was queued. A
+    /// reading taken after `start` shows at least the time of `start`.
     func reached(since start: Instant, own: WallTime, at now: Instant) -> WallTime? {
         guard let time = reached(own: own, at: now) else { return nil }
         guard !mutation.isOn(.trustsOldClockReadings) else { return time }
@@ -137,7 +137,7 @@ package struct ClockAgreement: Sendable {
         Self.describe(verdict(on: own, at: now))
     }
 
-    /// What to tell users, if the node's clock differed from others when they were last compared.
+    /// A message for users, if the node's clock differed from others at the last comparison.
     package func problem(of name: String) -> String? {
         guard case .differs = lastVerdict, nextStep != nil else { return nil }
         return Self.describe(lastVerdict).map { "node \(name) starts no timed task: \($0)" }
@@ -158,7 +158,7 @@ package struct ClockAgreement: Sendable {
         return readings.verdict(on: own, at: now, askedSince: start)
     }
 
-    /// The millisecond keeps a user that sets a past alarm again and again from a busy loop.
+    /// Schedules a step in 1 ms; the delay prevents a busy loop if past alarms keep being set.
     private mutating func stepSoon(at now: Instant) {
         guard alarms.isEmpty else { return nextStep.bringForward(to: now + .milliseconds(1)) }
         (nextStep, nextWarning) = (nil, nil)

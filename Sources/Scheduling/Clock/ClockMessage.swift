@@ -1,7 +1,7 @@
 import Messaging
 import Model
 
-/// What nodes with `FeatureLevel.schedules` send to compare wall clocks; any of it may be lost.
+/// A datagram for comparing wall clocks, sent by nodes with `FeatureLevel.schedules`.
 enum ClockMessage: Equatable {
     /// Asks for the time. `sent` is the sender's monotonic clock, which the answer repeats.
     case query(sent: Instant)

@@ -9,8 +9,8 @@ package struct ClockPanel: Equatable, Sendable {
     let peers: [NodeID]
     /// How many voters of the lock are unreachable; they count as not agreeing.
     ///
-    /// Other dead members do not count, so they never stop a cluster whose lock works. The voters keep
-    /// the small side of a partition from being a majority of its own.
+    /// Other dead members do not count, so they never stop a cluster whose lock works. Counting
+    /// voters keeps the minority side of a partition from agreeing on a time by itself.
     let absentVoterCount: Int
     /// Whether most voters are reachable.
     let hasQuorum: Bool
@@ -23,7 +23,7 @@ package struct ClockPanel: Equatable, Sendable {
 }
 
 extension ClockPanel {
-    /// Chooses among the reachable peers that can answer, which are in order of IDs.
+    /// Chooses the panel from `reachable`, the peers that answer clock queries, sorted by ID.
     package init(of node: NodeID, reachable: [NodeID], voters: [NodeID], hasOtherMembers: Bool) {
         let first = reachable.firstIndex { $0 > node } ?? 0
         peers = (0..<min(reachable.count, ClockPanel.peersMax)).map {

@@ -1,15 +1,14 @@
 import Model
 
-/// The peers' wall clocks, and what they say about this node's.
+/// Readings of the peers' wall clocks, for comparison with this node's.
 ///
-/// A reading is kept against the monotonic clock, so a jump of this node's wall clock shows at once.
-/// It is taken to be from the moment of its arrival, so it never runs ahead of the peer's clock.
+/// Readings advance with the monotonic clock, so a jump of this node's wall clock shows at once. A
+/// reading is dated at its arrival, so it never runs ahead of the peer's clock.
 package struct ClockReadings: Sendable {
-    /// How this node's clock compares.
     enum Verdict: Equatable {
-        /// Most clocks are close to it. They, and this one, have passed the time.
+        /// Most clocks are close to this node's, and both they and it have passed `reached`.
         case agreed(reached: WallTime)
-        /// It is this far ahead of the median of the peers that contradict it; negative for behind.
+        /// This node's lead over the median of the disagreeing peers; negative if it is behind.
         case differs(by: Duration, peerCount: Int)
         /// Too few peers have answered.
         case unknown
@@ -21,14 +20,14 @@ package struct ClockReadings: Sendable {
     ///
     /// It can be generous: a time counts as reached only when most clocks have passed it.
     package static let tolerance: Duration = .seconds(10)
-    /// How long a reading, and a panel, are used.
+    /// How long a reading or a panel stays valid.
     package static let lifetime: Duration = .seconds(60)
 
     private(set) var panel: ClockPanel?
     private var panelChosen = Instant.zero
     private var readings: [(peer: NodeID, clock: WallClock, asked: Instant, taken: Instant)] = []
 
-    /// Changes the panel, or confirms it.
+    /// Sets the panel of peers to poll, and restarts its lifetime.
     mutating func use(_ new: ClockPanel, at now: Instant) {
         if now - panelChosen > ClockReadings.lifetime { readings = [] }
         (panel, panelChosen) = (new, now)
@@ -36,7 +35,7 @@ package struct ClockReadings: Sendable {
         readings.removeAll { !new.peers.contains($0.peer) }
     }
 
-    /// Takes in a peer's answer to the query that was sent at `asked`.
+    /// Records a peer's answer to the query that was sent at `asked`.
     mutating func record(_ time: WallTime, of peer: NodeID, asked: Instant, at now: Instant) {
         guard panel?.peers.contains(peer) == true else { return }
         readings.removeAll { $0.peer == peer }
@@ -73,7 +72,7 @@ package struct ClockReadings: Sendable {
 
     /// Whether all other members are unreachable.
     ///
-    /// The only voter of two nodes then still runs tasks. It keeps its last reading for as long as
-    /// that lasts, so that losing its peer does not make a wrong clock right.
+    /// In a two-node cluster, the only voter then still runs tasks. It keeps its last reading while
+    /// cut off, so that a wrong clock is not trusted just because the peer is gone.
     var isCutOff: Bool { panel.map { $0.peers.isEmpty && $0.hasOtherMembers } ?? false }
 }

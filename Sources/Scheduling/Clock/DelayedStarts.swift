@@ -6,11 +6,11 @@ import Table
 /// A released task stays released, whatever the clocks do next. Only the earliest start time is
 /// watched, so waiting tasks cost nothing.
 struct DelayedStarts: Sendable {
-    /// How many tasks one event releases.
+    /// The most tasks that one event releases.
     static let releasesMax = 1_024
 
     private var waiting: Set<TaskID> = []
-    /// The waiting tasks, among some that have ended.
+    /// The waiting tasks by start time; may also contain tasks that have ended.
     private var order = DueHeap<WallTime, TaskID>()
     /// The open tasks whose time has come.
     private var released: Set<TaskID> = []

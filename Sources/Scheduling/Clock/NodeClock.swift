@@ -6,7 +6,7 @@ package import Model
 package struct NodeClock: Sendable {
     /// This node's own clock.
     package private(set) var wall: WallClock
-    /// What most clocks have passed.
+    /// Tracks the time that most nodes' clocks have passed.
     package var agreement: ClockAgreement
     /// Whether this node has `FeatureLevel.schedules`.
     private let isCompared: Bool
@@ -36,7 +36,7 @@ package struct NodeClock: Sendable {
         wall = WallClock(wallTime, at: now)
     }
 
-    /// Takes in a peer's `ClockMessage`.
+    /// Handles a peer's `ClockMessage`.
     package mutating func received(_ bytes: [UInt8], from peer: NodeID, at now: Instant) -> [Action]
     {
         guard isCompared, let message = try? ClockMessage(decoding: bytes) else {

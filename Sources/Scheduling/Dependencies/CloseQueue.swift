@@ -20,16 +20,16 @@ struct CloseQueue: Sendable {
         case forget
     }
 
-    /// How many operations the lock may have pending: a batch in flight and the next, so claims wait little.
+    /// Limit on the lock's pending operations: two batches, so that claims are not delayed long.
     static let queuedMax = 2 * LockConfiguration.operationsMax
-    /// How many tasks one event looks at.
+    /// The most tasks that one event examines.
     private static let looksMax = 4_096
 
     private var entries = TimerHeap<Entry>()
-    /// When the timer that was set last expires.
+    /// The deadline of the most recently set timer.
     private var alarm: Instant?
 
-    /// Whether a close is due, or lacks a timer.
+    /// Whether a close is due, or the next close has no timer yet.
     func hasWork(at now: Instant) -> Bool {
         entries.next.map { $0 <= now || !isTimed(max($0, now + .milliseconds(1)), at: now) } == true
     }
@@ -41,7 +41,7 @@ struct CloseQueue: Sendable {
     mutating func take(room: Int, at now: Instant, step: (TaskID) -> Step) -> [Action] {
         var actions: [Action] = []
         for _ in 0..<CloseQueue.looksMax {
-            // An answer of the lock makes room, and is an event.
+            // No timer is needed: the lock's next answer frees room and triggers another call.
             guard actions.count < room else { return actions }
             guard var entry = entries.popDue(at: now) else { break }
             switch step(entry.task) {

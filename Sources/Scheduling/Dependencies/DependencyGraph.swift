@@ -24,12 +24,12 @@ struct DependencyGraph: Sendable {
 
     private struct Dependent: Sendable {
         let dependencies: [Dependency]
-        /// How many parents still have an edge to it.
+        /// How many parents the dependent still waits for.
         var awaitedCount = 0
         var state = State.waiting
     }
 
-    /// All that one dependent asks of one parent.
+    /// The conditions that one dependent places on one parent.
     private struct Edge: Sendable {
         var needsSuccess = false
         var needsFailure = false
@@ -57,11 +57,11 @@ struct DependencyGraph: Sendable {
     private var edges: [TaskID: [TaskID: Edge]] = [:]
     /// The dependents that take files from each parent.
     private var uploaders: [TaskID: Set<TaskID>] = [:]
-    /// The births of awaited parents that the table lacks.
+    /// The submission dots of awaited parents that are not in the table.
     private var unknown: [TaskID: BirthDot] = [:]
     /// Arrays that have ended, and whose remaining edges wait for the results of their chunks.
     private var lackingResults: Set<TaskID> = []
-    /// Those with an edge that waits only for their summary.
+    /// Ended arrays with an edge that waits only for the array's summary.
     private var lackingEnds: Set<TaskID> = []
     /// The parents with an edge that waits for their start.
     private var awaitedStarts: Set<TaskID> = []
@@ -81,7 +81,7 @@ struct DependencyGraph: Sendable {
             return changes
         }
         let wanted = record?.outcome == nil ? record?.spec.dependencies ?? [] : []
-        // Two nodes may have accepted different specs under one ID, of which one wins.
+        // Two nodes may have accepted different specs under one ID; the merge keeps one.
         if dependents[task]?.dependencies ?? [] != wanted {
             untrack(task, &changes)
             if !wanted.isEmpty { track(task, wanted, table, &changes) }
@@ -120,7 +120,7 @@ struct DependencyGraph: Sendable {
         }
     }
 
-    /// The task whose end or collection keeps this one from ever starting, perhaps through others.
+    /// The ancestor whose end or collection keeps `task` from ever starting.
     func cause(of task: TaskID) -> TaskID? {
         switch dependents[task]?.state {
         case .never(_, _, let origin), .parentCollected(let origin): origin
@@ -131,7 +131,7 @@ struct DependencyGraph: Sendable {
     /// Whether a task still waits for this parent.
     func awaits(_ task: TaskID, parent: TaskID) -> Bool { edges[parent]?[task] != nil }
 
-    /// Whether an open task takes files from this one.
+    /// Whether an open task takes files from `parent`.
     func areOutputsNeeded(of parent: TaskID) -> Bool { uploaders[parent] != nil }
 
     // MARK: Dependents
@@ -256,7 +256,7 @@ struct DependencyGraph: Sendable {
         if dependents[task]?.awaitedCount == 0 { decide(task, .met, &changes) }
     }
 
-    /// An edge that was met stays so, unless the dependent still needs the parent's outputs.
+    /// Fails a collected parent's dependents that still wait for it or need its outputs.
     private mutating func parentCollected(_ parent: TaskID, _ changes: inout Changes) {
         guard edges[parent] != nil || uploaders[parent] != nil else { return }
         let tasks = (uploaders[parent] ?? []).union((edges[parent] ?? [:]).keys)
@@ -266,7 +266,7 @@ struct DependencyGraph: Sendable {
         }
     }
 
-    /// A task that can never start can never succeed, so a chain need not wait for each close.
+    /// Cancels tasks that need an unrunnable parent to succeed, without waiting for its close.
     private mutating func cancelDescendants(_ changes: inout Changes) {
         var next = 0
         while next < changes.decided.count {

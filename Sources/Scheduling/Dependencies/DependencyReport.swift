@@ -2,23 +2,23 @@ package import Messaging
 package import Model
 package import Table
 
-/// Tells users what a task's dependencies have come to, and for which time it waits.
+/// Reports the status of a task's dependencies and start time to users.
 package struct DependencyReport {
-    /// How many parents a sentence names.
+    /// The most parents that a wait reason names.
     private static let namesMax = 4
 
     let record: TaskRecord
     let gate: StartGate
     let arrays: TaskArrays
     let table: TaskTable
-    /// Why its schedule holds the task back, if it does.
+    /// Why the task's schedule holds it back, if it does.
     let scheduleObstacle: String?
-    /// Why this node takes no time as reached, if it knows that its clock differs from others.
+    /// Why this node starts no timed tasks, if its clock is known to differ from others.
     let clockProblem: String?
-    /// This node's time of day; `nil` where no time left is wanted.
+    /// This node's time of day; `nil` to omit the remaining time from the report.
     let wallTime: WallTime?
 
-    /// Takes the task, and what it may wait for.
+    /// Creates the report for one task.
     package init(
         record: TaskRecord, gate: StartGate, arrays: TaskArrays, table: TaskTable,
         scheduleObstacle: String?, clockProblem: String?, wallTime: WallTime?
@@ -28,7 +28,7 @@ package struct DependencyReport {
         self.wallTime = wallTime
     }
 
-    /// What each dependency has come to.
+    /// The status of each dependency.
     package var statuses: [DependencyStatus] {
         let wasMet = record.latestAttempt != nil || gate.verdict(of: record) == .met
         return record.spec.dependencies.map { dependency in
@@ -101,7 +101,7 @@ extension WallTime {
     fileprivate var secondsText: String { description.dropLast(5) + "Z" }
 }
 
-/// What one of a task's dependencies has come to.
+/// The status of one of a task's dependencies.
 package struct DependencyStatus: Hashable, Sendable {
     /// The dependency.
     package var dependency: Dependency

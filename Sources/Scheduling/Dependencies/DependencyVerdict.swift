@@ -21,10 +21,10 @@ enum DependencyVerdict: Hashable, Sendable {
 }
 
 extension TaskOutcome {
-    /// Whether an array was closed for an unmet dependency: no other cancel of one has a text.
+    /// Whether an array was closed for an unmet dependency, its only cancel with a reason text.
     var isOfUnrunnableArray: Bool { kind == .canceled && reason.hasText }
 
-    /// The end of a task whose parent ended in the wrong way.
+    /// The outcome of a task whose parent's outcome does not meet the dependency.
     init(parent: TaskID, endedAs kind: Kind) {
         let end =
             switch kind {
@@ -36,7 +36,7 @@ extension TaskOutcome {
         self.init(kind: .canceled, reason: "dependency not met: task \(parent) \(end)")
     }
 
-    /// The end of a task whose parent was collected too early.
+    /// The outcome of a task whose parent was collected too early.
     init(collectedParent parent: TaskID) {
         self.init(
             kind: .failed, exit: ExitStatus(code: 125),

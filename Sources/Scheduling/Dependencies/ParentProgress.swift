@@ -1,7 +1,7 @@
 import Model
 import Table
 
-/// What the table tells of a parent beyond its outcome, for the conditions `start` and `member`.
+/// A parent's progress according to the table, for the conditions `start` and `member`.
 struct ParentProgress {
     let parent: TaskRecord
     let table: TaskTable
@@ -30,7 +30,7 @@ struct ParentProgress {
         return progress.hasEnded
     }
 
-    /// Whether a member has succeeded; for an index that the parent lacks, whether the parent has.
+    /// Whether the member succeeded; if the parent has no such index, whether the parent did.
     func hasSucceeded(member index: UInt32) -> Bool {
         guard parent.outcome?.kind != .complete else { return true }
         guard let array = parent.spec.array, let position = array.indices.position(of: index) else {
@@ -51,7 +51,7 @@ struct ParentProgress {
 }
 
 extension TaskSpec {
-    /// How a chunk ends whose counterpart in a parent has not succeeded; `nil` if it may run.
+    /// A chunk's outcome if the parent's matching member did not succeed; `nil` if it may run.
     func unmetMemberCondition(_ table: TaskTable) -> TaskOutcome? {
         for dependency in dependencies where dependency.condition == .member {
             guard let index = chunk?.indices.first else { return nil }

@@ -1,14 +1,14 @@
 import Model
 import Table
 
-/// Which arrays' outputs must stay because a retry of them is open, or gives its files to an open task.
+/// Pins an array's outputs while a retry of it is open, or an open task needs that retry's files.
 struct RetryPins: Sendable {
-    /// The arrays that each such retry continues.
+    /// For each pinning retry, the earlier arrays that it continues.
     private var retried: [TaskID: [TaskID]] = [:]
-    /// How many of those retries continue each array.
+    /// How many retries pin each array.
     private var counts: [TaskID: Int] = [:]
 
-    /// Takes a record that has changed, was collected, or whose outputs have begun or ceased to be needed.
+    /// Updates the pins after a change of a record, or of whether its outputs are needed.
     ///
     /// - Returns: The arrays whose pins may have changed.
     mutating func update(_ task: TaskID, _ record: TaskRecord?, areOutputsNeeded: Bool) -> [TaskID]

@@ -11,7 +11,7 @@ package import Table
 /// A task is held back by its dependencies (`DependencyGraph`), by its start time (`DelayedStarts`),
 /// or for a few seconds by a bulk cancel (`CancelHolds`).
 package struct StartGate: Sendable {
-    /// What a bulk cancel asks for.
+    /// A bulk cancel's request to the gate.
     package enum Command {
         /// Start none of these tasks for a while.
         indirect case hold(CancelSelection)
@@ -19,22 +19,22 @@ package struct StartGate: Sendable {
         case close([TaskID])
     }
 
-    /// The deadlines of its parts.
+    /// The gate's timers.
     package enum Timer: Sendable {
         case closesDue
         case unknownParents
         case hold(CancelHolds.Key)
     }
 
-    /// How long each candidate leaves the closes of dependents to those before it.
+    /// The delay before closing dependents, per node ahead of this one in the candidate ring.
     private static let closeWait: Duration = .seconds(2)
     private static let closeWaitMax: Duration = .seconds(120)
-    /// How long a dependent of a collected parent is left alone.
+    /// The extra delay before closing a dependent of a collected parent.
     ///
-    /// Repair sends `collected` before records, so the dependent's own close is probably on its way.
-    /// If it comes later still, the lock answers with it.
+    /// Repair sends `collected` before records, so the dependent's own close is probably on its
+    /// way. If that close arrives even later, the lock's reply contains it.
     static let collectedWait: Duration = .seconds(5)
-    /// How often the table is checked for the collection of parents that it never had.
+    /// How often to check whether parents that this node never had were collected.
     private static let unknownInterval: Duration = .seconds(1)
 
     private let node: NodeID
@@ -63,7 +63,7 @@ package struct StartGate: Sendable {
         -> [Action]
     {
         table.openTasks.flatMap { task in
-            // The node offers every open task after this.
+            // Drop `.reconsider` actions: the node offers every open task after startup.
             taskChanged(task, table, ring, at: now).filter {
                 if case .reconsider = $0 { false } else { true }
             }
@@ -85,7 +85,7 @@ package struct StartGate: Sendable {
         return delays.update(task, record) + apply(changes, table, ring, at: now)
     }
 
-    /// Most clocks have passed this time.
+    /// Releases the delayed tasks due by `time`, which most clocks have passed.
     package mutating func timeReached(_ time: WallTime, _ table: TaskTable) -> [Action] {
         delays.release(upTo: time, table)
     }
@@ -104,14 +104,14 @@ package struct StartGate: Sendable {
         }
     }
 
-    /// Closes a rank whose task has ended; the node that ended the task goes first.
+    /// Queues the close of an ended task's rank; the node that ended the task does not wait.
     package mutating func close(rank: TaskID, isFirst: Bool, _ ring: CandidateRing, at now: Instant)
     {
         let wait = min(StartGate.closeWait * (2 + ring.place(for: rank)), StartGate.closeWaitMax)
         closes.add(rank, due: isFirst ? now : now + wait)
     }
 
-    /// A peer asks for a hold; it gets no answer when there is no room for one.
+    /// Handles a peer's request for a cancel hold; sends no reply if there are too many holds.
     mutating func hold(
         _ selection: CancelSelection, for peer: NodeID, _ table: TaskTable, at now: Instant
     ) -> [Action] {
@@ -151,7 +151,7 @@ package struct StartGate: Sendable {
     /// Whether `dueCloses` may have anything to do.
     package func hasCloses(at now: Instant) -> Bool { closes.hasWork(at: now) }
 
-    /// What its parents mean for a task; a chunk has the verdict of its array.
+    /// The dependency verdict of a task; a chunk has the verdict of its array.
     func verdict(of record: TaskRecord) -> DependencyVerdict {
         guard !record.spec.dependencies.isEmpty, !mutation.isOn(.ignoresDependencies) else {
             return .met
@@ -167,7 +167,7 @@ package struct StartGate: Sendable {
 
     /// Whether the scheduler may claim a task, to run it or to close it.
     ///
-    /// The node that took a bulk cancel closes its tasks, so others need not while the hold lasts.
+    /// While a bulk cancel's hold lasts, closing its tasks is left to the node that accepted it.
     func mayOffer(_ record: TaskRecord) -> Bool {
         guard holdsBack(record) else { return true }
         return record.state.isTerminal || record.isCancelRequested && !holds.contains(record)
@@ -225,7 +225,7 @@ package struct StartGate: Sendable {
             outcome = TaskOutcome(kind: .canceled)
         }
         guard let outcome else { return .forget }
-        // A reported end stands, and a reachable holder reports its own.
+        // Do not override a reported end, or a reachable holder, which will report one.
         if record.state != .queued, let holder = record.latestAttempt?.node,
             record.state.isTerminal || holder == membership.id || membership.isReachable(holder)
         {
@@ -236,7 +236,7 @@ package struct StartGate: Sendable {
 }
 
 extension TaskTable {
-    /// Shows a task to the scheduler again, and for an array its chunks that have open rows.
+    /// Makes the scheduler reconsider a task and, for an array, its chunks with open rows.
     func reconsiderWithChunks(_ task: TaskID) -> [Action] {
         [.reconsider(task)]
             + chunkRows(of: task).filter { $0.outcome == nil }.map { .reconsider($0.id) }

@@ -4,7 +4,7 @@ import Model
 import Table
 
 extension TaskSpec {
-    /// Checks a new task's dependencies, and records its parents' births.
+    /// Checks a new task's dependencies, and records its parents' submission dots.
     ///
     /// Parents must be known already, so there are no cycles. `known` is the spec of an earlier
     /// submission with the same ID, whose parents may have been collected since.
@@ -31,10 +31,10 @@ extension TaskSpec {
         return spec
     }
 
-    /// Whether a successor may go on from what it leaves; jobs expect that, as in a shared folder.
+    /// Whether dependents may use a failed task's files; jobs expect that, as in a shared folder.
     fileprivate var leavesFilesOnFailure: Bool { checkpoint != nil || isSupervisedJob }
 
-    /// Chunks start and end as a whole, so only those of one member can be matched.
+    /// Throws unless both arrays have one member per chunk: chunks start and end as a whole.
     private func checkMembersMatch(_ parent: TaskRecord) throws(Refusal) {
         guard array?.chunkSize != 1 || parent.spec.array?.chunkSize != 1 else { return }
         throw Refusal(
@@ -43,7 +43,7 @@ extension TaskSpec {
                 + "--chunk 1; use --after to wait for all of it")
     }
 
-    /// Refuses to take files from a retry while a member would give the task only the retry's own.
+    /// Refuses uploads from a retry while older nodes would omit the earlier arrays' files.
     func checkRetriedParents(_ table: TaskTable, _ features: FeatureGate) throws(Refusal) {
         guard !features.isOpen(.release3) else { return }
         for dependency in dependencies where dependency.upload != nil {

@@ -1,12 +1,12 @@
 import Model
 
-/// How much more one submitter's tasks may reserve; the largest number where there is no limit.
+/// How much more one submitter's tasks may reserve; `UInt64.max` where there is no limit.
 struct LimitAllowance: Sendable {
     fileprivate var cpuMillis: UInt64
     fileprivate var memoryBytes: UInt64
     fileprivate var gpus: UInt64
 
-    /// Whether a task with these resources stays within it.
+    /// Whether a task with these resources stays within the allowance.
     func admits(_ resources: Resources) -> Bool {
         resources.cpuMillis <= cpuMillis && resources.memoryBytes <= memoryBytes
             && resources.counts[ResourceCounts.gpu] <= gpus
@@ -21,7 +21,7 @@ struct LimitAllowance: Sendable {
         return room
     }
 
-    /// Takes resources away, down to nothing.
+    /// Subtracts resources from the allowance, saturating at zero.
     mutating func spend(_ resources: Resources) {
         cpuMillis -= min(cpuMillis, UInt64(resources.cpuMillis))
         memoryBytes -= min(memoryBytes, resources.memoryBytes)
@@ -29,7 +29,7 @@ struct LimitAllowance: Sendable {
     }
 }
 
-/// What the limits leave to each submitter, beside the tasks that count against them.
+/// Each submitter's allowance: its limits minus what its tasks reserve.
 package struct LimitAllowances: Sendable {
     var limits = LimitTable()
     var mutation: NodeMutation?

@@ -3,10 +3,10 @@ import Messaging
 package import Model
 package import Table
 
-/// Counts what each submitter has against its limits, while anybody has a limit.
+/// Counts each submitter's usage against its limits, while any limit is set.
 ///
-/// Preemptible tasks are not counted. Beside the tasks that the table shows as held, it counts for a
-/// moment those that it has reason to presume so (`Docs/Internals/Decisions/0078`).
+/// Preemptible tasks are not counted. Besides the tasks that the table shows as held, tasks that
+/// are presumed to be held count briefly (`Docs/Internals/Decisions/0078`).
 package struct LimitLedger: Sendable {
     private enum Basis: Equatable {
         case held(by: NodeID)
@@ -19,7 +19,7 @@ package struct LimitLedger: Sendable {
         var basis: Basis
     }
 
-    /// How long a claim that the lock has named counts without its row.
+    /// How long a claim known only from a lock denial is counted while its row is missing.
     static let rowWait: Duration = .seconds(2)
 
     private let node: NodeID
@@ -42,7 +42,7 @@ package struct LimitLedger: Sendable {
 
     // MARK: Events
 
-    /// Takes in new limits; the first one costs a scan of the table.
+    /// Applies new limits; setting the first limit costs a scan of the table.
     mutating func adopt(_ limits: LimitTable, _ table: TaskTable) {
         let isNew = limits.isInForce != self.limits.isInForce
         if isNew {
@@ -58,10 +58,10 @@ package struct LimitLedger: Sendable {
         }
     }
 
-    /// Takes in a record that has grown, or is gone.
+    /// Updates the usage after a record changed or was collected.
     ///
-    /// What a task frees goes first to its own node, and then to the others rank by rank. Otherwise
-    /// every idle node would ask for the submitter's next task at once.
+    /// The allowance that a task frees goes first to its own node, then to the others rank by rank.
+    /// Otherwise every idle node would ask for the submitter's next task at once.
     mutating func taskChanged(
         _ task: TaskID, _ record: TaskRecord?, _ ring: CandidateRing, at now: Instant
     ) -> [Action] {
@@ -95,7 +95,7 @@ package struct LimitLedger: Sendable {
         return [.timer(.limits(record.id), due: now + Self.rowWait)]
     }
 
-    /// Ends a presumption whose time is over.
+    /// Stops counting a task that was only presumed held, once its timer has expired.
     mutating func expired(_ task: TaskID, at now: Instant) -> [Action] {
         guard case .presumed(let end)? = entries[task]?.basis, end <= now else { return [] }
         return uncount(task)
@@ -103,7 +103,7 @@ package struct LimitLedger: Sendable {
 
     // MARK: Queries
 
-    /// Why a new task, array or schedule is too much for its submitter; `nil` when it is not.
+    /// The refusal if a new task, array or schedule would exceed its submitter's task limit.
     func refusal(of spec: TaskSpec, _ arrays: TaskArrays) -> Refusal? {
         mutation.isOn(.ignoresTaskLimit) ? nil : unfinished.refusal(of: spec, limits, arrays)
     }
@@ -116,7 +116,7 @@ package struct LimitLedger: Sendable {
         }
     }
 
-    /// What those tasks reserve, for each submitter that has any.
+    /// The resources that each submitter's counted, held tasks reserve.
     var reserved: [String: Resources] {
         let all = tasksBySubmitter.keys.flatMap { name in
             held(by: name).map { (name, $0.resources) }

@@ -1,11 +1,11 @@
 package import Messaging
 package import Model
 
-/// What nodes with `FeatureLevel.release3` say to each other about limits.
+/// A message that replicates limits between nodes with `FeatureLevel.release3`.
 enum LimitMessage: Hashable, Sendable {
     /// The sender's table has this fingerprint.
     case offer(fingerprint: UInt64)
-    /// Rows of the sender's table; a receiver that is asked for its rows replies with all of them.
+    /// Rows of the sender's table; with `wantsYours`, the receiver replies with all its rows.
     case rows([LimitTable.Row], wantsYours: Bool)
 }
 
@@ -36,12 +36,12 @@ extension LimitMessage: WireCodable {
     }
 }
 
-/// One node's copy of the limits; they travel and are stored as the names of images are.
+/// One node's copy of the limits, replicated and stored like image names.
 package struct LimitReplica: Sendable {
     private var registers: RegisterReplica<LimitTable>
     private var random: SeededGenerator
 
-    /// Rows that can't be read are left out: other nodes have them.
+    /// Restores the limits from disk, skipping undecodable rows, which other nodes have.
     init(node: NodeID, restored: DurableImage, seed: UInt64) {
         let rows = restored[.limits].compactMap { try? LimitTable.Row(decoding: $0.value) }
         registers = RegisterReplica(node: node, LimitTable(), restored: rows)
@@ -62,7 +62,7 @@ package struct LimitReplica: Sendable {
         return [.limitsChanged] + actions(for: outputs, at: now)
     }
 
-    /// Takes in a peer's `LimitMessage`.
+    /// Handles a peer's `LimitMessage`.
     package mutating func received(_ bytes: ArraySlice<UInt8>, from peer: NodeID, at now: Instant)
         -> [Action]
     {
@@ -78,22 +78,22 @@ package struct LimitReplica: Sendable {
         }
     }
 
-    /// These reachable members know about limits.
+    /// Sets the reachable peers that support limits.
     package mutating func peersChanged(_ peers: [NodeID], at now: Instant) -> [Action] {
         actions(for: registers.peersChanged(peers), at: now)
     }
 
-    /// Compares the table with some peer's.
+    /// Sends the limit table's fingerprint to a peer for comparison, if that is due.
     package mutating func offer(at now: Instant) -> [Action] {
         actions(for: registers.offerIfDue(at: now, using: &random), at: now)
     }
 
-    /// Writes again what the disk has refused.
+    /// Retries failed disk writes.
     package mutating func retryWrites(at now: Instant) -> [Action] {
         actions(for: registers.retryWrites(), at: now)
     }
 
-    /// The disk has answered a write.
+    /// Replies to the waiting client when a disk write has succeeded or failed.
     package mutating func persisted(_ ticket: RegisterTicket, failure: String?) -> [Action] {
         guard let request = registers.persisted(ticket, isDone: failure == nil) else { return [] }
         guard let failure else { return [.reply(request, .accepted)] }

@@ -6,11 +6,11 @@ package import Table
 package struct LimitStatus: Hashable, Sendable {
     /// The submitter; `nil` for tasks that record none.
     package var submitter: String?
-    /// The limits in force, its own or the default.
+    /// The limits in force: the submitter's own, or else the defaults.
     package var limits: [LimitKind: UInt64] = [:]
-    /// The kinds for which it does not follow the default.
+    /// The kinds of limit for which the submitter overrides the default.
     package var own: Set<LimitKind> = []
-    /// What it has now; all zero while nobody has a limit.
+    /// The submitter's current usage; all zero while no limit is set.
     package var used: [LimitKind: UInt64] = [:]
 }
 
@@ -20,7 +20,7 @@ package struct LimitReport {
     let table: TaskTable
     let arrays: TaskArrays
 
-    /// Looks at a node's parts.
+    /// Creates the report from the node's current state.
     package init(_ dispatcher: Dispatcher, _ table: TaskTable) {
         (ledger, arrays, self.table) = (dispatcher.ledger, dispatcher.arrays, table)
     }
@@ -28,7 +28,7 @@ package struct LimitReport {
     /// The limits of submitters that have none of their own.
     package var defaults: [LimitKind: UInt64] { status(of: "", reserved: .zero).limits }
 
-    /// Those who have limits of their own or unfinished tasks, in order of their names.
+    /// The submitters that have their own limits or unfinished tasks, sorted by name.
     package var submitters: [LimitStatus] {
         let reserved = ledger.reserved
         let named = ledger.limits.rows.filter { $0.setting != .unset }.map(\.key.submitter)
@@ -52,7 +52,7 @@ package struct LimitReport {
                 + "('client limits'); it stays queued until then")
     }
 
-    /// Why a task waits for others of its submitter; `nil` when it does not.
+    /// The wait reason if the submitter's running tasks leave too little allowance for a task.
     package func wait(of spec: TaskSpec, needing demand: Resources, at time: WallTime?)
         -> WaitReason?
     {
@@ -77,7 +77,7 @@ package struct LimitReport {
     /// The first limit that a task would exceed with these resources, if it is not exempt.
     private func exceeded(by total: Resources, of spec: TaskSpec) -> (LimitKind, UInt64)? {
         guard !spec.isPreemptible else { return nil }
-        // A task that needs no GPU is not held back by those in use.
+        // A task that needs no GPU is not held back by the GPU limit.
         for kind in LimitKind.allCases where kind.amount(in: spec.resources) > 0 {
             guard let limit = ledger.limits.limit(kind, of: spec.submitter ?? "") else { continue }
             if kind.amount(in: total) > limit { return (kind, limit) }
@@ -85,7 +85,7 @@ package struct LimitReport {
         return nil
     }
 
-    /// When its timeout has ended a running task at the latest.
+    /// The latest end of a running task: its start plus timeout and grace period.
     private func latestEnd(of task: TaskID) -> WallTime? {
         guard let record = table.record(task), let timeout = record.spec.timeout else { return nil }
         return record.latestAttempt?.started.map { $0 + timeout + record.spec.grace }

@@ -19,7 +19,7 @@ package struct LimitTable: RegisterMap {
     struct Row: Hashable, Sendable {
         var key: Key
         var setting: LimitSetting
-        /// Rises with each change: the wall clock's milliseconds where that is more.
+        /// The version: wall-clock milliseconds, or the previous stamp plus 1 if that is more.
         var stamp: UInt64
     }
 
@@ -29,14 +29,14 @@ package struct LimitTable: RegisterMap {
     static let stampMax: UInt64 = 1 << 56
 
     private var registers: [Key: Row] = [:]
-    /// Equal tables have the same.
+    /// A hash of all rows, for comparing replicas.
     private(set) var fingerprint: UInt64 = 0
-    /// How many registers name an amount.
+    /// How many registers hold an actual limit (`atMost`).
     private var amountCount = 0
 
     // MARK: Changes
 
-    /// Takes in a row; one for a new register beyond the bound is left out.
+    /// Merges a row, and returns whether it was new; registers beyond `countMax` are dropped.
     mutating func join(_ row: Row) -> Bool {
         if let known = registers[row.key] {
             let isNewer =
@@ -52,7 +52,7 @@ package struct LimitTable: RegisterMap {
         return true
     }
 
-    /// The rows that make a change outrank all that this table knows.
+    /// The rows for a change, stamped so that they override the table's current rows.
     func rows(for change: LimitChange, at wall: WallTime) throws(Refusal) -> [Row] {
         let submitter = change.submitter ?? ""
         guard change.submitter != "", submitter.utf8.count <= TaskSpec.submitterSizeBytesMax else {

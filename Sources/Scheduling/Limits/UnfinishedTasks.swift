@@ -14,7 +14,6 @@ struct UnfinishedTasks: Sendable {
     private var accounts: [String: Account] = [:]
     private var submitterOfTask: [TaskID: String] = [:]
 
-    /// Takes in a record that has grown, or is gone.
     mutating func update(_ task: TaskID, _ record: TaskRecord?) {
         guard let record, record.kind.owner == nil, record.isListed || !record.kind.hasState,
             !record.state.isTerminal,
@@ -30,10 +29,9 @@ struct UnfinishedTasks: Sendable {
         }
     }
 
-    /// Who has any, in any order.
+    /// The submitters with unfinished tasks, in any order.
     var submitters: [String] { Array(accounts.keys) }
 
-    /// How many a submitter has.
     func count(of submitter: String, _ arrays: TaskArrays) -> UInt64 {
         guard let account = accounts[submitter] else { return 0 }
         let members = account.arrays.flatMap { arrays.report($0)?.status.counts ?? [:] }
@@ -41,7 +39,7 @@ struct UnfinishedTasks: Sendable {
             members.reduce(account.tasks.count) { $1.key.isTerminal ? $0 : $0 + $1.value })
     }
 
-    /// Why a new task, array or schedule is too much for its submitter; `nil` when it is not.
+    /// The refusal if a new task, array or schedule would exceed its submitter's task limit.
     func refusal(of spec: TaskSpec, _ limits: LimitTable, _ arrays: TaskArrays) -> Refusal? {
         let submitter = spec.submitter ?? ""
         guard !spec.isPreemptible, let limit = limits.limit(.tasks, of: submitter) else {

@@ -12,15 +12,12 @@ extension StealPolicy {
 ///
 /// Source: best fit; Johnson, "Near-Optimal Bin Packing Algorithms" (1973).
 struct BinPackingWait: StealRule {
-    /// The numbers; ranks do not count, since the fullest node may have any.
+    /// The wait's parameters; the rank delay is unused, since the fullest node may have any rank.
     var tuning: StealTuning
 
-    /// All nodes are alike.
     var candidates: UInt32? { nil }
-    /// That of an empty node.
     var longestWait: Duration { tuning.longestWait }
 
-    /// By what is left.
     func wait(
         for offer: StealOffer, using generator: inout SeededGenerator
     ) -> Duration {

@@ -16,20 +16,17 @@ extension StealPolicy {
 struct ChoicesWait: StealRule {
     /// How many candidates a task has; 1 or more.
     var d: UInt32
-    /// How much longer the others wait; 0…10 s.
+    /// The extra wait of nodes that are not among the `d` candidates; 0…10 s.
     var late: Duration
-    /// The numbers of the wait; its ranks do not count.
+    /// The wait's parameters; `late` replaces the rank delay.
     var tuning: StealTuning
 
-    /// So many.
     var candidates: UInt32? { d }
-    /// That of a full candidate.
     var longestWait: Duration { tuning.longestWait }
 
-    /// None for those who are chosen.
+    /// Zero for the `d` candidates, and `late` for other nodes.
     func shortestWait(lag: Double) -> Duration { lag < 1 ? .zero : late }
 
-    /// By load, and late for those who are not chosen.
     func wait(
         for offer: StealOffer, using generator: inout SeededGenerator
     ) -> Duration {

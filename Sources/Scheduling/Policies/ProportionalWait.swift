@@ -19,16 +19,17 @@ extension StealPolicy {
     }
 }
 
-/// A wait that grows with the load which the node would have after taking the task, after a head
-/// start for a few candidates per task; the first of them waits for nobody while it has no task.
+/// A wait that grows with the node's load after taking the task, plus its rank delay.
+///
+/// A task's first candidate does not wait if it is idle.
 struct ProportionalWait: StealRule {
     /// How the wait grows.
     enum Shape: Hashable, Sendable {
-        /// Evenly.
+        /// In proportion to the load.
         case linear
-        /// With the square: nodes that are little loaded are almost alike.
+        /// With the square of the load: lightly loaded nodes wait almost equally long.
         case quadratic
-        /// Evenly up to this share, 0…1; nodes beyond it are alike, and never wait for long.
+        /// In proportion to the load up to this share, 0…1, and no further.
         case capped(at: Double)
 
         func amount(at load: Double) -> Double {
@@ -40,24 +41,19 @@ struct ProportionalWait: StealRule {
         }
     }
 
-    /// The numbers.
     var tuning: StealTuning
     /// How the wait grows.
     var shape: Shape
 
-    /// A few for each task.
     var candidates: UInt32? { tuning.candidates }
-    /// That of a full node.
     var longestWait: Duration { tuning.longestWait }
 
-    /// The head start of those before it.
     func shortestWait(lag: Double) -> Duration { tuning.rankDelay * lag }
 
-    /// By load, then by rank.
     func wait(
         for offer: StealOffer, using generator: inout SeededGenerator
     ) -> Duration {
-        // Nobody is less loaded, and the others let it go first.
+        // An idle first candidate need not wait: no node is less loaded or ranked ahead.
         if offer.lag == 0, offer.taskCount == 0 { return .zero }
         return tuning.wait(
             at: shape.amount(at: offer.load), lag: offer.lag, using: &generator)

@@ -7,21 +7,19 @@ extension StealPolicy {
     }
 }
 
-/// A wait that grows with the number of tasks per core, whatever they ask for: the loss of a node
-/// takes as few tasks as can be, and what tasks really use is not guessed from what they reserve.
+/// A wait that grows with the number of tasks per core, whatever they reserve.
+///
+/// Losing a node then costs the fewest tasks, and real use is not guessed from reservations.
 struct SpreadWait: StealRule {
-    /// The numbers: `slope` is the wait at very many tasks, half of it that at one task per core.
+    /// The wait's parameters: the wait approaches `slope`, and is half of it at one task per core.
     var tuning: StealTuning
 
-    /// A few for each task.
     var candidates: UInt32? { tuning.candidates }
-    /// More than that of any node.
+    /// An upper bound that no node's wait reaches.
     var longestWait: Duration { tuning.longestWait }
 
-    /// The head start of those before it.
     func shortestWait(lag: Double) -> Duration { tuning.rankDelay * lag }
 
-    /// By tasks per core, then by rank.
     func wait(
         for offer: StealOffer, using generator: inout SeededGenerator
     ) -> Duration {

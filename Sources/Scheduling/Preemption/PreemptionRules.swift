@@ -9,13 +9,13 @@ struct PreemptionRules {
     /// What a submitter holds in the cluster, without programs that have exited.
     private struct Allocation {
         var resources = Resources.zero
-        /// Whether one of its claims has not started yet, and so may still wait for its victims.
+        /// Whether a claim of the submitter has not started, and so may be waiting for victims.
         var isWaiting = false
     }
 
     /// This node's preemptible containers.
     let running: [Victim]
-    /// Those that were started in kept room, and the task that it was kept for.
+    /// The tasks that were started in kept room, and which task that room was kept for.
     let borrowers: [TaskID: Preemptor.Loan]
     let stealer: Stealer
     let holders: HolderIndex
@@ -23,13 +23,13 @@ struct PreemptionRules {
     /// See `PreemptionTiming.runTimeMin`.
     let runTimeMin: Duration
     let recent: RecentPreemptions
-    /// Preemptions since then are not reversed.
+    /// Preemptions after this time may not be reversed; see `PreemptionTiming.truce`.
     let truceStart: WallTime
     let mutation: NodeMutation?
 
     /// The victims that make room for a task; `nil` if there are not enough.
     ///
-    /// Only `byShare` does it stop other submitters' tasks of its priority, and only if nothing else helps.
+    /// With `byShare`, other submitters' tasks of equal priority may be victims as a last resort.
     func victims(for waiter: StealQueue.Candidate, _ key: QueueKey, byShare: Bool) -> [Victim]? {
         let choice = VictimChoice(demand: waiter.resources, room: stealer.room(freeing:))
         let hasEquals = running.contains { $0.key.priority == key.priority }
@@ -65,7 +65,7 @@ struct PreemptionRules {
         }
     }
 
-    /// The victims of a task that the lock has granted: tasks may have ended since the request.
+    /// Chooses the victims again after the lock's grant: tasks may have ended since the request.
     func victims(for request: Preemptor.Request) -> [Victim]? {
         let victims = victims(for: request.waiter, request.key, byShare: request.byShare)
         for victim in victims ?? [] where victim.ground != .keptRoom {
@@ -82,7 +82,7 @@ struct PreemptionRules {
         VictimChoice(demand: demand, room: stealer.room(freeing:)).choose(from: running(allowed))
     }
 
-    /// What the node has left once all of those have ended.
+    /// The node's free capacity once all `allowed` victims have ended.
     func room(without allowed: [TaskID: Preemption.Ground]) -> Resources {
         stealer.room(freeing: running(allowed).reduce(.zero) { $0 + $1.freed })
     }
@@ -96,7 +96,7 @@ struct PreemptionRules {
         }
     }
 
-    /// The containers of a line's priority whose submitters have a larger share than its own.
+    /// The containers of `key`'s priority whose submitters have a larger share than `key`'s.
     func rivals(of key: QueueKey) -> [Victim] {
         let share = holders.shares.share(of: key.submitter)
         return running.filter {
@@ -105,7 +105,7 @@ struct PreemptionRules {
         }
     }
 
-    /// The most that a task of a line could get without stopping any by share; `nil` if nothing.
+    /// The most that a task with `key` could free without preempting by share; `nil` if nothing.
     func freeable(for key: QueueKey) -> Resources? {
         let lower = running.filter {
             $0.key.priority < key.priority || borrowers[$0.id.task]?.key == key
@@ -113,7 +113,7 @@ struct PreemptionRules {
         return lower.isEmpty ? nil : lower.reduce(.zero) { $0 + $1.freed }
     }
 
-    /// A container as the victim of a task with a higher priority, or of one whose room it uses.
+    /// Returns `victim` if `waiter` may stop it, for lower priority or for using its kept room.
     private func victim(of waiter: StealQueue.Candidate, _ key: QueueKey, _ victim: Victim)
         -> Victim?
     {

@@ -1,20 +1,20 @@
-/// How long a task waits before room is made for it; simulations shorten it.
+/// The delays that govern kept room and preemption; simulations shorten them.
 package struct PreemptionTiming: Hashable, Sendable {
-    /// For how long tasks of the same priority may overtake it before room is kept.
+    /// How long tasks of equal priority may overtake a waiting task before room is kept for it.
     package var roomWait = PassedTask.lead
-    /// How long after every node with room would have claimed a task it may stop a lower priority.
+    /// The wait before a task preempts by priority, after any node with room would have claimed it.
     package var priorityWait: Duration = .seconds(2)
-    /// How long it is left to a peer that seems to have room, and may lack it for a reason of its own.
+    /// How long preemption waits for a peer that seems to have room, but may be unable to use it.
     package var peerWait: Duration = .seconds(30)
-    /// How long a task waits before it stops another by share.
+    /// How long a task waits before it may preempt by dominant share.
     package var shareWait: Duration = .seconds(60)
-    /// How long a task runs before it may be stopped by share.
+    /// How long a task runs before it may be preempted by dominant share.
     package var runTimeMin: Duration = .seconds(600)
-    /// For how long a submitter that was stopped for another of its priority does not stop that one.
+    /// How long a submitter preempted by another of equal priority may not preempt it back.
     package var truce: Duration = .seconds(900)
     /// How often a node compares shares again, since they change on other nodes.
     package var shareInterval: Duration = .seconds(10)
 
-    /// The times of a real cluster.
+    /// Uses the production defaults.
     package init() {}
 }

@@ -3,17 +3,17 @@ import Gossip
 import Model
 import Table
 
-/// Finds the waiting task that this node claims into room that its preemptible tasks hold.
+/// Finds a waiting task that this node can claim by preempting its preemptible tasks.
 ///
 /// Nothing is stopped here. After the lock's grant the victims are chosen afresh, and go to the
 /// `ContainerSupervisor` with the claim.
 struct Preemptor: Sendable {
     /// Kept room that a preemptible task was started in.
     struct Loan: Sendable {
-        /// The line and the size of the task that it was kept for.
+        /// The queue key of the task that the room was kept for.
         let key: QueueKey
         let resources: Resources
-        /// Tasks that began to wait later have no right to it.
+        /// When the room was lent; tasks that began to wait later cannot reclaim it.
         let time: Instant
     }
 
@@ -29,18 +29,18 @@ struct Preemptor: Sendable {
     private var borrowers: [TaskID: Loan] = [:]
     var recent = RecentPreemptions()
     private var request: Request?
-    /// No look comes before this, unless room is freed.
+    /// The earliest next search for a preemptor, unless room is freed.
     private var nextLook = Instant.zero
-    /// Until then no task preempts by share: another node has just got one, and the table may not show it.
+    /// Pauses preemption by share: another node just won such a claim, and the table may lag.
     private var sharePauseEnd = Instant.zero
     /// When a task may be able to preempt although nothing happens on this node.
     private(set) var nextDeadline: Instant?
 
-    /// How many of a line's oldest tasks may preempt by priority.
+    /// How many of a queue's oldest tasks may preempt by priority.
     static let windowCount = 64
-    /// How many of a line's first tasks are searched for the one that was submitted first.
+    /// How many of a queue's first tasks are searched for the earliest submission.
     static let searchCount = 1_024
-    /// How many lines one look tries.
+    /// How many queues one call of `look` tries.
     static let linesMax = 64
 
     init(timing: PreemptionTiming, mutation: NodeMutation?) {
@@ -60,7 +60,7 @@ struct Preemptor: Sendable {
             mutation: mutation)
     }
 
-    /// The submitters whose tasks of its own priority a line does not stop at the moment.
+    /// The submitters whose equal-priority tasks a task with `key` may not preempt now.
     func spared(by key: QueueKey, _ table: TaskTable, at now: WallTime) -> Set<String> {
         recent.winners(over: key, since: now + (.zero - timing.truce), table)
     }
@@ -78,14 +78,14 @@ struct Preemptor: Sendable {
         nextLook = .zero
     }
 
-    /// The lock has granted a task; returns the request if it was to preempt, and the loan if it has one.
+    /// Handles a grant; removes and returns the task's preemption request and loan, if any.
     mutating func granted(_ task: TaskID) -> (Request?, Loan?) {
         let own = request?.waiter.task == task ? request : nil
         if own != nil { request = nil }
         return (own, borrowers.removeValue(forKey: task))
     }
 
-    /// A granted task runs here, so its loan holds.
+    /// Restores the loan of a granted task that will run here.
     mutating func confirm(_ loan: Loan?, to task: TaskID) { borrowers[task] = loan }
 
     /// The lock has not granted a task.
@@ -93,16 +93,16 @@ struct Preemptor: Sendable {
         if granted(task).0?.byShare == true { sharePauseEnd = now + timing.shareInterval }
     }
 
-    /// A round begins; only its look sets a new deadline.
+    /// Clears the deadline at the start of a round; only `mayLook` and `look` set a new one.
     mutating func clearDeadline() { nextDeadline = nil }
 
-    /// Whether a look is due; if not, one follows later.
+    /// Whether a search for a preemptor is due; if not, sets the deadline for the next.
     mutating func mayLook(at now: Instant) -> Bool {
         nextDeadline = now < nextLook ? nextLook : nil
         return nextDeadline == nil
     }
 
-    /// The task to ask for; none below `priorityMin`, since a task of that priority has room.
+    /// Finds a preemptor to claim; none below `priorityMin`, since a task of that priority fits.
     mutating func look(
         _ rules: PreemptionRules, priorityMin: Int32, overdueAfter: Duration, hold: RankPlan.Hold?,
         _ arrays: TaskArrays, _ failures: QuickFailures, _ membership: Membership, at now: Instant
@@ -113,7 +113,7 @@ struct Preemptor: Sendable {
             .map { (line: $0, key: $1, share: shares.share(of: $1.submitter)) }
             .sorted { ($1.key.priority, $0.share, $0.line) < ($0.key.priority, $1.share, $1.line) }
         for (line, key, share) in lines.prefix(Preemptor.linesMax) {
-            // Behind the task that room is kept for, nothing may take what is freed.
+            // Tasks ranked behind the task that room is kept for may not take freed room.
             let kept = rules.stealer.keptRoom.flatMap {
                 $0.isOutranked(byPriority: key.priority, share: share, shares) ? nil : $0
             }
@@ -130,7 +130,7 @@ struct Preemptor: Sendable {
                         .map { !hold.yields(to: $0, since: request.waiter.since) } ?? true
                 }
             }
-            // No task is stopped for a member that is likely to fail here at once.
+            // Do not preempt for an array member that is likely to fail here at once.
             let waiterCount = waiters.count
             waiters.removeAll { request in
                 arrays.candidate(request.waiter.task, rules.table)
@@ -151,14 +151,14 @@ struct Preemptor: Sendable {
 
     // MARK: Waiters
 
-    /// The tasks of a line that are overdue and may fit in place of lower priorities, best rank first.
+    /// A queue's overdue tasks that may fit by preempting lower priorities, best rank first.
     private mutating func byPriority(
         _ line: Int, only: TaskID?, _ overdueAfter: Duration, _ rules: PreemptionRules,
         at now: Instant
     ) -> [Request] {
         let (stealer, key) = (rules.stealer, rules.stealer.queue.keys[line])
         guard let freed = rules.freeable(for: key) else { return [] }
-        // Shares and truces decide whether a loan can be ended, and change without an event here.
+        // Poll: shares and truces decide whether lent room can be reclaimed, and change silently.
         if borrowers.values.contains(where: { $0.key == key }) {
             nextDeadline.bringForward(to: now + timing.shareInterval)
         }
@@ -179,7 +179,7 @@ struct Preemptor: Sendable {
             .map { Request(waiter: $0.waiter, key: key, byShare: false) }
     }
 
-    /// The submitter's oldest task of its highest priority, if that is in this line and may preempt by share.
+    /// The submitter's oldest top-priority task, if it has this key and may preempt by share.
     ///
     /// All nodes then ask for the same task, and the lock lets only one of them act on the shares.
     private mutating func byShare(

@@ -1,9 +1,9 @@
 import Model
 import Table
 
-/// Who was stopped for whom anywhere in the cluster, according to the table.
+/// The cluster's recent preemptions, according to the table.
 ///
-/// Shares swing as tasks end, so comparing them does not keep two submitters from stopping each other in turn.
+/// Shares swing as tasks end, so by shares alone two submitters could preempt each other in turn.
 struct RecentPreemptions: Sendable {
     private struct Stop: Sendable {
         let victim: QueueKey
@@ -11,12 +11,11 @@ struct RecentPreemptions: Sendable {
         let time: WallTime
     }
 
-    /// How many are remembered; with more, the older half is dropped.
+    /// How many preemptions are remembered; with more, the older half is dropped.
     static let countMax = 4_096
 
     private var stops: [ContainerID: Stop] = [:]
 
-    /// Takes in a record that has changed.
     mutating func observe(_ record: TaskRecord) {
         guard record.spec.isPreemptible else { return }
         for row in record.attempts {
@@ -29,7 +28,7 @@ struct RecentPreemptions: Sendable {
         stops = stops.filter { $0.value.time > middle }
     }
 
-    /// The submitters for whose tasks of the same priority a line's submitter was stopped since then.
+    /// The submitters that have preempted `key`'s submitter at equal priority after `since`.
     func winners(over key: QueueKey, since: WallTime, _ table: TaskTable) -> Set<String> {
         var winners: Set<String> = []
         for stop in stops.values where stop.time > since && stop.victim.submitter == key.submitter {

@@ -6,13 +6,10 @@ struct Victim {
     let id: ContainerID
     let chunk: ChunkSpec?
     let key: QueueKey
-    /// What it reserves.
     let reserved: Resources
-    /// What is free once it has ended: that, and what it uses beyond.
+    /// What stopping the container frees: its reservation plus any overuse.
     let freed: Resources
-    /// How long its program has run.
     let runTime: Duration
-    /// Whether it is being stopped for another task already.
     let isStopping: Bool
     var ground = Preemption.Ground.priority
 
@@ -28,16 +25,16 @@ struct Victim {
     }
 }
 
-/// Picks the fewest victims that make room for a task: of equal ones, the lowest priority, then the youngest.
+/// Picks the fewest victims that make room; ties go to the lowest priority, then the youngest.
 ///
-/// It is greedy, which is exact when one resource is short, and never stops a task in vain.
+/// The choice is greedy, which is exact when one resource is short, and has no needless victims.
 struct VictimChoice {
     /// What the waiting task needs.
     let demand: Resources
-    /// What the node has left for it once so much is freed.
+    /// The node's free capacity once `freed` is released.
     let room: (_ freed: Resources) -> Resources
 
-    /// `nil` if they are not enough; `isAllowed` says whether one may be stopped after those chosen so far.
+    /// The victims, or `nil` if too few; `isAllowed` can veto one, given those chosen so far.
     func choose(
         from victims: [Victim], isAllowed: (Victim, _ chosen: [Victim]) -> Bool = { _, _ in true }
     ) -> [Victim]? {
@@ -68,7 +65,7 @@ struct VictimChoice {
         return chosen
     }
 
-    /// The sum of the fractions that a part has of each resource of a whole.
+    /// The sum, over all resources, of `part` divided by `whole`.
     private static func weight(of part: Resources, in whole: Resources) -> Double {
         let cpu = Double(part.cpuMillis) / Double(max(whole.cpuMillis, 1))
         let memory = Double(part.memoryBytes) / Double(max(whole.memoryBytes, 1))

@@ -1,29 +1,29 @@
 import Model
 
-/// Measures for how long a submitter, or one of its lines, has been passed over.
+/// Measures for how long a submitter, or one of its queues, has been passed over.
 ///
-/// A task's own age would not do: an old backlog would outrank every newcomer. Nor would time alone:
-/// while long tasks fill the cluster, nobody is passed over. So ageing counts steps since the last
-/// claim, and a step takes both some time and some claims.
+/// A task's own age would not do: an old backlog would outrank every new task. Nor would time
+/// alone: while long tasks fill the cluster, nobody is passed over. So ageing counts steps since
+/// the last claim, and a step takes both some time and some claims.
 struct Ageing: Sendable {
-    /// A line, or without a priority all lines of a submitter.
+    /// One queue of a submitter, or all its queues if `priority` is `nil`.
     private struct Subject: Hashable, Sendable {
         let submitter: String
         let priority: Int32?
     }
 
-    /// When the last steps were completed, oldest first.
+    /// When the recent ageing steps ended, oldest first.
     private var steps: [Instant] = []
     private var claimsInStep = 0
-    /// The last claims, in two generations so that old ones are forgotten.
+    /// Each subject's last claim time, in two generations so that old entries are evicted.
     ///
-    /// A dropped submitter ages from its oldest task, and gains one early start at most.
+    /// An evicted submitter ages from its oldest task, and gains one early start at most.
     private var served: [Subject: Instant] = [:]
     private var servedEarlier: [Subject: Instant] = [:]
 
-    /// A step, worth one level of priority, lasts this long at least.
+    /// The minimum duration of an ageing step, which is worth one level of priority.
     static let stepDuration: Duration = .seconds(60)
-    /// It also lasts for this many claims in the cluster.
+    /// The minimum number of claims in the cluster per ageing step.
     static let stepClaimCount = 16
     /// After this many steps at the highest waiting priority, a submitter goes first whatever its share.
     static let starvationSteps = 30
@@ -31,7 +31,7 @@ struct Ageing: Sendable {
     private static let stepsMax = TaskSpec.priorities.count + starvationSteps
     private static let subjectsMax = 8_192
 
-    /// Some node has claimed a task of this line.
+    /// Some node has claimed a task with this submitter and priority.
     mutating func claimed(by key: QueueKey, at now: Instant) {
         if served.count >= Self.subjectsMax { (servedEarlier, served) = (served, [:]) }
         served[Subject(submitter: key.submitter, priority: key.priority)] = now
@@ -45,13 +45,13 @@ struct Ageing: Sendable {
         if steps.count > 2 * Self.stepsMax { steps.removeFirst(Self.stepsMax - 1) }
     }
 
-    /// When a task of a submitter was last claimed; with `priority`, one of that line.
+    /// When a submitter's task was last claimed, optionally only at one priority.
     func lastClaim(of submitter: String, priority: Int32? = nil) -> Instant? {
         let subject = Subject(submitter: submitter, priority: priority)
         return served[subject] ?? servedEarlier[subject]
     }
 
-    /// The whole steps for which a submitter has waited without a claim; with `priority`, in that line.
+    /// The whole steps that a submitter has waited without a claim, optionally at one priority.
     func age(of submitter: String, priority: Int32? = nil, waitingSince since: Instant) -> Int {
         guard steps.count > 1, steps[steps.count - 2] > since else { return 0 }
         let start = max(since, lastClaim(of: submitter, priority: priority) ?? since)
@@ -59,7 +59,7 @@ struct Ageing: Sendable {
         return max(steps.count - steps.partitionPoint { $0 <= start } - 1, 0)
     }
 
-    /// The priority at which a line competes, when the highest one that waits is `top`.
+    /// A queue's priority after ageing, when the highest waiting priority is `top`.
     ///
     /// Ageing stops at `top`, where shares decide; only starvation goes beyond it.
     static func level(of priority: Int32, age: Int, top: Int32) -> Int {

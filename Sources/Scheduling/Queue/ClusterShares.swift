@@ -4,7 +4,7 @@ package import Model
 ///
 /// Source: Ghodsi et al., "Dominant Resource Fairness" (NSDI 2011).
 package struct ClusterShares: Sendable {
-    /// What all nodes together give to tasks.
+    /// The cluster's total capacity for tasks.
     package var capacity: Resources
     private var usages: [String: HolderIndex.Usage] = [:]
     /// What all submitters hold together.

@@ -8,23 +8,23 @@ import Table
 struct Contention: Sendable {
     /// For how long a claim is taken to be unknown to others: half the policy's rank delay.
     private let span: Duration
-    /// How many claims the cluster makes in that time.
+    /// How many claims the cluster makes within `span`.
     private let rivals: Double
     private let nodeCount: Int
     private let firstRankCount: Int
-    /// How long after a task may be claimed every node with room has asked for it.
+    /// The time after which every node with room has asked for a claimable task.
     let overdueAfter: Duration
 
-    /// How many nodes ask early within one `span`, per task in the cluster.
+    /// How many nodes claim a task early within one `span`, per task in the cluster.
     ///
-    /// More of them shorten the wait, and waste more lock requests (`Docs/Fairness.md`).
+    /// A higher rate shortens the wait, but wastes more lock requests (`Docs/Fairness.md`).
     private static let earlyClaimRate = 0.2
 
     init(_ policy: StealPolicy, _ ring: CandidateRing, _ shares: ClusterShares, at now: Instant) {
         span = policy.rule.shortestWait(lag: 1) / 2
         nodeCount = ring.count
         firstRankCount = policy.rule.candidates.map(Int.init) ?? ring.count
-        // One node's batch is no crowd.
+        // Cap by cluster size: a batch of claims from one node is not contention.
         rivals = min(shares.claimCount(in: span, at: now), Double(ring.count / 4))
         overdueAfter =
             policy.rule.longestWait + policy.rule.shortestWait(lag: policy.lag(at: ring.count - 1))
@@ -32,9 +32,9 @@ struct Contention: Sendable {
 
     /// Whether the node at `place` may claim a preferred task before its steal delay is over.
     ///
-    /// The places that may do so widen with the time that the task has `waited`. They are fewer the
-    /// more rivals there are, and the larger the fraction of all tasks is that are claimed early.
-    /// A node that `displacesLarger` tasks lets the first rank go first, where leftover room may do.
+    /// More places may do so the longer the task has `waited`, and fewer with more `rivals` or a
+    /// larger `earlyFraction` of tasks claimed early. A node that `displacesLarger` tasks lets the
+    /// first rank go first, since leftover room there may be enough.
     func admits(place: Int, waited: Duration, earlyFraction: Double, displacesLarger: Bool) -> Bool
     {
         guard place >= firstRankCount, span > .zero else { return true }
@@ -43,7 +43,7 @@ struct Contention: Sendable {
         return Double(place) * rivals * earlyFraction < allowed
     }
 
-    /// A guess at what the rivals add to a submitter's `share`, so that nodes differ on close shares.
+    /// A guess at what unseen claims add to `share`, so that nodes break near-ties differently.
     ///
     /// At most the share itself: a submitter who holds nothing comes first everywhere.
     func unseenShare(

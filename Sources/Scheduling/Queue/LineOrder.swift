@@ -1,54 +1,53 @@
 import Model
 
-/// Decides which line a node serves next during one pass: by aged priority, then share, then age.
+/// Decides which queue a node serves next in one pass: by aged priority, then share, then age.
 ///
-/// Submitters compete with their highest priority, and the winner then picks among its own lines. So
-/// using many priorities gains a submitter nothing.
+/// Submitters compete with their highest priority, and the winner then picks among its own queues.
+/// So using many priorities gains a submitter nothing.
 struct LineOrder: Sendable {
-    /// A line with a task that fits.
+    /// A queue with a task that fits.
     struct Entry: Sendable {
-        /// Its index in `QueueLines`.
+        /// The queue's index in `QueueLines`.
         let line: Int
         let priority: Int32
-        /// Its oldest task that fits has waited since then.
+        /// When the queue's oldest fitting task began to wait.
         let since: Instant
-        /// What that task reserves.
+        /// What the oldest fitting task reserves.
         let resources: Resources
-        /// Whether every node with room would have claimed that task by now.
+        /// Whether any node with room would have claimed the oldest fitting task by now.
         let isOverdue: Bool
-        /// Its submitter's index in `accounts`.
         fileprivate let account: Int
-        /// The ageing steps for which its submitter's other lines were served instead.
+        /// The ageing steps in which the submitter's other queues were served instead.
         fileprivate var age = 0
     }
 
     private struct Account: Sendable {
         let submitter: String
-        /// What it holds, with this pass's claims.
+        /// The submitter's usage, including this pass's claims.
         var usage: HolderIndex.Usage
         var share: Double
         /// See `Contention.unseenShare`.
         let unseenShare: Double
-        /// Breaks ties of shares: on a node with one slot, everybody holds nothing when it is free.
+        /// Breaks ties between shares, which are all zero when a cluster's only slot is free.
         var lastClaim: Instant
         var age = 0
     }
 
-    /// The lines that are left, those of a submitter adjacent and from the highest priority down.
+    /// The queues left to serve, grouped by submitter, highest priority first.
     private(set) var entries: [Entry] = []
     private var accounts: [Account] = []
     private let shares: ClusterShares
-    /// The `QueueLines.revision` for which the indices hold.
+    /// The `QueueLines.revision` for which the queue indices are valid.
     let revision: UInt64
     /// The fraction of running tasks whose submitters have no backlog here.
     private(set) var earlyFraction = 1.0
-    /// Where the next pass begins, if this one left out submitters.
+    /// The queue at which the next pass begins, if this pass left out submitters.
     private(set) var nextStart = 0
 
-    /// How many submitters one pass weighs; with more, passes take them in rotation.
+    /// How many submitters one pass compares; with more, passes take them in rotation.
     static let submittersMax = 512
 
-    /// Gathers the lines with a task that fits into `room`, from index `start` on and around.
+    /// Gathers the queues with a task that fits into `room`, from index `start`, wrapping around.
     init(
         _ lines: inout QueueLines, from start: Int, fitting room: Resources,
         _ shares: ClusterShares, _ contention: Contention, at now: Instant
@@ -97,12 +96,12 @@ struct LineOrder: Sendable {
         }
     }
 
-    /// Drops the lines that have nothing more for this pass.
+    /// Drops the queues that have nothing more for this pass.
     mutating func remove(where isDone: (Entry) -> Bool) { entries.removeAll(where: isDone) }
 
     // MARK: Queries
 
-    /// The line to serve next.
+    /// The queue to serve next.
     var first: Entry? {
         guard entries.count > 1 else { return entries.first }
         let top = topPriority
@@ -112,7 +111,7 @@ struct LineOrder: Sendable {
             if rank(of: entries[index], top) < rank(of: entries[best], top) { best = index }
         }
         let highest = entries[best]
-        // Of its lines that ageing has lifted to its highest priority, the one that waited longest.
+        // Of the winner's queues that have aged up to its top priority, pick the longest waiting.
         let lifted = entries[best...].prefix { $0.account == highest.account }
             .filter { Int($0.priority) + $0.age >= Int(highest.priority) }
         return lifted.max { ($0.age, $0.priority, $1.since) < ($1.age, $1.priority, $0.since) }
@@ -126,7 +125,7 @@ struct LineOrder: Sendable {
         kept.isOutranked(byPriority: entry.priority, share: share(of: entry), shares)
     }
 
-    /// The level at which a line goes before `next`, although its tasks may not fit; else `nil`.
+    /// The aged priority at which queue `key` precedes `next`, fitting or not; else `nil`.
     func level(of key: QueueKey, waitingSince since: Instant, before next: Entry) -> Int? {
         let top = topPriority
         let lineAge = shares.ageing.age(
@@ -143,7 +142,7 @@ struct LineOrder: Sendable {
         return own < (-self.level(of: next), share(of: next), next.since) ? level : nil
     }
 
-    /// The priority at which the line that `first` names has won.
+    /// The aged priority with which the winning entry's submitter competed.
     func level(of first: Entry) -> Int {
         let highest = entries.first { $0.account == first.account } ?? first
         return -rank(of: highest, topPriority).0
@@ -153,7 +152,7 @@ struct LineOrder: Sendable {
 
     private var topPriority: Int32 { entries.reduce(.min) { max($0, $1.priority) } }
 
-    /// Sorts submitters by their highest lines; the least goes first.
+    /// The sort key of a submitter, given its highest-priority entry; the least goes first.
     private func rank(of entry: Entry, _ top: Int32) -> (Int, Double, Int32, Instant, Instant) {
         let level = Ageing.level(of: entry.priority, age: accounts[entry.account].age, top: top)
         let share = accounts[entry.account].share + accounts[entry.account].unseenShare
@@ -179,7 +178,7 @@ struct LineOrder: Sendable {
             let account = entries[begin].account
             let own = entries[begin...].prefix { $0.account == account }.indices
             let submitter = accounts[account].submitter
-            // From its highest line: an old task of low priority must not age a new one.
+            // Age by the top-priority queue: an old low-priority task must not age a new one.
             let age = shares.ageing.age(of: submitter, waitingSince: entries[begin].since)
             accounts[account].age = age
             for index in own.dropFirst() {

@@ -1,15 +1,15 @@
 package import Model
 
-/// Names the line in which a task waits: there is one for each submitter and priority.
+/// Identifies the queue ("line") in which a task waits: one per submitter and priority.
 package struct QueueKey: Hashable, Comparable, Sendable {
     /// Who submitted the task; empty if that was not recorded.
     package let submitter: String
     /// The task's priority.
     package let priority: Int32
-    /// Whether limits do not hold its tasks back; these have lines of their own.
+    /// Whether the tasks are exempt from limits; such tasks have separate queues.
     var isExempt = false
 
-    /// The line of tasks that only need closing; no task has its priority.
+    /// The queue of tasks that only need closing; no real task has its priority.
     static let closing = QueueKey(priority: .max).exempt
 
     /// Makes a key.
@@ -18,13 +18,13 @@ package struct QueueKey: Hashable, Comparable, Sendable {
         self.priority = priority
     }
 
-    /// The line of a task, or of an array's chunks.
+    /// The key of a task, or of an array's chunks.
     package init(_ spec: TaskSpec) {
         self.init(submitter: spec.submitter ?? "", priority: spec.priority)
         isExempt = spec.isPreemptible
     }
 
-    /// The line beside this one that limits do not hold back.
+    /// The same key, but exempt from limits.
     var exempt: QueueKey {
         var key = self
         key.isExempt = true

@@ -2,18 +2,18 @@ import Model
 
 /// All tasks that this node could claim, in one `StealQueue` for each submitter and priority.
 struct QueueLines: Sendable {
-    /// The lines that have tasks, sorted, so that those of a submitter are adjacent.
+    /// The keys of the non-empty queues, sorted, so that each submitter's are adjacent.
     private(set) var keys: [QueueKey] = []
-    /// Their tasks, at the same indices.
+    /// The queue for each of `keys`, at the same index.
     private(set) var queues: [StealQueue] = []
-    /// Changes whenever the indices do.
+    /// Changes whenever a queue is added or removed, which shifts the indices.
     private(set) var revision: UInt64 = 0
     private var keyOfTask: [TaskID: QueueKey] = [:]
     private(set) var allowances = LimitAllowances()
 
     // MARK: Changes
 
-    /// Adds a task at the end of its line; nothing happens when it is queued already.
+    /// Appends a task to its queue, unless it is queued already.
     mutating func insert(
         _ task: TaskID, resources: Resources, key: QueueKey, at now: Instant,
         generator: SeededGenerator
@@ -30,7 +30,6 @@ struct QueueLines: Sendable {
         queues[line].insert(task, resources: resources, at: now, generator: generator)
     }
 
-    /// Takes a task out; nothing happens when it is not there.
     mutating func remove(_ task: TaskID) {
         guard let key = keyOfTask.removeValue(forKey: task) else { return }
         let line = position(of: key)
@@ -41,7 +40,7 @@ struct QueueLines: Sendable {
         revision += 1
     }
 
-    /// Changes the line of a task; nothing happens when the task is not there.
+    /// Calls `change` on the queue that contains a task, if any.
     mutating func withLine(of task: TaskID, _ change: (inout StealQueue) -> Void) {
         if let key = keyOfTask[task] { change(&queues[position(of: key)]) }
     }
@@ -53,7 +52,7 @@ struct QueueLines: Sendable {
         for line in keys.indices { updateAllowance(of: line) }
     }
 
-    /// Counts a task that the lock is asked for against its submitter's limits, until `limit`.
+    /// Charges a requested task to its submitter's allowance, until the next `limit(to:)`.
     mutating func spendAllowance(on task: TaskID) {
         guard let key = keyOfTask[task], !key.isExempt, allowances[key.submitter] != nil,
             let candidate = self[task]
@@ -69,7 +68,7 @@ struct QueueLines: Sendable {
         }
     }
 
-    /// Ends the postponements that are over, and returns when the next one is.
+    /// Ends the expired backoffs, and returns when the next one expires.
     mutating func endBackoffs(at now: Instant) -> Instant? {
         var next: Instant?
         for line in queues.indices where queues[line].backoffs.count > 0 {
@@ -95,7 +94,7 @@ struct QueueLines: Sendable {
         return queues[position(of: key)].allowance?.admits(candidate.resources) != false
     }
 
-    /// The index of a line; `nil` when it has no tasks.
+    /// The index of a key's queue; `nil` when it has no tasks.
     func line(of key: QueueKey) -> Int? {
         let line = position(of: key)
         return line < keys.count && keys[line] == key ? line : nil
@@ -106,9 +105,9 @@ struct QueueLines: Sendable {
         queues[line].oldest(fitting: room)
     }
 
-    /// Whether a line has nothing that fits into `room`, and has been claimable since `cutoff`.
+    /// Whether some queue has been claimable since `cutoff`, but has nothing that fits `room`.
     ///
-    /// A task that needs a counted resource does not count: nodes that lack it may well be idle.
+    /// A task that needs a counted resource is ignored: nodes that lack it may well be idle.
     mutating func hasBlockedLine(since cutoff: Instant, room: Resources, capacity: Resources)
         -> Bool
     {
@@ -124,6 +123,6 @@ struct QueueLines: Sendable {
         queues[line].allowance = keys[line].isExempt ? nil : allowances[keys[line].submitter]
     }
 
-    /// Where a key is, or belongs.
+    /// The index of a key, or its insertion point.
     private func position(of key: QueueKey) -> Int { keys.partitionPoint { $0 < key } }
 }

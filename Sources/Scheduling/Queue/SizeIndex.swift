@@ -2,16 +2,15 @@ import Model
 
 /// The smallest requests in a group of tasks: if none of them fits, no task of the group does.
 ///
-/// One minimum would not do. Of tasks that need a GPU and tasks that need a licence, it needs neither.
+/// A single minimum is too weak: that of a GPU task and a licence task needs neither resource.
 struct SizeFloor: Equatable, Sendable {
     private var sizes: [Resources] = []
 
-    /// With more sizes of which none fits within another, the last stands for all further ones.
+    /// The most sizes kept; further incomparable sizes are merged into the last as a minimum.
     static let sizesMax = 8
 
     func mayFit(within room: Resources) -> Bool { sizes.contains { $0.fits(within: room) } }
 
-    /// Adds a request.
     mutating func lower(to size: Resources) {
         guard !mayFit(within: size) else { return }
         sizes.removeAll { size.fits(within: $0) }
@@ -32,12 +31,12 @@ struct SizeFloor: Equatable, Sendable {
 
 /// Finds the next block of a queue in which a task may fit, in logarithmic time.
 struct SizeIndex: Sendable {
-    /// Level 0 has a floor for each block, and each further level one for `fanOut` of the level below.
+    /// A tree of minimum sizes: level 0 has one per block, each higher level one per `fanOut`.
     private var levels: [[SizeFloor]] = [[SizeFloor()]]
 
     private static let fanOut = 8
 
-    /// Notes a task in a block, which may be the one after the last.
+    /// Adds a task's size to a block, which may be a new block at the end.
     mutating func add(_ size: Resources, toBlock block: Int) {
         var index = block
         for level in levels.indices {
@@ -50,7 +49,7 @@ struct SizeIndex: Sendable {
         }
     }
 
-    /// Corrects a block's floor, which stays too low when tasks leave.
+    /// Corrects a block's minimum sizes, which stay too low when tasks leave.
     mutating func setFloor(_ floor: SizeFloor, ofBlock block: Int) {
         var (floor, index) = (floor, block)
         for level in levels.indices {

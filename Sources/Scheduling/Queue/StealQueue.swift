@@ -1,6 +1,6 @@
 import Model
 
-/// The tasks of one line that this node could claim, in the order in which it first saw them.
+/// The claimable tasks of one submitter and priority, in the order in which this node saw them.
 ///
 /// Order is kept in an append-only array with holes, so that adding and removing cost O(1) on
 /// average, however long the backlog is. A postponed task keeps its place and hides no other one;
@@ -13,78 +13,76 @@ struct StealQueue: Sendable {
         let resources: Resources
         /// When the task became stealable for this node.
         let since: Instant
-        /// The earliest time to claim it, whatever the load: the lock or a policy said so.
+        /// The earliest time to claim the task, whatever the load; set by the lock or a policy.
         fileprivate(set) var notBefore: Instant
-        /// The share of `slope` and jitter that was drawn for it once, so that a recomputation
-        /// does not draw again.
+        /// The task's fixed random state, so that recomputing its wait gives the same draws.
         let generator: SeededGenerator
-        /// Whether somebody holds it, as a node that is away and that it waits for.
+        /// Whether another node holds the task, such as an absent node that the task waits for.
         ///
         /// Keeping room is useless then. The task is offered again when it is released.
         fileprivate(set) var isHeld = false
-        /// Whether it is a chunk from an array's window.
+        /// Whether the task is a chunk from an array's window.
         ///
-        /// Even nodes of one rank then prefer different ones, so that they do not all ask for the first.
+        /// Even nodes of equal rank then prefer different chunks, so not all ask for the first.
         fileprivate(set) var isChunk = false
-        /// Whether it is postponed: nobody looks at it.
+        /// Whether the task is postponed, and so hidden from searches.
         fileprivate(set) var isBackingOff = false
-        /// Whether a `RankPlan` says when it is claimed: no query finds it.
+        /// Whether a `RankPlan` decides when the task is claimed; searches then skip it.
         fileprivate(set) var isPlanned = false
-        /// Whether it has left the queue, and is a hole in the order.
+        /// Whether the task has left the queue, so that this entry is a hole in `order`.
         fileprivate var isRemoved = false
 
         fileprivate var isVisible: Bool { !isBackingOff && !isRemoved && !isPlanned }
 
-        /// When it is this task's turn on a node that is `lag` ranks behind its first candidate.
+        /// The task's sort key on a node that is `lag` ranks behind the task's first candidate.
         ///
-        /// Under a backlog each node prefers what others pass over, but none passes over a task for
-        /// ever that fits.
+        /// Under a backlog, different nodes prefer different tasks, but no node passes over a
+        /// fitting task for ever.
         func turn(lag: Double) -> Instant {
             let fraction = isChunk ? Int((lag - lag.rounded(.down)) * 1_000) : 0
             return since + StealQueue.rankAge * Int(lag) + .milliseconds(fraction)
         }
     }
 
-    /// Until when a candidate is put off; void once it was put off for longer, or is gone.
+    /// A candidate's backoff timer; stale once the candidate is postponed further or removed.
     struct Backoff: Sendable {
         var task: TaskID
         var end: Instant
     }
 
-    /// Holes are marked rather than `nil`, since reading a field of an optional copies all of it.
+    /// The candidates; holes are flagged, not `nil`: reading an optional's field copies it whole.
     private var order: [Candidate] = []
     /// Where each candidate stands in `order`.
     private var positions: [TaskID: Int] = [:]
     /// For each block of `order`, the sizes of the candidates that are not postponed.
     private var sizes = SizeIndex()
-    /// No candidate before this position fits into this room, unless it is postponed.
+    /// A search cache: no candidate before `position` fits into `room`, unless it is postponed.
     ///
     /// A busy node asks about the same room again and again, and then needs no search.
     private var head = (position: 0, room: Resources.zero)
     private(set) var backoffs = TimerHeap<Backoff>()
-    /// What limits leave to the line's submitter; no query finds a task that needs more.
+    /// The submitter's remaining allowance; searches skip tasks that need more.
     var allowance: LimitAllowance?
 
-    /// How many of the oldest candidates that find room are weighed against each other; bounds the
-    /// work of one choice.
+    /// How many of the oldest fitting candidates are compared; bounds the work of one choice.
     static let windowCount = 256
-    /// How many places in the order are skipped together when none of them can fit.
+    /// How many entries of `order` form a block, which is skipped whole if none can fit.
     static let blockCount = 32
-    /// How much younger a task of a lower rank may be and still go first.
+    /// How much younger a task may be and still go first, per rank that this node is better for it.
     ///
-    /// Without a bound, a task whose first candidates are gone, or never have room, waits until there
-    /// is no younger task at all.
+    /// Without a bound, a task whose first candidates are gone, or never have room, waits until
+    /// there is no younger task at all.
     static let rankAge: Duration = .seconds(1)
-    /// So many void rests are not worth the work.
+    /// Stale backoff timers are purged only above this count.
     static let backoffsSlack = 4_096
-    /// Bounds the work of one look at what is passed over.
+    /// The most entries scanned in one search for overtaken tasks.
     static let placesMax = 16_384
-    /// Tasks of so many sizes may be passed over and get their turn.
+    /// The most distinct task sizes found in one search for overtaken tasks.
     static let sizesMax = 16
 
     // MARK: Changes
 
-    /// Adds a task behind all others; nothing happens when it is there already.
+    /// Appends a task, unless it is queued already.
     mutating func insert(
         _ task: TaskID, resources: Resources, at now: Instant, generator: SeededGenerator
     ) {
@@ -94,7 +92,6 @@ struct StealQueue: Sendable {
                 task: task, resources: resources, since: now, notBefore: now, generator: generator))
     }
 
-    /// Takes a task out; nothing happens when it is not there.
     mutating func remove(_ task: TaskID) {
         guard let position = positions.removeValue(forKey: task) else { return }
         order[position].isRemoved = true
@@ -106,7 +103,7 @@ struct StealQueue: Sendable {
         for candidate in kept { append(candidate) }
     }
 
-    /// Puts off a task until `instant` at least; nothing happens when it is not there.
+    /// Postpones a task, if present, until `instant` at least.
     mutating func postpone(_ task: TaskID, until instant: Instant) {
         guard let position = positions[task], order[position].notBefore < instant else { return }
         order[position].notBefore = instant
@@ -118,24 +115,24 @@ struct StealQueue: Sendable {
         }
     }
 
-    /// Somebody holds a task; nothing happens when it is not there.
+    /// Marks a task, if present, as held by another node.
     mutating func markHeld(_ task: TaskID) {
         if let position = positions[task] { order[position].isHeld = true }
     }
 
-    /// A task is a rank; nothing happens when it is not there.
+    /// Marks a task, if present, as a rank that a `RankPlan` schedules.
     mutating func markPlanned(_ task: TaskID) {
         if let position = positions[task] { order[position].isPlanned = true }
     }
 
-    /// A task that was just inserted is a chunk, whose wait has begun earlier.
+    /// Marks a newly inserted task as a chunk that has been claimable since `start`.
     mutating func markChunk(_ task: TaskID, claimableSince start: Instant) {
         guard let position = positions[task] else { return }
         order[position].isChunk = true
         order[position].notBefore = start
     }
 
-    /// Shows the tasks again that were put off until now at most; the next rest is not void then.
+    /// Ends the expired backoffs, and drops stale timers so that the next timer is a live one.
     mutating func endBackoffs(at now: Instant) {
         while let backoff = backoffs.first {
             if let position = positions[backoff.task], order[position].notBefore == backoff.end {
@@ -185,11 +182,11 @@ struct StealQueue: Sendable {
 
     /// Visits the oldest candidates that fit and are not postponed, oldest first.
     ///
-    /// Stops after `windowCount` of them, or when `visit` returns `false`. Those that `isPassed` names
-    /// by their task and `since` count without a visit, which saves copying them.
+    /// Stops after `windowCount` of them, or when `visit` returns `false`. Candidates for which
+    /// `isPassed` is true are counted but not visited, which saves copying them.
     ///
-    /// It also stops where they use up the allowance together. So nodes compete for the same few
-    /// tasks, and the lock keeps them within the limit.
+    /// Also stops where the candidates together use up the allowance. So nodes compete for the same
+    /// few tasks, and the lock keeps them within the limit.
     func scanWindow(
         fitting room: Resources, except isPassed: (TaskID, Instant) -> Bool = { _, _ in false },
         _ visit: (Candidate) -> Bool
@@ -220,8 +217,8 @@ struct StealQueue: Sendable {
 
     /// Of each size, the oldest candidate that has waited since `cutoff` or longer.
     ///
-    /// Leaves out what is postponed or held. With `parts` above 1, the bounds on places and sizes
-    /// are shared with that many lines.
+    /// Skips postponed and held tasks. `placesMax` and `sizesMax` are divided by `parts`, the
+    /// number of queues that share them.
     func oldestOfEachSize(since cutoff: Instant, parts: Int = 1) -> [Candidate] {
         var found: [Candidate] = []
         let first = order.firstIndex { !$0.isRemoved } ?? 0

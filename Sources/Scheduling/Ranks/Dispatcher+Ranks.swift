@@ -5,12 +5,12 @@ package import Model
 package import Table
 
 extension Dispatcher {
-    /// What the rules for ranks read.
+    /// The inputs of the rank rules.
     package func rankContext(_ table: TaskTable, _ membership: Membership) -> RankContext {
         RankContext(table: table, membership: membership, voids: scheduler.voids)
     }
 
-    /// Moves this node's ranks on.
+    /// Advances this node's ranks by one step.
     package mutating func stepRanks(
         _ table: TaskTable, _ membership: Membership, _ supervisor: ContainerSupervisor,
         isLeaseHeld: Bool, at now: Instant
@@ -37,7 +37,7 @@ extension Dispatcher {
     /// Whether `planRanks` may have anything to do.
     package var needsPlan: Bool { scheduler.rankTurn.hasWork }
 
-    /// Keeps a task in the plan until its roster is placed; `offer` decides about one that is queued.
+    /// Keeps a multi-node task in the plan until its roster is placed; `offer` handles queued ones.
     mutating func trackWait(of task: TaskID, _ record: TaskRecord?) {
         guard let record else { return scheduler.set(task, waiting: nil) }
         guard record.needsPlan, record.state != .queued || record.isCancelRequested else { return }

@@ -3,17 +3,17 @@ import Table
 
 /// Closes the ranks of tasks that have ended, and not before: a later attempt needs them open.
 struct RankCloser: Sendable {
-    /// How every rank is closed; its rows have its results.
+    /// The placeholder outcome of every rank; the real results are in its attempt rows.
     static let outcome = TaskOutcome(kind: .canceled, reason: "its task has ended")
-    /// How long a rank waits for the record of its task, which may be lost with the only disks that had it.
+    /// How long a rank waits for its task's record, which may be lost with the disks that had it.
     static let orphanWait = TableConfiguration.stallWait
 
-    /// The open ranks whose task is not here, and since when.
+    /// The open ranks whose task is not in the table, and since when.
     private var orphans: [TaskID: Instant] = [:]
     /// The open ranks whose close is under way.
     private var closing: Set<TaskID> = []
 
-    /// Looks at a rank after it, or its task, has changed.
+    /// Closes a rank if its task has ended or is gone; call it when either changes.
     mutating func review(_ id: TaskID, _ table: TaskTable, at now: Instant)
         -> [Action]
     {

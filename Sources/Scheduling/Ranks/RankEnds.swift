@@ -19,7 +19,7 @@ struct RankEnds {
     private var stopped: String?
     /// The first rank that was paused when it was stopped, or shortly before.
     private var paused: String?
-    /// Whether a rank has failed whose node still stores its outputs.
+    /// Whether a rank has failed, and its node is still storing its outputs.
     private var isFailing = false
 
     init(_ roster: Roster?, of task: TaskID, _ context: RankContext) {
@@ -38,9 +38,9 @@ struct RankEnds {
     /// Whether the ranks that still run must stop.
     var isBroken: Bool { loss != nil || stopped != nil || isFailing || !failures.isEmpty }
 
-    /// The failure that came first, if that was before rank 0's own.
+    /// The earliest failure, if it came before rank 0's own.
     ///
-    /// It goes by the nodes' clocks: the news of a failure takes longer than a broken connection does.
+    /// Ordered by the nodes' clocks: a failure's report arrives later than its broken connection.
     func failure(before own: WallTime? = nil) -> RankVerdict? {
         let late = WallTime(milliseconds: .max)
         guard let first = failures.min(by: { $0.time ?? late < $1.time ?? late }),
@@ -84,7 +84,7 @@ struct RankEnds {
             if AttemptFact.rankPaused.isSaid(by: text) { paused = paused ?? name }
         case .failed:
             let exit = row.exit ?? ExitStatus(code: 125)
-            // A cause must stay at the start of the text.
+            // Append the rank's name: the cause must stay at the start of the text.
             let reason =
                 text.isEmpty ? "\(name) exited with code \(exit.code)" : "\(text) (\(name))"
             failures.append(Failure(time: row.ended, exit: exit, reason: reason))

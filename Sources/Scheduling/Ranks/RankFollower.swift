@@ -2,9 +2,9 @@ import Execution
 import Model
 import Table
 
-/// Makes a rank other than 0 do what its task's record says.
+/// Starts and stops a rank other than 0 according to its task's record.
 ///
-/// It acts only on what it knows, so a stale table starts or stops a rank late, never wrongly.
+/// A stale table can only start or stop a rank late, never wrongly.
 enum RankFollower {
     /// The next step of a live claim, if one is due.
     static func step(_ allocation: Allocation, _ context: RankContext, _ mutation: NodeMutation?)
@@ -37,7 +37,7 @@ enum RankFollower {
         return allocation.isCreated && mayStart ? .rank(id, .start) : nil
     }
 
-    /// Has all ranks stop with one that its node stops, since a save on the stop signal may need them all.
+    /// Stops all ranks if this node stops one, since saving on the stop signal may need them all.
     static func announcement(of allocation: Allocation, _ context: RankContext) -> Action? {
         guard allocation.endCause == .drained || allocation.endCause == .handedBack,
             let task = allocation.spec.owningTask, var roster = context.table.record(task)?.roster,

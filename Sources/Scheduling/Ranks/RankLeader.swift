@@ -5,13 +5,13 @@ import Table
 
 /// Takes one attempt of rank 0 through the stages of its roster, and decides how the attempt ends.
 ///
-/// What must outlast the daemon is in the table, and a restarted one goes on from there.
+/// All durable state is in the table, so a restarted daemon continues from there.
 struct RankLeader: Sendable {
-    /// How long a gathering may lack room by the plan; the claims of a rival may be given back by then.
+    /// How long a gathering may lack room in the plan; a competing task may release its claims.
     static let patience: Duration = .milliseconds(500)
     /// How long the other nodes have to claim their ranks, beside their delay for missing data.
     static let claimTime: Duration = .seconds(4)
-    /// How often that time doubles at most, for a cluster that is slow.
+    /// The most times that the gathering timeout doubles, for a slow cluster.
     static let doublingsMax: UInt8 = 3
 
     /// How long the first gathering may take.
@@ -20,7 +20,7 @@ struct RankLeader: Sendable {
     private var port: UInt16?
     private var gatherEnd = Instant.distantFuture
     private var patienceEnd: Instant?
-    /// When it wants another step although nothing happens.
+    /// When the next step is due without an event.
     private(set) var nextDeadline: Instant?
 
     init(dataDelayMax: Duration, mutation: NodeMutation?) {
@@ -44,7 +44,7 @@ struct RankLeader: Sendable {
             return run(zero, task, roster, context, isLeaseHeld: isLeaseHeld)
         }
         guard let task, zero.endCause == nil, zero.claim.rank?.step == .prepared,
-            // Its claim is void, and it will be forfeited.
+            // A newer roster means that this claim is void and will be forfeited.
             task.roster?.token ?? .zero <= zero.id.token
         else { return [] }
         guard let roster else { return begin(zero, task, at: now) }
@@ -55,7 +55,7 @@ struct RankLeader: Sendable {
 
     // MARK: Before the start
 
-    /// Rank 0 has chosen its checkpoint, which the others get too.
+    /// Writes the first roster, with rank 0's checkpoint for all ranks, and asks for a port.
     private mutating func begin(_ zero: Allocation, _ task: TaskRecord, at now: Instant) -> [Action]
     {
         var roster = Roster(token: zero.id.token)
@@ -110,7 +110,7 @@ struct RankLeader: Sendable {
         return [zero.abandon(reason, backoff: .zero)]
     }
 
-    /// A rank that can never start, on any node.
+    /// The task's failure if one of its ranks can never start, on any node.
     private func failure(whileGathering roster: Roster, _ task: TaskRecord, _ context: RankContext)
         -> RankVerdict?
     {
@@ -175,7 +175,7 @@ struct RankLeader: Sendable {
         if ends.isBroken || endsOthers || zero.endCause != nil {
             return [zero.announce(roster, as: .stopping)]
         }
-        // Only now: a restarted daemon takes a container that has not started for no attempt.
+        // Start the others only once rank 0 runs: a daemon restart kills unstarted containers.
         guard roster.stage == .placed, zero.phase == .running || exit != nil, isLeaseHeld
         else { return [] }
         roster.overdueCount = 0
@@ -204,7 +204,7 @@ extension Allocation {
 }
 
 extension AttemptRow {
-    /// The verdict that an earlier daemon has reported in this row of rank 0, which must stand.
+    /// The verdict that rank 0's row recorded before a daemon restart, which must not change.
     fileprivate var reportedVerdict: RankVerdict? {
         guard ended != nil else { return nil }
         let isWhole = reason.rankZero != nil

@@ -3,23 +3,23 @@ import Gossip
 package import Model
 import Table
 
-/// Where the tasks on several nodes start or have room kept, and this node's part in that.
+/// Where multi-node tasks start or have room kept, and this node's part in that.
 package struct RankPlan: Sendable {
-    /// How one task stands.
+    /// The plan's status of one waiting task.
     package struct Outlook: Sendable {
-        /// On how many nodes it has a rank, or room for one.
+        /// On how many nodes the task has a rank, or room for one.
         package var roomCount = 0
-        /// The room that is kept for it.
+        /// The room that is kept for the task.
         package var reservation: RoomReservation?
-        /// The earlier task for which the nodes that it needs keep room.
+        /// The earlier task that has taken the nodes this task needs.
         package var rival: TaskID?
-        /// On how many nodes it can ever get room, if those are too few.
+        /// On how many nodes the task can ever get room, if those are too few.
         package var possibleCount: Int?
-        /// Whether submitters with a much smaller share may take its room.
+        /// Whether submitters with a much smaller share may take the task's room.
         package var yieldsToShares = false
-        /// Since when room is kept for it, as this node has seen it.
+        /// When this node first saw room kept for the task.
         var keptSince: Instant?
-        /// When it must have started, if it uses room that is kept for another task.
+        /// The task's latest start, if it uses room that is kept for another task.
         var startDeadline: Instant?
     }
 
@@ -27,17 +27,17 @@ package struct RankPlan: Sendable {
     struct Offer: Sendable {
         let task: TaskID
         let rank: TaskID
-        /// How many nodes were dealt the same rank before this one.
+        /// How many nodes were assigned the same rank before this node.
         let turn: Int
-        /// The tasks here that may be stopped for it; empty if it has room without that.
+        /// The local tasks that may be preempted for the rank; empty if it fits anyway.
         let victims: [TaskID: Preemption.Ground]
-        /// Since when this node is offered such a rank of the task.
+        /// When this node was first offered this kind of rank (0, or another) of the task.
         var since = Instant.zero
 
         var leads: Bool { rank == task }
     }
 
-    /// The room that this node keeps.
+    /// The room that this node keeps for a multi-node task.
     struct Hold: Sendable {
         /// How near the start is; the nearer, the fewer other tasks may use the room.
         enum Stage: Comparable {
@@ -60,16 +60,16 @@ package struct RankPlan: Sendable {
         }
     }
 
-    /// By task; none for one that is over its limit, rests after failed starts, or is far back in its line.
+    /// Each task's status; absent if it is over its limit, backing off, or far back in its queue.
     package var outlooks: [TaskID: Outlook] = [:]
-    /// In the order in which they are claimed.
+    /// The ranks offered to this node, in claim order.
     var offers: [Offer] = []
     var hold: Hold?
     /// The smallest task for which this node has no room, although the table shows some.
     var shortOf: TaskID?
-    /// Whether the room that this node keeps for a task on one node goes to an earlier one on several.
+    /// Whether room kept here for a single-node task goes to an earlier multi-node task.
     var displacesKeptRoom = false
-    /// How many records and pairs of task and node it took to make the plan.
+    /// The planning work: the number of records and task-node pairs examined.
     var cost = 0
 }
 
@@ -98,7 +98,7 @@ extension RankPlan {
             planner.add(task, keptSince: since, context, preemptor)
         }
         self = planner.finish()
-        // The lock would grant a rank again, with its old token, whose outputs this node still copies.
+        // Skip ranks whose outputs are still being copied: the lock would regrant the old token.
         offers.removeAll { offer in
             supervisor.liveRanks.contains { $0.spec.owningTask ?? $0.id.task == offer.task }
                 || !supervisor.claims { $0.id.task == offer.rank }.isEmpty
@@ -107,10 +107,10 @@ extension RankPlan {
 }
 
 extension Scheduler {
-    /// How the tasks stand that wait for several nodes, as of a moment ago.
+    /// The latest plan for multi-node tasks, which may be slightly stale.
     package var rankPlan: RankPlan { rankTurn.plan }
 
-    /// The room that this node keeps for a task that has too little, on one node or on several.
+    /// The room that this node keeps for a single-node or multi-node task that does not fit yet.
     package var keptRoom: KeptRoom? {
         stealer.keptRoom ?? rankPlan.hold.flatMap { $0.stage == .waiting ? $0.room : nil }
     }

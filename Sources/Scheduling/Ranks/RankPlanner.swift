@@ -4,27 +4,27 @@ import Messaging
 import Model
 import Table
 
-/// Makes a `RankPlan`: one pass of EASY backfill over the tasks that wait for several nodes.
+/// Makes a `RankPlan`: one pass of EASY backfill over the waiting multi-node tasks.
 ///
-/// Every node makes the same pass over its own table, and does only its own part. Where tables differ,
-/// a claim is missing, and rank 0 gives the others back (`Docs/Internals/Decisions/0093`).
+/// Every node makes the same pass over its own table, and does only its own part. Where tables
+/// differ, a claim is missing, and rank 0 releases the others (`Docs/Internals/Decisions/0093`).
 struct RankPlanner {
     /// What only this node knows about itself.
     struct Own {
-        /// Whether it can run a task, once it has room.
+        /// Whether this node can run a task, once it has room.
         let mayRun: (TaskSpec) -> Bool
-        /// What it really has left, once these tasks have ended.
+        /// This node's real free capacity once `victims` have ended.
         let room: (_ victims: [TaskID: Preemption.Ground]) -> Resources
-        /// The task on one node for which it keeps room, and since when that waits.
+        /// The single-node task that this node keeps room for, and when it began to wait.
         let favored: (record: TaskRecord, since: Instant)?
     }
 
     private struct Waiter {
         let task: TaskRecord
-        /// The ranks that nobody holds, and the nodes of the others.
+        /// The unclaimed ranks; `nodes` are the holders of the others.
         let missing: [Int]
         let nodes: Set<NodeID>
-        /// The nodes on which one of its ranks could not start.
+        /// The nodes on which a rank of the task failed to start.
         let failed: Set<NodeID>
         var precedence: RankPrecedence
     }
@@ -45,7 +45,7 @@ struct RankPlanner {
     private var waiters: [Waiter] = []
     /// For each node, the room that it keeps.
     private var holds: [RankPlan.Hold?]
-    /// For each node, the first task that it could run.
+    /// For each node, the earliest waiting task that could use it.
     private var firsts: [TaskID?]
     private var plan = RankPlan()
 
@@ -59,7 +59,7 @@ struct RankPlanner {
         plan.cost = nodes.reduce(0) { $0 + $1.held.count }
     }
 
-    /// Adds the next task by priority, submission time and ID; it gets the nodes that no earlier one could use.
+    /// Adds the next task by priority, time and ID; it gets nodes that no earlier task could use.
     mutating func add(
         _ task: TaskRecord, keptSince: Instant?, _ context: RankContext, _ preemptor: Preemptor
     ) {
@@ -80,7 +80,7 @@ struct RankPlanner {
         waiters.append(waiter)
     }
 
-    /// Deals out the ranks of each task for which enough nodes have room.
+    /// Assigns the ranks of each task for which enough nodes have room.
     mutating func finish() -> RankPlan {
         var dealt: [RankPlan.Hold] = []
         let order = waiters.map(\.precedence.order)
@@ -151,7 +151,7 @@ struct RankPlanner {
             .dominantShare(of: keepers.holders.shares.capacity)
     }
 
-    /// The nodes that will have room; those that have it come first.
+    /// The nodes that will have room; those with room now come first.
     private func prospects(of waiter: Waiter, among able: [Int]) -> [RoomReservation.Prospect] {
         able.compactMap { index -> (order: (Int, Double, Int), RoomReservation.Prospect)? in
             let node = nodes[index]
@@ -177,7 +177,7 @@ struct RankPlanner {
 
     // MARK: Starting
 
-    /// Returns what this node keeps for the task, if it is dealt a rank.
+    /// Assigns a task's unclaimed ranks; returns the room that this node keeps if it gets one.
     private mutating func deal(_ waiter: Waiter) -> RankPlan.Hold? {
         let (task, count) = (waiter.task, waiter.missing.count)
         noteShortage(for: waiter)
@@ -223,7 +223,7 @@ struct RankPlanner {
             return beside
         }
         found.startDeadline = hold.room.startDeadline(of: waiter.task.spec)
-        // A task that is being claimed uses its time up.
+        // Once claiming has begun, the set-up time is being spent and is not required again.
         let setUp = waiter.nodes.isEmpty ? Backfill.setUpTime(onSeveralNodes: waiter.task) : .zero
         let isInTime = found.startDeadline.map { now + setUp <= $0 } == true
         return isInTime && found.victims.isEmpty ? found : nil
@@ -249,7 +249,7 @@ struct RankPlanner {
             order: (penalty, node.load(with: demand), place(of: index, for: waiter)))
     }
 
-    /// Notes a task for which the peers see room here, if there is none.
+    /// Sets `shortOf` if the table shows room for the task on this node, but there is none.
     private mutating func noteShortage(for waiter: Waiter) {
         guard let index = nodes.indices.first(where: isOwn) else { return }
         let (node, demand) = (nodes[index], demand(of: waiter, on: index))
@@ -269,7 +269,9 @@ struct RankPlanner {
 
     private func isOwn(_ index: Int) -> Bool { nodes[index].member.id == keepers.membership.id }
 
-    /// A node that can't run a task itself counts only on peers that are known to: nobody else may ever claim it.
+    /// Whether a node can run a task; if this node can't, only confirmed peers count.
+    ///
+    /// Otherwise the plan could keep room for a task that no node ever claims.
     private func isAble(_ index: Int, _ spec: TaskSpec) -> Bool {
         let member = nodes[index].member
         return member.mayStart(spec)
@@ -277,7 +279,7 @@ struct RankPlanner {
                 || !isOwn(index) && Eligibility.isConfirmed(spec, on: member.metadata))
     }
 
-    /// The task on one node whose room stays kept; a peer gives that up itself if it comes later.
+    /// The single-node task whose room stays kept; a peer itself releases it for an earlier task.
     private func favored(before waiter: Waiter, on index: Int) -> TaskRecord? {
         guard !isOwn(index) else {
             return own.favored.flatMap {

@@ -2,31 +2,31 @@ import Execution
 import Model
 import Table
 
-/// Says which tasks come before one that waits for several nodes, and which may be stopped for it.
+/// Decides which tasks precede a waiting multi-node task, and which it may preempt.
 ///
-/// It goes by the table alone: each node must reach the same verdict on the tasks of all others.
+/// It uses only the table: each node must reach the same verdict on the tasks of all others.
 struct RankPrecedence: Sendable {
     private let key: QueueKey
     private let submitted: WallTime
     private let demand: Resources
     private let rankCount: Int
-    /// What its submitter holds, without the ranks that it has claimed so far.
+    /// The submitter's usage, without this task's claimed ranks.
     private let held: Resources
     private let isGathering: Bool
     private let shares: ClusterShares
     private let timing: PreemptionTiming
     private let wall: WallTime
     private let now: Instant
-    /// The submitters whose tasks of its priority it must not stop; `nil` for all of them.
+    /// The submitters whose equal-priority tasks must not be preempted; `nil` for all.
     var spared: Set<String>?
-    /// Whether none of its submitter's other claims waits for room.
+    /// Whether the task may preempt by share: no other claim of its submitter waits for room.
     var mayUseShare = false
-    /// Since when room is kept for it; `nil` if none is.
+    /// Since when room is kept for the task; `nil` if none is.
     var keptSince: Instant?
-    /// The dominant share of its submitter's running tasks on several nodes.
+    /// The dominant share of the submitter's running multi-node tasks.
     var wideShare = 0.0
 
-    /// Waits beyond this count as this long; it keeps a wrong clock's times in range.
+    /// Caps waits, to keep the times from a wrong clock in range.
     private static let waitMax: Duration = .seconds(365 * 86_400)
 
     init(
@@ -41,18 +41,17 @@ struct RankPrecedence: Sendable {
         (self.shares, self.timing, self.wall, self.now) = (shares, timing, wall, now)
     }
 
-    /// Its submitter's dominant share.
     var share: Double { held.dominantShare(of: shares.capacity) }
 
-    /// Its priority, with ageing.
+    /// The task's priority, with ageing.
     var level: Int { level(of: key, since: instant(of: submitted)) }
 
-    /// Sorts the tasks that have room, as a queue would; the least goes first.
+    /// The sort key among tasks that have room; the least goes first.
     var order: (Int, Int32, Double, Instant) {
         (isGathering ? 0 : 1, -key.priority, share, lastClaim(of: key))
     }
 
-    /// Whether a task on one node comes first; `since` is when this node was offered it.
+    /// Whether a single-node task goes first; `since` is when this node was offered it.
     func follows(_ other: TaskRecord, since: Instant, countsAgeing: Bool = false) -> Bool {
         let line = QueueKey(other.spec)
         // Chunks and further attempts join the queue at its end.
@@ -63,7 +62,7 @@ struct RankPrecedence: Sendable {
             && follows(line, shares.share(of: line.submitter), since, lastClaim(of: line))
     }
 
-    /// Whether the room that a node already keeps for a task on one node stays kept.
+    /// Whether room already kept for a single-node task stays kept despite this task.
     func follows(favored other: TaskRecord, since: Instant) -> Bool {
         let line = QueueKey(other.spec)
         return follows(other, since: since)
@@ -71,14 +70,14 @@ struct RankPrecedence: Sendable {
                 && since < keptSince ?? now && shares.share(of: line.submitter) <= share
     }
 
-    /// Whether another task on several nodes comes first.
+    /// Whether another multi-node task goes first.
     func follows(_ other: RankPrecedence) -> Bool {
         let last = other.isGathering ? Instant(nanoseconds: .min) : lastClaim(of: other.key)
         return other.key.priority >= key.priority
             && follows(other.key, other.share, instant(of: other.submitted), last)
     }
 
-    /// Why a task may be stopped for this one, or could be if it were claimed now; `nil` if it may not.
+    /// The ground on which this task may preempt `victim`, running or queued; else `nil`.
     func ground(against victim: TaskRecord) -> Preemption.Ground? {
         let line = QueueKey(victim.spec)
         guard victim.spec.isPreemptible, line.priority <= key.priority else { return nil }
@@ -108,7 +107,7 @@ struct RankPrecedence: Sendable {
     {
         if line.priority > level { return true }
         guard line.submitter != key.submitter else { return since < instant(of: submitted) }
-        // Shares alone would starve it: as the nodes empty, one submitter after another falls to zero.
+        // Shares alone would starve this task: as nodes empty, each other share falls to zero.
         let isTheirTurn = theirs <= share && max(since, last) < keptSince ?? now
         return isTheirTurn || 2 * theirs < wideShare
     }

@@ -1,7 +1,7 @@
 import Model
 import Table
 
-/// The tasks on several nodes that could start and have no roster yet, whether or not this node could run them.
+/// The startable multi-node tasks without a roster, whether or not this node could run them.
 struct RankQueue: Sendable {
     private struct Place: Comparable, Sendable {
         let submitted: WallTime
@@ -18,7 +18,7 @@ struct RankQueue: Sendable {
     private var lines: [QueueKey: [Place]] = [:]
     private var places: [TaskID: (key: QueueKey, place: Place)] = [:]
 
-    /// Adds a task; nothing happens when it is there.
+    /// Adds a task, unless it is queued already.
     mutating func insert(_ task: TaskRecord) {
         guard places[task.id] == nil else { return }
         let (key, place) = (QueueKey(task.spec), Place(submitted: task.submitted, task: task.id))
@@ -27,7 +27,6 @@ struct RankQueue: Sendable {
         lines[key, default: []].insert(place, at: index)
     }
 
-    /// Takes a task out; nothing happens when it is not there.
     mutating func remove(_ task: TaskID) {
         guard let (key, place) = places.removeValue(forKey: task),
             let index = lines[key]?.partitionPoint({ $0 < place })
@@ -38,7 +37,7 @@ struct RankQueue: Sendable {
 
     var isEmpty: Bool { places.isEmpty }
 
-    /// The first tasks of all lines by priority, submission time and ID, which no node sees differently.
+    /// The first tasks of all queues, by priority, submission time and ID; alike on all nodes.
     func window(_ table: TaskTable) -> [TaskRecord] {
         lines.flatMap { key, line in line.prefix(Self.windowCount).map { (-key.priority, $0) } }
             .sorted { $0 < $1 }.compactMap { table.record($1.task) }

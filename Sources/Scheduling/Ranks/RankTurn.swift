@@ -3,13 +3,13 @@ import Gossip
 import Model
 import Table
 
-/// Keeps this node's `RankPlan` current, and says when it claims the ranks that the plan offers it.
+/// Keeps this node's `RankPlan` current, and decides when to claim the ranks that it offers.
 ///
-/// Ranks are candidates of the `Stealer`, which knows their delays, but no pass chooses them.
+/// Ranks are queued in the `Stealer`, which tracks their delays, but its passes never choose them.
 struct RankTurn: Sendable {
-    /// How long a node leaves its rank to each node that was dealt the same one before it.
+    /// The delay before claiming a rank, per node that was assigned the same rank earlier.
     static let turnDelay: Duration = .milliseconds(100)
-    /// The longest such wait.
+    /// The cap on the sum of `turnDelay` waits.
     static let delayMax: Duration = .seconds(1)
     /// The pause after a plan for each unit of its cost, so that planning takes a small part of a core.
     private static let pausePerCost: Duration = .microseconds(10)
@@ -22,24 +22,24 @@ struct RankTurn: Sendable {
     private var pauseEnd = Instant.zero
     /// The offer for which the lock was asked.
     private var asked: RankPlan.Offer?
-    /// When it wants a round although nothing happens.
+    /// When the next scheduling round is due without an event.
     private(set) var nextDeadline: Instant?
 
     /// Whether `beginRound` must be called.
     var hasWork: Bool { isStale || nextDeadline != nil }
 
-    /// A task waits for nodes, or does so no longer.
+    /// Adds a task to those waiting for nodes, or removes it if `record` is `nil`.
     mutating func set(_ task: TaskID, waiting record: TaskRecord?) {
         if let record { queue.insert(record) } else { queue.remove(task) }
     }
 
-    /// Something has changed that a plan reads; returns whether a new one is needed.
+    /// Marks the plan as stale; returns whether a new one is needed.
     mutating func invalidate() -> Bool {
         isStale = isStale || !queue.isEmpty || !plan.outlooks.isEmpty
         return isStale
     }
 
-    /// The same, during a round.
+    /// Marks the plan as stale during a round, and schedules another round.
     mutating func invalidate(at now: Instant) {
         if invalidate() { nextDeadline = max(pauseEnd, now + .milliseconds(1)) }
     }
@@ -63,7 +63,7 @@ struct RankTurn: Sendable {
         }
     }
 
-    /// Takes a new plan; `claimable` are the offered ranks other than 0 that nobody holds.
+    /// Installs a new plan; `claimable` are the offered, unclaimed ranks other than 0.
     mutating func replace(
         with newer: RankPlan, claimable: [TaskRecord], _ stealer: inout Stealer,
         _ membership: Membership, at now: Instant
@@ -87,7 +87,7 @@ struct RankTurn: Sendable {
         if newer.displacesKeptRoom { stealer.giveUpRoom() }
     }
 
-    /// The tasks that do not fit, and come before the one that this node keeps room for; `nil` if it keeps none.
+    /// The tasks that don't fit and precede the one that the plan keeps room for, if it keeps any.
     func passedTasks(
         _ stealer: inout Stealer, _ arrays: TaskArrays, _ table: TaskTable, lead: Duration,
         at now: Instant
@@ -124,7 +124,7 @@ struct RankTurn: Sendable {
         return nil
     }
 
-    /// The lock has answered; returns the tasks that may be stopped, if it was for a rank that needs that.
+    /// Handles the lock's answer; returns the allowed victims if the rank must preempt.
     @discardableResult
     mutating func answered(_ rank: TaskID) -> [TaskID: Preemption.Ground]? {
         guard let offer = asked, offer.rank == rank else { return nil }

@@ -3,12 +3,12 @@ import Gossip
 package import Model
 package import Table
 
-/// This node's part in tasks that run on several nodes; routes between the rules in this folder.
+/// This node's part in multi-node tasks; routes between the rules in this folder.
 ///
-/// Every rank is claimed in the lock like any task, and ranks speak only through the table
+/// Every rank is claimed in the lock like any task, and ranks communicate only through the table
 /// (`Docs/Internals/Decisions/0085`).
 package struct TaskRanks: Sendable {
-    /// How many steps follow one event; what is left waits for the next.
+    /// The most steps per event; remaining work waits for the next event.
     package static let stepsMax = 8
 
     private let dataDelayMax: Duration
@@ -30,13 +30,13 @@ package struct TaskRanks: Sendable {
 
     // MARK: Events
 
-    /// Asks for a step: a rank's container, or a deadline, has moved on.
+    /// Requests a step, because a rank's container changed or a deadline passed.
     package mutating func wake(at now: Instant) {
         hasWork = true
         nextDeadline.bringForward(to: now + .milliseconds(1))
     }
 
-    /// Something about any task has changed.
+    /// Handles a changed record; ignores all but multi-node tasks and their ranks.
     mutating func changed(_ record: TaskRecord, _ table: TaskTable, at now: Instant) -> [Action] {
         guard record.rankNumber != nil else { return [] }
         wake(at: now)
@@ -47,7 +47,7 @@ package struct TaskRanks: Sendable {
         return record.outcome == nil ? [] : ended(record.id, table, at: now)
     }
 
-    /// Any record has left the table.
+    /// Handles the collection of a record, closing its open ranks.
     package mutating func collected(_ id: TaskID, _ table: TaskTable, at now: Instant) -> [Action] {
         closer.forget(id)
         if open[id] != nil { wake(at: now) }
@@ -60,14 +60,13 @@ package struct TaskRanks: Sendable {
         wake(at: now)
     }
 
-    /// Catches up with what no record reports: members, and collections of unknown tasks.
+    /// Polls for changes without a record event: membership, and collection of unknown tasks.
     package mutating func keepHouse(_ table: TaskTable, at now: Instant) -> [Action] {
         if hasRanks { wake(at: now) }
         return open.keys.filter { table.record($0) == nil }.sorted()
             .flatMap { ended($0, table, at: now) }
     }
 
-    /// Moves this node's live ranks on.
     mutating func step(
         _ live: [Allocation], _ context: RankContext, _ plan: RankPlan,
         isLeaseHeld: Bool, at now: Instant

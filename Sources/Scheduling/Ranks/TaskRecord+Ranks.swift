@@ -3,14 +3,14 @@ import Model
 import Table
 
 extension TaskTable {
-    /// The task that a rank belongs to, if the table has it; any other record is its own.
+    /// A rank's task, if the table has it; any other record is returned unchanged.
     func owner(of record: TaskRecord) -> TaskRecord? {
         record.spec.owningTask.map(self.record) ?? record
     }
 }
 
 extension TaskRecord {
-    /// Whether this is a rank whose claim serves an attempt of the task that is over.
+    /// Whether this is a rank whose claim belongs to an ended attempt of its task.
     func hasOutlived(_ task: TaskRecord, under token: FencingToken) -> Bool {
         guard isRank, let served = row(token)?.reason.rankZero, let zero = task.latestAttempt
         else { return false }

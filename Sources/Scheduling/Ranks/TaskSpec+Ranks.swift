@@ -3,7 +3,7 @@ import Model
 import Table
 
 extension TaskSpec {
-    /// Gives a task with `--nodes` its nodes' network; throws unless it can run on several.
+    /// Validates a task with `--nodes`, and switches it to the host network.
     mutating func resolveRanks() throws(Refusal) {
         guard let ranks else { return }
         let hasOwnName = ![nil, ContainerOptions.nodeHostname].contains(options.hostname)

@@ -5,16 +5,16 @@ import Table
 
 /// The requests to cancel every task that matches a filter.
 struct BulkCancels: Sendable {
-    /// How many may be under way.
+    /// How many bulk cancels may be in progress.
     static let countMax = 64
-    /// The pause between two steps of a long job, in which the node handles other events.
+    /// The pause between steps of a long scan, in which the node handles other events.
     static let stepInterval: Duration = .milliseconds(1)
 
     private var cancels: [UInt64: BulkCancel] = [:]
 
     var count: Int { cancels.count }
 
-    /// Starts a cancel; `peers` are the reachable ones that understand holds.
+    /// Starts a bulk cancel; `peers` are the reachable peers that support holds.
     mutating func start(
         _ filter: TaskFilter, of submitter: String?, for request: RequestID, number: UInt64,
         peers: [NodeID],
@@ -38,7 +38,7 @@ struct BulkCancels: Sendable {
         return advance(number, table, at: now)
     }
 
-    /// A peer holds the tasks back.
+    /// A peer has confirmed its hold.
     mutating func held(
         _ number: UInt64, by peer: NodeID, _ table: TaskTable, at now: Instant
     ) -> [Action] {
@@ -54,13 +54,13 @@ struct BulkCancels: Sendable {
     }
 }
 
-/// One such request: holds the tasks back on all nodes, flags them page by page, and answers.
+/// One bulk cancel: holds the tasks back on all nodes, flags them page by page, and replies.
 private struct BulkCancel: Sendable {
     private enum Phase: Equatable, Sendable {
         /// Peers are confirming the hold.
         case holding
         case flagging(from: TaskID?)
-        /// The flags of queued tasks are spreading to peers that have no hold.
+        /// The cancel flags of queued tasks are replicating to peers that have no hold.
         case spreading
         case flaggingDeferred
         case storing
@@ -90,7 +90,7 @@ private struct BulkCancel: Sendable {
     private var due: Instant
     private var nextRenewal: Instant
     private var canceled: [TaskID] = []
-    /// Tasks whose cancel frees a slot, which a peer without a hold would fill with a queued one.
+    /// Tasks flagged last: a peer without a hold would fill their slots with queued tasks.
     private var deferred: [TaskID] = []
     private var unstored: [TaskID] = []
     private var isRefused = false
@@ -122,7 +122,7 @@ private struct BulkCancel: Sendable {
         }
         let actions = renewHolds(at: now) + step(table, at: now)
         guard !isDone else { return actions }
-        // The longer nothing happens, the less often it looks.
+        // Poll less often the longer there is no progress.
         let pause = min((now - lastProgress) / 4, BulkCancel.renewalInterval / 4)
         due = now + max(pause, BulkCancels.stepInterval)
         return actions + [.timer(.bulkCancel(selection.number), due: due)]
@@ -162,7 +162,7 @@ private struct BulkCancel: Sendable {
         from first: TaskID?, _ table: TaskTable, at now: Instant
     ) -> [Action] {
         let (found, next) = selection.page(from: first, size: BulkCancel.pageSize, of: table)
-        // A reported end stands. It is flagged all the same, like that of a single task.
+        // Tasks that already ended are not reported as canceled, but are still flagged.
         canceled += found.filter { !$0.state.isTerminal || $0.state == .canceled }.map(\.id)
         let defers = hasOlderPeers || !unconfirmed.isEmpty
         if defers { deferred += found.filter { !$0.isClosedByCancel }.map(\.id) }
@@ -192,7 +192,7 @@ private struct BulkCancel: Sendable {
 }
 
 extension TaskRecord {
-    /// Whether the node that takes a cancel closes the task itself; an array ends chunk by chunk,
+    /// Whether the node that accepts a cancel closes the task itself; an array ends chunk by chunk,
     /// and a schedule with its next run.
     var isClosedByCancel: Bool { state == .queued && kind.runs }
 }

@@ -6,17 +6,17 @@ import Table
 /// Cancel flags for many tasks take seconds to spread, while the first canceled tasks already free
 /// their slots. A hold is only in memory, and ends by itself unless it is renewed.
 package struct CancelHolds: Sendable {
-    /// Names a hold.
+    /// Identifies a hold.
     package struct Key: Hashable, Sendable {
         let node: NodeID
         let number: UInt64
     }
 
     private enum Phase: Sendable {
-        /// The tasks from here on may still be in the scheduler's queue.
+        /// Held tasks from this ID on may still be in the scheduler's queue.
         case withdrawing(from: TaskID?)
         case holding
-        /// The tasks from here on have not been offered again.
+        /// Held tasks from this ID on have not been offered again.
         case releasing(from: TaskID?)
     }
 
@@ -49,14 +49,14 @@ package struct CancelHolds: Sendable {
         !holds.isEmpty && holds.values.contains { $0.isInForce && $0.selection.contains(record) }
     }
 
-    /// Starts or renews a hold; `nil` when there is no room for it.
+    /// Starts or renews a hold; `nil` if there are `countMax` holds already.
     mutating func add(
         _ selection: CancelSelection, from node: NodeID, _ table: TaskTable, at now: Instant
     ) -> [Action]? {
         let key = Key(node: node, number: selection.number)
         let end = now + CancelHolds.lifetime
         if let hold = holds[key] {
-            // Its timer is set, and goes on with the new phase.
+            // No new timer: the hold's existing timer continues with the new phase.
             holds[key]?.end = end
             if !hold.isInForce { holds[key]?.phase = .withdrawing(from: nil) }
             return []

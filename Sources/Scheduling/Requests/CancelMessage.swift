@@ -4,12 +4,12 @@ import Table
 
 /// The tasks that one bulk cancel is about.
 package struct CancelSelection: Equatable, Sendable {
-    /// The cancel's number at the node that took it.
+    /// The cancel's number on the node that accepted it.
     var number: UInt64
     var filter: TaskFilter
-    /// The highest ID in that node's table at the time, so that later submissions are left alone.
+    /// The highest task ID known when the cancel began; later submissions are left alone.
     var lastTask: TaskID
-    /// Whose tasks are meant; `nil` for everybody's.
+    /// The submitter whose tasks are canceled; `nil` for all.
     ///
     /// Peers need `FeatureLevel.schedules` for it.
     var submitter: String?
@@ -34,7 +34,7 @@ package struct CancelSelection: Equatable, Sendable {
             && filter.contains(name: spec.name, labels: spec.labels)
     }
 
-    /// The selected tasks among some of the table's, and where to go on; `nil` after the last.
+    /// The selected tasks in one page of the table, and the next page's start, if any.
     func page(
         from first: TaskID?, size: Int, of table: TaskTable
     ) -> (found: [TaskRecord], next: TaskID?) {
@@ -43,7 +43,7 @@ package struct CancelSelection: Equatable, Sendable {
     }
 }
 
-/// What nodes with `FeatureLevel.arrays` say to each other about a bulk cancel; any of it may be lost.
+/// A bulk cancel's message between nodes with `FeatureLevel.arrays`; delivery is unreliable.
 enum CancelMessage: Equatable {
     /// Start none of these tasks for `CancelHolds.lifetime`; repeated while the cancel goes on.
     case hold(CancelSelection)

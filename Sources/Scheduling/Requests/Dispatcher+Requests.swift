@@ -12,11 +12,11 @@ package struct AdmissionContext {
     /// The time, and whether the node is active.
     let moment: ScheduleContext
     let isStarting: Bool
-    /// Whether the node is leaving, and its peers get no more of its changes.
+    /// Whether the node is leaving, and no longer replicates its changes.
     let hasHandedOver: Bool
     /// How many peers are reachable.
     let peerCount: Int
-    /// Whether the table has any.
+    /// Whether the table has any peers to replicate to.
     let hasPeers: Bool
 
     /// Describes the node at one instant.
@@ -34,7 +34,7 @@ package struct AdmissionContext {
     fileprivate var features: FeatureGate { content.features }
 }
 
-/// Takes in clients' changes to tasks, schedules and limits.
+/// Handles clients' changes to tasks, schedules and limits.
 extension Dispatcher {
     /// Validates a task; it goes to the table once its inputs are copied.
     package mutating func submit(
@@ -73,7 +73,7 @@ extension Dispatcher {
         } catch { return [.refuse(id, error)] }
     }
 
-    /// Records the wish that a task ends.
+    /// Records a request to cancel a task.
     package mutating func cancel(_ task: TaskID, for id: RequestID, _ context: AdmissionContext)
         throws(Refusal) -> [Action]
     {
@@ -96,7 +96,7 @@ extension Dispatcher {
             at: context.now)
     }
 
-    /// Takes in what a peer says about such a cancel.
+    /// Handles a peer's `CancelMessage`.
     package mutating func received(
         cancel bytes: [UInt8], from peer: NodeID, _ table: TaskTable, at now: Instant
     ) -> [Action] {

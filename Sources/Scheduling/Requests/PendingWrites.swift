@@ -11,7 +11,7 @@ package struct PendingWrites: Sendable {
         let copiesWanted: Int
         /// How many disks are known to hold the task.
         var copies = 0
-        /// How many hold its inputs, if it has any.
+        /// How many disks hold the task's inputs, if it has any.
         let inputCopies: Int?
 
         func reply(_ task: TaskID, copies: Int) -> Action {
@@ -31,7 +31,7 @@ package struct PendingWrites: Sendable {
     /// Submissions that are not in the table yet, because their inputs are being copied.
     private var held: [RequestID: (submission: Submission, treesLeft: Int)] = [:]
     private var cancels: [TaskID: [RequestID]] = [:]
-    /// Cancels that the local disk refused, and that no peer has stored yet.
+    /// Cancels whose local write failed, and that no peer has stored yet.
     private var unstoredCancels: Set<TaskID> = []
     /// The clients that have paused or resumed each schedule.
     private var pauses: [TaskID: [RequestID]] = [:]
@@ -67,12 +67,12 @@ package struct PendingWrites: Sendable {
         }
     }
 
-    /// Keeps a submission while its inputs are copied; `TreeService` bounds how many there are.
+    /// Keeps a submission while its inputs are copied; `TreeService` bounds their number.
     mutating func hold(_ submission: Submission, for request: RequestID) {
         held[request] = (submission, submission.spec.submittedTrees.count)
     }
 
-    /// One of a kept submission's trees is on so many disks; returns the submission after the last.
+    /// Notes how many disks have one input tree; returns the submission after its last tree.
     mutating func treeCopied(for request: RequestID, copies: Int) -> Submission? {
         guard var (submission, treesLeft) = held.removeValue(forKey: request) else { return nil }
         submission.inputCopies = min(submission.inputCopies ?? copies, copies)
@@ -106,7 +106,7 @@ package struct PendingWrites: Sendable {
         if let array = record.spec.owningArray {
             throw Refusal(.invalid, "task \(task) is part of array \(array); cancel the array")
         }
-        // No other node might ever hear of it.
+        // A leaving node might never replicate the cancel.
         if hasHandedOver { throw .leavingNode }
         // A cancel that no disk holds yet may be lost, so a repeat waits like the first request.
         let needsDisk = !record.isCancelRequested || cancels[task] != nil || table.isStoring(task)
@@ -165,7 +165,7 @@ package struct PendingWrites: Sendable {
         return cancels + answerPauses(of: task, .accepted)
     }
 
-    /// The local disk refused a change to the task; for a cancel, a peer's disk will do.
+    /// The local write of a change to the task failed; for a cancel, a peer's disk will do.
     package mutating func refusedLocally(_ task: TaskID, hasPeers: Bool, at now: Instant)
         -> [Action]
     {
@@ -176,7 +176,7 @@ package struct PendingWrites: Sendable {
         return refusals + timer + [.table(.secure(task, wantedCopies: 1))]
     }
 
-    /// No disk is known to hold a submitted task, nor will one.
+    /// Refuses a task's submissions, because no disk is known to hold it or will store it.
     package mutating func submissionFailed(_ task: TaskID, reason: String) -> [Action] {
         let refusal = Refusal(
             .storage,
@@ -185,7 +185,7 @@ package struct PendingWrites: Sendable {
         return (submissions.removeValue(forKey: task) ?? []).map { .refuse($0.request, refusal) }
     }
 
-    /// The task has ended and every member knew it, so every waiting client has what it asked for.
+    /// Answers all clients waiting on a collected task: it has ended, and every member had it.
     package mutating func collected(_ task: TaskID, _ table: TaskTable) -> [Action] {
         let replies: [Action] = (submissions.removeValue(forKey: task) ?? []).map {
             $0.reply(task, copies: max(1, $0.copies))
@@ -238,7 +238,7 @@ package struct PendingWrites: Sendable {
     /// The reply to a cancel that is stored, or came too late.
     ///
     /// A reported end stands even before the lock confirms it. The cancel is stored all the same: a
-    /// node that has not heard of the end may claim the task, and must not run it.
+    /// node that has not received the end may claim the task, and must not run it.
     private func cancelReply(_ task: TaskID, _ table: TaskTable) -> NodeReply {
         guard let state = table.record(task)?.state, state.isTerminal, state != .canceled else {
             return .accepted

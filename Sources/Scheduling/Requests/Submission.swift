@@ -17,7 +17,7 @@ struct Submission: Sendable {
     /// How many disks are known to hold the task's inputs and entries, if it has any.
     var inputCopies: Int?
 
-    /// Validates a spec, which may repeat that of the table's task with the same ID.
+    /// Validates a spec, which may be a resubmission of a known task with the same ID.
     init(
         _ requested: TaskSpec, as task: TaskID, ack: AckLevel, _ table: TaskTable,
         _ catalog: ImageCatalog, _ members: [MemberInfo], _ features: FeatureGate
@@ -28,11 +28,11 @@ struct Submission: Sendable {
         }
         self.task = task
         var resolved = try Submission.resolvingImage(of: requested, known: known, catalog)
-        // A repeat may come under another token, and older nodes record no submitter.
+        // A resubmission may use another token, and older nodes record no submitter.
         if let known { (resolved.submitter, resolved.account) = (known.submitter, known.account) }
         if let known { resolved.submittingTask = known.submittingTask }
         if let known { resolved.hasTrustedSubmitter = known.hasTrustedSubmitter }
-        // An older node would take a repeat, which has no sketches there, for a different task.
+        // Older nodes add no sketches, so a resubmission there would look like another task.
         resolved.sketches = known?.sketches ?? (features.isOpen(.release3) ? resolved.sketches : [])
         if let first = known?.schedule {
             resolved.schedule?.start = first.start
@@ -146,10 +146,10 @@ struct Submission: Sendable {
 package enum AckLevel: Hashable, Sendable {
     /// This many, 1 or more; fewer when fewer nodes are in reach within `NodeConfiguration.ackWait`.
     case copies(UInt32)
-    /// More than half of the members that are not dead or left.
+    /// More than half of the members that have not left.
     case majority
 
-    /// How many disks that is; never more than there are reachable members.
+    /// The number of disks required; never more than there are reachable members.
     package func copies(among members: [MemberInfo]) -> Int {
         let wanted =
             switch self {

@@ -9,30 +9,30 @@ import Table
 struct Backfill {
     /// On what terms a task gets the room.
     enum Terms: Equatable {
-        /// It comes before the task that the room is kept for.
+        /// The task outranks the task that the room is kept for.
         case comesFirst
-        /// It is stopped when the room is needed.
+        /// The task is preempted when the room is needed.
         case givesWay
-        /// Its timeout ends in time, if it starts by then.
+        /// The task's timeout ends before the room is needed, if it starts by this time.
         case startsBy(Instant)
     }
 
-    /// The time that a task must have to spare if it needs a fetch, which its timeout does not cover.
+    /// The slack that a task needs if it must fetch data, which its timeout does not cover.
     static let fetchTime: Duration = .seconds(120)
-    /// The same, for claiming ranks and starting them together.
+    /// The slack that a multi-node task needs to claim its ranks and start them together.
     static let rankTime: Duration = .seconds(10)
-    /// The longest grace period of a preemptible task in room that is kept for ranks, which all wait for it.
+    /// The longest grace period allowed in room kept for ranks, since all ranks would wait for it.
     static let graceMax: Duration = .seconds(120)
 
     let kept: KeptRoom
-    /// The same room, if it is kept for a task on several nodes.
+    /// The plan's hold, if the room is kept for a multi-node task.
     let hold: RankPlan.Hold?
     let shares: ClusterShares
     let content: ContentService
     let table: TaskTable
     let now: Instant
 
-    /// `nil` if a task, which this node was offered at `since`, may not use the room.
+    /// The terms on which a task offered at `since` may use the room; `nil` if it may not.
     func admits(_ record: TaskRecord, since: Instant) -> Terms? {
         if hold?.yields(to: record, since: since) == true { return .comesFirst }
         if givesWay(record) { return .givesWay }
@@ -42,7 +42,7 @@ struct Backfill {
         return .startsBy(deadline)
     }
 
-    /// What a task on several nodes must have to spare; no node knows which files the others have.
+    /// The slack that a multi-node task needs; no node knows which files the others have.
     static func setUpTime(onSeveralNodes record: TaskRecord) -> Duration {
         let spec = record.resumingSpec
         let needsNothing = spec.inputTrees.isEmpty && spec.rootfs.imageDigest == nil

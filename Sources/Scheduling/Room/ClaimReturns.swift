@@ -3,28 +3,28 @@ import Gossip
 import Model
 import Table
 
-/// Gives back claims that have not started, and that had better wait elsewhere.
+/// Releases unstarted claims whose tasks should start elsewhere or later.
 ///
-/// One that was backfilled must not start so late that it delays the owner of the room. One that waits
-/// for its victims' grace period need not, once a node has become free.
+/// A backfilled task must not start so late that it delays the task that the room is kept for. A
+/// preemptor need not wait for its victims' grace period once a node has become free.
 struct ClaimReturns: Sendable {
-    /// How often a task moves in a row; a node may look free and not be.
+    /// The most times in a row that a task is moved; a node may look free and not be.
     static let movesMax = 4
 
     /// When each backfilled task must have started.
     private var deadlines: [TaskID: Instant] = [:]
-    /// The claims for which a node was free at the last review; it counts if it stays so.
+    /// The claims that had a free node at the last review; a second such review releases them.
     private var movable: Set<ContainerID> = []
 
-    /// A task uses kept room, and must start by then.
+    /// Sets the deadline by which a task in kept room must start.
     mutating func limit(_ task: TaskID, to deadline: Instant?) {
         deadlines[task].bringForward(to: deadline)
     }
 
-    /// A task is claimed afresh.
+    /// Clears a task's start deadline when it is claimed again.
     mutating func forget(_ task: TaskID) { deadlines[task] = nil }
 
-    /// Call it every few seconds.
+    /// Releases late and movable claims; call it every few seconds.
     mutating func review(
         _ supervisor: ContainerSupervisor, _ keepers: RoomKeepers, _ stealer: Stealer,
         at now: Instant

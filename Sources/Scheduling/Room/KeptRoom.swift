@@ -5,17 +5,15 @@ package import Model
 /// It stays kept until the task starts somewhere. Only tasks that outrank that task may use it, and
 /// those that will be gone in time (`Backfill`).
 package struct KeptRoom: Sendable {
-    /// Who it is for.
+    /// The task that the room is for.
     package var task: TaskID
-    /// What that asks for.
     var resources: Resources
-    /// The line in which it waits.
     var key: QueueKey
     /// See `PassedTask.level`.
     package var level: Int
-    /// When a task that uses the room must have ended.
+    /// When a backfilled task must have ended.
     ///
-    /// It never moves back, or each such task would make time for the next.
+    /// It is never postponed, or each backfilled task would make time for the next.
     var backfillEnd = Instant.distantFuture
 
     /// When a task must start to have ended in time; `nil` if it has no timeout.
@@ -23,35 +21,33 @@ package struct KeptRoom: Sendable {
         spec.timeout.map { backfillEnd - ($0 + spec.grace) }
     }
 
-    /// Whether a line whose submitter has this share goes before the task.
+    /// Whether a task with this priority and submitter share outranks the room's task.
     ///
-    /// By share it does so only with less than half, or two submitters who take turns would never
-    /// let the room grow.
+    /// At equal priority its share must be less than half, or two submitters who take turns would
+    /// never let the room grow.
     func isOutranked(byPriority priority: Int32, share: Double, _ shares: ClusterShares) -> Bool {
         guard Int(priority) == level else { return Int(priority) > level }
         return 2 * share < shares.share(of: key.submitter)
     }
 }
 
-/// A task that comes first, and that others overtake because they fit.
+/// A task that is next in order but does not fit, so that smaller tasks overtake it.
 package struct PassedTask: Hashable, Sendable {
     /// The task.
     let task: TaskID
-    /// What it asks for.
     let resources: Resources
-    /// The priority, with ageing, at which it comes first; higher ones may use its room.
+    /// The task's aged priority; tasks with a higher one may use its room.
     var level = 0
-    /// How long it has waited.
     var waited = Duration.zero
-    /// How many tasks of its line and size are overtaken, itself included.
+    /// How many tasks of the same queue and size are overtaken, including this one.
     var count = 1
 
-    /// For how long tasks of the same priority may overtake it.
+    /// How long tasks of equal priority may overtake a task before room is kept for it.
     static let lead: Duration = .seconds(30)
     /// After this wait a second node keeps room.
     static let firstJoin: Duration = .seconds(120)
 
-    /// How many nodes should keep room: one for each task, and those that have joined.
+    /// How many nodes should keep room: one per task, plus more as the wait grows.
     var keeperCount: Int { count + Self.joinerCount(after: waited) }
 
     /// One more node keeps room whenever the wait has grown fourfold.
@@ -61,7 +57,7 @@ package struct PassedTask: Hashable, Sendable {
 }
 
 extension PassedTask {
-    /// A line that comes first, and until when its tasks must have joined it to count.
+    /// A queue that is ahead in order; only its tasks queued by `cutoff` count.
     private typealias Line = (line: Int, level: Int, since: Instant, cutoff: Instant)
 
     /// The tasks of this priority or a higher one that do not fit into `room`.
@@ -77,9 +73,9 @@ extension PassedTask {
         return oldest(of: ahead, in: lines, room: room, at: now)
     }
 
-    /// The tasks that do not fit into `room` and that a claim from the line `next` would overtake.
+    /// The tasks that do not fit into `room` and that a claim from `next` would overtake.
     ///
-    /// These are the older ones of its submitter and priority, and those of lines that go before it.
+    /// These are the older tasks of its submitter and priority, and those of queues ahead of it.
     static func all(
         in lines: inout QueueLines, before next: LineOrder.Entry, _ order: LineOrder,
         priorityMin: Int, lead: Duration, room: Resources, capacity: Resources, at now: Instant

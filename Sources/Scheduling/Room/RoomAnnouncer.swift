@@ -2,25 +2,25 @@ import Gossip
 import Messaging
 import Model
 
-/// Tells the peers for which task this node keeps room, and for which it has less than they think.
+/// Gossips which task this node keeps room for, and which does not fit despite the table.
 ///
-/// Each announcement is gossiped to every node and written to every disk, so a pause follows it that
-/// grows with the cluster.
+/// Each announcement goes to every node and is written to every disk, so announcements are
+/// rate-limited, more strictly in a larger cluster.
 struct RoomAnnouncer: Sendable {
     private var hasAnnounced = false
     private var pauseEnd = Instant.zero
-    /// When a change that waits for the pause is to be announced.
+    /// When a rate-limited change will be announced.
     private(set) var nextDeadline: Instant?
 
     private static let pauseMin: Duration = .seconds(1)
     private static let pausePerNode: Duration = .milliseconds(50)
 
-    /// Updates this node's metadata, if that is needed and due; `task` is an array for its chunks.
+    /// Updates this node's metadata if needed and due; for a chunk, `task` is its array.
     mutating func announce(
         _ task: TaskID?, shortOf: TaskID?, _ membership: Membership, nodeCount: Int, at now: Instant
     ) -> [Action] {
         nextDeadline = nil
-        // A node that has said goodbye signs nothing more.
+        // After its leave message, a node signs no more metadata.
         guard task != nil || shortOf != nil || hasAnnounced,
             let own = membership.member(membership.id),
             own.state == .alive

@@ -8,29 +8,29 @@ package struct RoomForecast {
     private struct Blocker {
         let task: TaskID
         let resources: Resources
-        /// Until its timeout, or a guess.
+        /// The time until the task's timeout, or a guess if it has none.
         let timeLeft: Duration
-        /// Its grace period; `nil` if it has no timeout.
+        /// The task's grace period; `nil` if it has no timeout.
         var grace: Duration?
-        /// From its claim to its start.
+        /// The time from the task's claim to its start.
         var setUpTime = Duration.zero
     }
 
-    /// A guess, to compare nodes by.
+    /// The estimated wait for room, for comparing nodes.
     let estimate: Duration
-    /// After this time the room is free; `nil` if a task without a timeout is in the way.
+    /// The longest wait for room; `nil` if a task without a timeout is in the way.
     package let limit: Duration?
     /// For how long tasks with a timeout may block the room, even if all others end now.
     let blockedTime: Duration
     /// The tasks in the way that have no timeout.
     let untimedTasks: [TaskID]
-    /// How many tasks in the way end at an unknown time: those, and one that is still queued.
+    /// How many blocking tasks end at an unknown time: `untimedTasks`, plus any queued task.
     let unknownCount: Int
-    /// Until the last timeout of the others.
+    /// The time until the last timeout of the blocking tasks that have one.
     let timedWait: Duration
-    /// For how long other nodes may lend their room while they wait for this one.
+    /// How long other nodes may backfill their kept room while they wait for this node.
     ///
-    /// Timeouts count from the claim here, or each backfilled task's start would make time for the next.
+    /// Timeouts count from the claim, or each backfilled task's start would make time for the next.
     let lendingTime: Duration
     /// The longest grace period of the tasks that may have to be stopped.
     let victimGrace: Duration
@@ -38,16 +38,16 @@ package struct RoomForecast {
     /// Like `estimate`, but it never grows while the node takes nothing new.
     var agelessEstimate: Duration { max(timedWait, Self.guessMin * unknownCount) }
 
-    /// What a task without a timeout is taken to have left, beside an eighth of its age.
+    /// The assumed time left for a task without a timeout, plus an eighth of its age.
     ///
     /// So a node with fewer such tasks is better, unless they are very old.
     private static let guessMin: Duration = .seconds(600)
-    /// Bounds that eighth, whatever a peer's clock says.
+    /// Caps the age-based part of a guess, in case a peer's clock is wrong.
     private static let guessMax: Duration = .seconds(30 * 86_400)
 
-    /// `nil` if there will never be room, because services hold it.
+    /// Makes a forecast; `nil` if there will never be room, because services hold it.
     ///
-    /// `held` are the node's tasks, and `capacity` is what it has for them. `queued` starts there first.
+    /// `held` are the node's tasks, and `capacity` its capacity. `queued` starts there first.
     init?(
         for demand: Resources, among held: [TaskRecord], behind queued: TaskRecord? = nil,
         capacity: Resources, at now: WallTime, givesWay: (TaskRecord) -> Bool
@@ -75,7 +75,7 @@ package struct RoomForecast {
         }
         guard needed.fits(within: capacity) else { return nil }
         blockers.sort { $0.timeLeft > $1.timeLeft }
-        /// Those that must end, if the longest ones that leave room stay.
+        /// The tasks that must end, if the longest tasks that fit beside the demand stay.
         func inTheWay(_ blockers: [Blocker]) -> ArraySlice<Blocker> {
             var taken = needed
             return blockers.drop {
@@ -97,6 +97,6 @@ package struct RoomForecast {
 }
 
 extension TaskSpec {
-    /// Whether the task is taken never to give its room back; a rank has that policy for another reason.
+    /// Whether the task is assumed to run for ever; ranks use `.always` for another reason.
     var isService: Bool { restart == .always && timeout == nil && !isPreemptible && ranks == nil }
 }

@@ -6,8 +6,8 @@ package import Table
 
 /// Decides which nodes keep room for a task that smaller ones overtake.
 ///
-/// Every node works this out alone, from its table and from what the members announce. Those that
-/// keep room go on with it, and the others join in the order in which they would have room.
+/// Every node works this out alone, from its table and from what the members announce. Current
+/// keepers continue, and other nodes join in the order in which they would have room.
 package struct RoomKeepers {
     /// A node's place among those that could keep room; the least goes first.
     private struct Rank: Comparable {
@@ -23,13 +23,13 @@ package struct RoomKeepers {
 
     /// The peers that could run a task, by what they keep room for.
     private struct Field {
-        /// Those that keep it for this task, or for another of its line and size.
+        /// The peers that keep room for this task, or another of the same queue and size.
         var keepers: [Rank] = []
-        /// Those that could begin to, with their places.
+        /// The peers that could start keeping room, with their ring positions.
         var free: [(member: MemberInfo, place: Int)] = []
-        /// How many more nodes may keep room beside those that do so for earlier tasks.
+        /// How many nodes may keep room, after subtracting the keepers for earlier tasks.
         var countMax = 0
-        /// `nil` if this node will never have room.
+        /// This node's rank; `nil` if it will never have room.
         var own: Rank?
         /// Whether this node is known as one of the keepers.
         var isKeeper = false
@@ -38,7 +38,7 @@ package struct RoomKeepers {
     let holders: HolderIndex
     let table: TaskTable
     let membership: Membership
-    /// What this node's containers reserve that are stuck in creation, for an unknown time.
+    /// The reservations of this node's containers that are stuck in creation indefinitely.
     var stuck = Resources.zero
     let now: WallTime
 
@@ -51,7 +51,7 @@ package struct RoomKeepers {
         (self.stuck, self.now) = (stuck, now)
     }
 
-    /// How many of so many nodes may keep room at once: a quarter, and two in a small cluster.
+    /// How many of `count` nodes may keep room at once: a quarter, but at least two.
     static func countMax(among count: Int) -> Int { max(count / 4, 2) }
 
     /// Whether this node should begin to keep room for a task.
@@ -59,11 +59,11 @@ package struct RoomKeepers {
         let field = field(for: record)
         guard let own = field.own, field.countMax > 0 else { return false }
         let wanted = min(passed.keeperCount, field.countMax)
-        // The task before this one has started elsewhere, and the room passes on.
+        // A similar task has started elsewhere, and its kept room passes to this task.
         if field.isKeeper { return field.keepers.count { $0 < own } < wanted }
         let surelySooner = field.keepers.count { $0.forecast.limit != nil && $0 < own }
         guard surelySooner < passed.count else { return false }
-        // If nobody answers, the better nodes may have an obstacle that only they know of.
+        // While no node keeps room, allow more: better nodes may have obstacles unknown here.
         var open = field.keepers.isEmpty ? passed.keeperCount : wanted - field.keepers.count
         for (member, place) in field.free where open > 0 {
             if let forecast = forecast(for: record, on: member),
@@ -75,7 +75,7 @@ package struct RoomKeepers {
         return open > 0
     }
 
-    /// Whether this node may go on keeping room: it can still get it, and is among the best `count` keepers.
+    /// Whether to go on keeping room: this node can still get it, and is among the best `count`.
     func mayStay(for record: TaskRecord, among count: Int) -> Bool {
         let field = field(for: record)
         guard let own = field.own else { return false }
@@ -115,7 +115,7 @@ package struct RoomKeepers {
             } else if isAlike {
                 if let rank { field.keepers.append(rank) }
             } else if let other, other.state == .queued, other.spec.priority >= spec.priority {
-                // The keepers of a task on several nodes are beyond the bound.
+                // Keepers for a multi-node task do not count against the bound.
                 guard other.spec.rankCount == 1 else { continue }
                 let isEarlier = (other.submitted, other.id) < (record.submitted, record.id)
                 if isEarlier || other.spec.priority > spec.priority { field.countMax -= 1 }

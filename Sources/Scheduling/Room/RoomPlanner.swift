@@ -2,16 +2,16 @@ import Gossip
 import Model
 import Table
 
-/// Makes this node begin or cease to keep room, and works out for how long others may use it.
+/// Starts and stops keeping room on this node, and sets how long backfill may use it.
 struct RoomPlanner: Sendable {
     private var nextCheck = Instant.zero
-    /// Until the first check, how many keepers were wanted: others may have begun at the same moment.
+    /// The wanted number of keepers, for the first check: others may have begun simultaneously.
     private var wantedCount: Int?
 
     /// How often a node that keeps room checks that it still should.
     private static let checkInterval: Duration = .seconds(5)
 
-    /// Call it before a pass claims anything, with the tasks that it would overtake.
+    /// Decides on kept room; call it before a pass claims, with the tasks it would overtake.
     mutating func review(
         _ passed: [PassedTask], _ stealer: inout Stealer, _ keepers: RoomKeepers,
         _ arrays: TaskArrays, at now: Instant
@@ -38,7 +38,7 @@ struct RoomPlanner: Sendable {
         stealer.limitBackfill(to: now + blocked)
     }
 
-    /// Whether a batch must end before a task, which may overtake a line that its first task did not.
+    /// Whether to end a batch before `task`, which may overtake a queue that `first` did not.
     func needsLook(at task: TaskID, after first: TaskID, _ stealer: Stealer) -> Bool {
         let queue = stealer.queue
         guard queue.key(of: task) != queue.key(of: first), queue.key(of: task) != .closing

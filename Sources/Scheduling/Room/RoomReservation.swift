@@ -11,14 +11,14 @@ package struct RoomReservation: Sendable {
 
     /// For each keeper, when a task that uses its room must have ended.
     package private(set) var backfillEnds: [NodeID: Instant] = [:]
-    /// When timeouts make enough room at the latest, and the node that is the last to have it.
+    /// The latest time at which timeouts free enough room, and the last node to have it.
     package private(set) var promise: (time: WallTime, node: NodeID)?
     /// Without a promise, the tasks in the way that have no timeout.
     package private(set) var untimedTasks: [TaskID] = []
-    /// Until when every keeper lends its room.
+    /// Until when every keeper allows backfill.
     private let lendingEnd: WallTime
 
-    /// Chooses among at least `count` prospects; of equal ones, the earlier goes first.
+    /// Chooses the keepers among at least `count` prospects; ties go to the earlier one.
     init(
         count: Int, among prospects: [Prospect], waited: Duration, wall: WallTime, at now: Instant
     ) {
@@ -26,10 +26,10 @@ package struct RoomReservation: Sendable {
         func sorted(by key: (RoomForecast) -> (Int, Duration)) -> [Prospect] {
             prospects.sorted { key($0.forecast) < key($1.forecast) }
         }
-        // These two are the same nodes if all tasks have a timeout, or none has.
+        // `surest` and `soonest` are the same nodes if all tasks have a timeout, or none has.
         let surest = sorted { ($0.unknownCount, $0.timedWait) }.prefix(count)
         var soonest = sorted { (0, $0.agelessEstimate) }.prefix(count)
-        // A node that first serves a queued task only seems to be soon.
+        // A node that must first run a queued task looks sooner than it is.
         if soonest.allSatisfy(\.forecast.untimedTasks.isEmpty),
             surest.allSatisfy({ $0.forecast.limit != nil })
         {

@@ -2,12 +2,12 @@ import Cron
 import Model
 import Table
 
-/// Numbers a schedule's runs by the sequences of their births; needs no time zone.
+/// Numbers a schedule's runs by their dots' sequence numbers; needs no time zone.
 struct RunCalendar: Equatable, Sendable {
     let names: RunNames
     let expression: CronExpression
     let start: LocalMinute
-    /// The sequence of run 1.
+    /// The sequence number of run 1.
     let first: UInt64
 
     /// Fails if this version can't read the expression.
@@ -23,7 +23,7 @@ struct RunCalendar: Equatable, Sendable {
         first = expression.count(after: LocalMinute(0), through: start) + 1
     }
 
-    /// The calendar of a repeated hour's second runs, from one of them on.
+    /// The calendar of the extra runs in an hour that a clock change repeats, from `match` on.
     func repeats(from match: LocalMinute) -> RunCalendar {
         let names = RunNames(schedule: names.schedule, areRepeats: true)
         return RunCalendar(names, expression, start: LocalMinute(match.value - 1))
@@ -34,15 +34,15 @@ struct RunCalendar: Equatable, Sendable {
         sequence < first ? nil : expression.match(sequence - first + 1, after: start)
     }
 
-    /// How many runs are due from one that is due at `due` through `last`.
+    /// How many runs are due from the run at `due` through `last`.
     func count(from due: LocalMinute, through last: LocalMinute) -> UInt64 {
         last < due ? 0 : expression.count(after: due, through: last) + 1
     }
 
-    /// The lowest run from `sequence` on that a later one must wait for.
+    /// The first run from `sequence` on that later runs must wait for.
     ///
-    /// The runs before it are closed, skipped or collected; with `allow` they may only have started.
-    /// A run that has started is never skipped, so no later skip can cover the one returned.
+    /// Earlier runs are closed, skipped or collected, or just started if overlap is allowed. A run
+    /// that has started is never skipped, so no later skip can cover the one returned.
     func firstUnsettled(from sequence: UInt64, isOverlapAllowed: Bool, _ table: TaskTable)
         -> UInt64
     {

@@ -5,11 +5,11 @@ import Table
 
 /// What a node may do with a task that it could claim.
 enum RunVerdict: Equatable, Sendable {
-    /// Treat it like any other task.
+    /// Treat the run like any other task.
     case start
-    /// Claim it only to close it.
+    /// Claim the run only to close it as skipped.
     case skip(RunSkip)
-    /// Leave it alone, for this reason.
+    /// Do not claim the run, for this reason.
     case wait(String)
 
     var isSkip: Bool { if case .skip = self { true } else { false } }
@@ -26,16 +26,16 @@ struct PlannedRun {
     var due: DueTime { DueTime(minute, isRepeat: calendar.names.areRepeats) }
 }
 
-/// Decides whether a run that nobody has begun starts, waits or is skipped.
+/// Decides whether an unclaimed run starts, waits or is skipped.
 ///
-/// A run's record proves that the earlier runs are out of its way, but not that it is due: each node
-/// checks that by the agreed time, both when it offers the run and when the lock grants it.
+/// A run's record proves that the earlier runs are out of its way, but not that it is due: each
+/// node checks that by the agreed time, both when it offers the run and when the lock grants it.
 struct RunRules {
     let schedule: TaskRecord
     let policy: ScheduleSpec
     let calendar: RunCalendar
     let zone: ZoneRules?
-    /// Whether the driver has yet to say if this machine has the zone.
+    /// Whether the driver is still loading the time zone.
     let awaitsZone: Bool
     /// The time that most clocks have passed; `nil` while this node's clock disagrees with them.
     let time: WallTime?
@@ -53,10 +53,10 @@ struct RunRules {
         return time == nil ? "this node's clock is not known to agree with most others" : nil
     }
 
-    /// The run that later ones must wait for, given the lowest unsettled one of the calendar.
+    /// The run that later runs must wait for, given the calendar's first unsettled `sequence`.
     ///
-    /// That is this one, unless the second runs of a repeated hour come before it. Its record says that
-    /// they are over, also to a node whose time zone data differs from its writer's.
+    /// Extra runs in an hour that a clock change repeats may come before run `sequence`. Once that
+    /// run has a record they count as over, even on a node with different time zone data.
     func nextRun(from sequence: UInt64, isOverlapAllowed: Bool) -> PlannedRun? {
         guard let minute = calendar.due(sequence) else { return nil }
         let run = PlannedRun(calendar: calendar, sequence: sequence, minute: minute)
@@ -80,7 +80,7 @@ struct RunRules {
         }
         let (dueTime, pause) = (zone.instant(of: due), schedule.pause)
         let wasPaused = !pause.isPaused && dueTime <= pause.resumed
-        // A skip covers consecutive births, so it ends where a repeated hour begins or ends.
+        // A skip covers consecutive dots, so it ends where a repeated hour begins or ends.
         let last = timetable.lastInRow(from: due, at: wasPaused ? min(time, pause.resumed) : time)
         let count = calendar.count(from: due.minute, through: last.minute)
         if pause.isPaused || wasPaused, !mutation.isOn(.firesPausedRuns) {
@@ -94,8 +94,8 @@ struct RunRules {
                 wasBlocked(since: dueTime) ? .overlap : missed > 0 ? .missed : .deadline
             return skip(cause, count: max(missed, 1), from: run)
         }
-        // Nodes whose time zone data differ do not agree on the place of the second runs, nor
-        // on the first run if each took in the schedule itself.
+        // Nodes with different time zone data disagree on where a repeated hour's runs go, and on
+        // the first run if each accepted the schedule itself.
         return waitForOverlap {
             $0.due == nil || $0.due?.isRepeat != due.isRepeat && $0.latestAttempt != nil
                 || $0.id != run.id && !$0.awaitsVerdict && !mutation.isOn(.startsOverlappingRuns)
@@ -127,7 +127,7 @@ struct RunRules {
         return .wait("the schedule forbids overlap, and its run \(other.id) has not ended")
     }
 
-    /// Whether another run was under way at a time or after it.
+    /// Whether overlap is forbidden and another run was active at or after `time`.
     private func wasBlocked(since time: WallTime) -> Bool {
         policy.overlap == .forbid
             && table.runs(of: schedule.id).contains {
@@ -142,7 +142,7 @@ struct RunRules {
 
     /// How many runs a skip may cover before it meets one that has a record or was collected.
     ///
-    /// An open run has such a successor only if two nodes took in the schedule, each with its own start.
+    /// Such a later run exists only if two nodes accepted the schedule, with different starts.
     private func gap(from run: TaskRecord) -> UInt64? {
         let origin = run.birth.origin
         let recorded = table.runs(of: schedule.id).map(\.birth).filter { $0.origin == origin }

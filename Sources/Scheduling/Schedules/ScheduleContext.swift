@@ -30,7 +30,7 @@ package struct ScheduleContext {
         agreement = clock.agreement
     }
 
-    /// The agreed time by clocks that were read after an instant; `nil` until they are.
+    /// The agreed time from clocks read after `start`; `nil` until they have been read.
     func agreedTime(since start: Instant) -> WallTime? {
         agreement.reached(since: start, own: wall, at: now)
     }

@@ -5,15 +5,14 @@ import Table
 
 /// Turns clients' requests about schedules into submissions and changes of the table.
 ///
-/// Adding and resuming record the present time. A late one would suppress future runs, and an early one
-/// would start past runs. So they wait here until the clocks have been read again, and agree.
+/// Adding and resuming record the present time. Too late a time would suppress future runs, and too
+/// early a time would start past runs. So both wait until fresh clock readings agree.
 struct ScheduleRequests: Sendable {
-    /// What a request comes to.
     enum Plan {
         case submit(TaskSpec, id: TaskID?, ack: AckLevel)
         case setPause(TaskID, PauseRegister)
         case cancel(TaskID)
-        /// It waits for the clock until then.
+        /// The request waits for clock agreement, until this timeout.
         case held(until: Instant)
     }
 
@@ -25,7 +24,7 @@ struct ScheduleRequests: Sendable {
 
     /// How many requests may wait.
     private static let countMax = 1_024
-    /// How long they wait; clocks are compared only while something needs the result.
+    /// How long a request waits for clock agreement; clocks are only compared on demand.
     private static let clockWait: Duration = .seconds(5)
 
     private var held: [Held] = []
@@ -34,7 +33,7 @@ struct ScheduleRequests: Sendable {
 
     var isEmpty: Bool { held.isEmpty }
 
-    /// Checks a request, and says what to do for it; `mayRepeat` if all members can run repeated hours.
+    /// Validates and plans a request; `mayRepeat` if all members support repeated (DST) hours.
     mutating func plan(
         _ request: ScheduleRequest, _ id: RequestID, _ table: TaskTable,
         _ context: ScheduleContext, mayRepeat: Bool
@@ -67,7 +66,7 @@ struct ScheduleRequests: Sendable {
         }
     }
 
-    /// Lets the requests go on once the clocks agree, and refuses those that have waited in vain.
+    /// Resumes the held requests once the clocks agree, and refuses those that have timed out.
     mutating func release(_ context: ScheduleContext) -> [Action] {
         released = [:]
         var actions: [Action] = []
@@ -106,7 +105,7 @@ extension TaskTable {
 }
 
 extension Refusal {
-    /// For a plain submission of a schedule, or of one of its runs.
+    /// The refusal of a schedule, or one of its runs, that is submitted as a plain task.
     package static let scheduleAsTask = Refusal(
         .invalid, "a schedule or its run can't be submitted as a task; use `client schedule`")
 

@@ -4,7 +4,7 @@ package import Table
 
 /// What a client can ask about schedules.
 package enum ScheduleRequest: Sendable {
-    /// Take in a schedule, given the rules of its time zone; answered like `NodeRequest.submit`.
+    /// Add a schedule, given the rules of its time zone; answered like `NodeRequest.submit`.
     case add(TaskSpec, id: TaskID?, ack: AckLevel, zone: ZoneRules)
     /// Start no more runs for now; answered by `accepted` once that is on this node's disk.
     case pause(TaskID)
@@ -20,25 +20,25 @@ package enum ScheduleRequest: Sendable {
 package struct ScheduleStatus: Hashable, Sendable {
     /// The newest scheduled run that has begun, is queued or was skipped.
     package struct LastRun: Hashable, Sendable {
-        /// When it was due; `nil` when this node lacks the zone.
+        /// When the run was due; `nil` when this node lacks the time zone.
         package var time: WallTime?
-        /// Its ID; `nil` once it has left the history.
+        /// The run's ID; `nil` once it has been collected.
         package var task: TaskID?
-        /// Its state; `nil` once it has left the history.
+        /// The run's state; `nil` once it has been collected.
         var state: TaskState?
-        /// Why it was skipped, if it was.
+        /// Why the run was skipped, if it was.
         package var skip: RunSkip?
     }
 
     /// The schedule.
     package var id: TaskID
-    /// What was asked for.
+    /// The schedule's spec, as submitted.
     package var spec: TaskSpec
-    /// When it was added.
+    /// When the schedule was added.
     package var submitted: WallTime
-    /// Whether it is paused.
+    /// Whether the schedule is paused.
     package var isPaused: Bool
-    /// Whether a user has removed it.
+    /// Whether a user has removed the schedule.
     package var isRemoved: Bool
     /// The next due time after now; `nil` while paused, once removed, or without the zone.
     package var nextRun: WallTime?

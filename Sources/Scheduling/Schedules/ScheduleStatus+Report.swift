@@ -31,7 +31,7 @@ extension ScheduleStatus {
             ?? ScheduleStatus.blockingRun(rules, next: next, at: time)
     }
 
-    /// Names the run behind which a due one waits, if one does.
+    /// A message naming the run that blocks a due run, if any.
     private static func blockingRun(_ rules: RunRules, next: UInt64, at time: WallTime) -> String? {
         let planned = rules.nextRun(from: next, isOverlapAllowed: rules.policy.overlap == .allow)
         guard let run = planned.flatMap({ rules.table.record($0.id) }), run.outcome == nil,

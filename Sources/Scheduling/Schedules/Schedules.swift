@@ -10,11 +10,11 @@ package import Table
 /// Events only queue a schedule, and `step` serves the queue. Between due times nothing is queued,
 /// and one alarm of the clock waits for the earliest (`Docs/Internals/Decisions/0053`).
 package struct Schedules: Sendable {
-    /// The deadlines of its parts.
+    /// The timers of schedules and time zones.
     package enum Timer: Sendable {
         case step(TaskID)
         case zone(String)
-        /// Nothing but a call of `step`.
+        /// Only triggers a call of `step`.
         case wake
     }
 
@@ -24,13 +24,13 @@ package struct Schedules: Sendable {
     static let never = WallTime(milliseconds: 1 << 48)
     /// How many schedules one event serves; the rest follows after a millisecond.
     private static let stepsMax = 64
-    /// How many skipped runs the lock is told of at once.
+    /// The most skipped runs that are reported to the lock at once.
     private static let reportedRunsMax = 4_096
 
     /// Whether this node has `FeatureLevel.schedules`.
     private let isEnabled: Bool
     private var tracked: [TaskID: TrackedSchedule] = [:]
-    /// The schedule of each open run; a node that was away may hear only of the run's collection.
+    /// Each open run's schedule; a node that was away may learn only of the run's collection.
     private var openRuns: [TaskID: TaskID] = [:]
     private var zones = ZoneCache()
     private var ready = WorkQueue()
@@ -51,14 +51,14 @@ package struct Schedules: Sendable {
 
     // MARK: Events
 
-    /// Takes in a record that has grown, or was granted: a claim that is released changes no record,
-    /// so nothing else would offer the run again.
+    /// Queues a schedule's step after a record changed or was granted: a released claim changes no
+    /// record, so nothing else would offer the run again.
     package mutating func changed(_ task: TaskID, _ table: TaskTable) {
         guard isEnabled, let record = table.record(task),
             record.spec.scheduleRole != nil
         else { return }
         if let schedule = record.spec.schedule {
-            // Of two submissions with one ID, the table may now keep the other.
+            // The spec may have changed: of two submissions with one ID, the merge keeps one.
             let calendar = RunCalendar(task, schedule)
             if calendar != tracked[task]?.calendar { tracked[task] = calendar.map { .init($0) } }
         }
@@ -105,7 +105,7 @@ package struct Schedules: Sendable {
         return []
     }
 
-    /// The lock has granted a task: says whether the claim may be used, and whether only for a close.
+    /// Whether a granted claim may be used, and the outcome if it is only for closing the run.
     ///
     /// A skip needs this claim, because only its count shows that no attempt went before. A close
     /// without a claim would also end a run that has started and lost its node.
@@ -126,9 +126,9 @@ package struct Schedules: Sendable {
         }
     }
 
-    /// The action, with the due time in the environment if it runs one of a schedule's runs.
+    /// Adds the due time to the environment, if the action starts a schedule's run.
     ///
-    /// A manual run is due when it is asked for.
+    /// A manual run is due when it is submitted.
     func addingDueTime(to action: Action, _ table: TaskTable) -> Action {
         guard case .supervisor(.run(var claim)) = action, let id = claim.spec.owningSchedule,
             let run = table.record(claim.id.task)
@@ -185,7 +185,7 @@ package struct Schedules: Sendable {
 
     // MARK: Queries
 
-    /// What this node may do with a task; `start` for all but the runs that nobody has begun.
+    /// What this node may do with a task; `start` for all but a schedule's unclaimed runs.
     func verdict(
         of record: TaskRecord, _ table: TaskTable, _ context: @autoclosure () -> ScheduleContext
     ) -> RunVerdict {
@@ -213,10 +213,10 @@ package struct Schedules: Sendable {
             context)
     }
 
-    /// Some births that the table has collected and the lock has not.
+    /// A batch of run dots that the table has collected and the lock has not.
     ///
-    /// The runs that a skip covers never get an entry in the lock, so each skip would leave a gap in
-    /// its set of collected births.
+    /// The runs that a skip covers never get an entry in the lock, so each skip would leave a gap
+    /// in its set of collected dots.
     package func skippedBirths(_ table: TaskTable, _ lock: LockNode) -> [BirthDot] {
         var births: [BirthDot] = []
         func add(from sequence: UInt64, _ names: RunNames) {

@@ -4,7 +4,6 @@ import Messaging
 import Model
 import Table
 
-/// Which schedules and manual runs a node takes in.
 extension TaskSpec {
     /// How many schedules a cluster may have.
     static let schedulesMax = 1_024
@@ -51,7 +50,7 @@ extension TaskSpec {
         if let fault = faults.first(where: \.isPresent) { throw Refusal(.invalid, fault.text) }
     }
 
-    /// Throws if this is a new schedule or manual run that the table has no place for.
+    /// Throws if a new schedule or manual run conflicts with the table, or exceeds a limit.
     func checkPlace(as id: TaskID, in table: TaskTable) throws(Refusal) {
         switch scheduleRole {
         case .schedule: try checkNewSchedule(id, table)

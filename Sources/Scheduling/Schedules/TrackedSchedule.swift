@@ -3,8 +3,8 @@ import Lock
 import Model
 import Table
 
-/// Moves one schedule on: gives its next run a record when that is due, and closes the schedule once
-/// it has no next run.
+/// Advances one schedule: writes its next run's record when due, and closes the schedule once it
+/// has no next run.
 ///
 /// Any node may do either. The first node in the schedule's ring does it at once, and the others
 /// only if it is still undone a little later.
@@ -12,7 +12,7 @@ struct TrackedSchedule: Sendable {
     /// What one step asks of the node.
     struct Step {
         var actions: [Action] = []
-        /// When the schedule needs another step, by the monotonic clock and by the agreed time.
+        /// The next step by the monotonic clock; `alarm` is the next by the agreed time.
         var deadline: Instant?
         var alarm: WallTime?
 
@@ -21,15 +21,15 @@ struct TrackedSchedule: Sendable {
         }
     }
 
-    /// How much later each rank of the ring takes its turn; each rank has twice as many nodes.
+    /// The extra delay per rank in the ring; each rank has twice the nodes of the one before.
     private static let backupDelay: Duration = .seconds(1)
-    /// How long a manual run waits under `forbid`, so that it and the other runs become known everywhere.
+    /// How long a manual run waits under `forbid`, so that it and other runs replicate first.
     static let manualRunDelay: Duration = .seconds(2)
 
     let calendar: RunCalendar
-    /// The sequence of the lowest run that later ones must wait for.
+    /// The sequence number of the first run that later runs must wait for.
     private(set) var next: UInt64
-    /// Since when there is something to write, and for which run or schedule.
+    /// The run to write or the schedule to close, and since when that is due.
     private var needed: (task: TaskID, since: Instant)?
     private var closeRetry = RetryTimer()
     /// Until when each queued manual run is held back.
@@ -42,7 +42,7 @@ struct TrackedSchedule: Sendable {
         next = calendar.first
     }
 
-    /// The verdict on one of the schedule's runs that nobody has begun.
+    /// The verdict on one of the schedule's unclaimed runs.
     func verdict(of run: TaskRecord, _ rules: RunRules, _ context: ScheduleContext) -> RunVerdict {
         if let due = run.due { return rules.verdict(of: run, due: due, mutation: context.mutation) }
         let verdict = rules.verdict(ofManual: run)
@@ -52,7 +52,7 @@ struct TrackedSchedule: Sendable {
         return .wait("the other nodes are being told of this run, so that none overlaps it")
     }
 
-    /// Does what is due.
+    /// Reviews the queued runs, then writes the next run or closes the schedule if due.
     mutating func step(_ rules: RunRules, _ context: ScheduleContext) -> Step {
         var step = Step()
         reviewQueuedRuns(rules, context, &step)
@@ -61,7 +61,7 @@ struct TrackedSchedule: Sendable {
         let isOverlapAllowed =
             rules.policy.overlap == .allow || context.mutation.isOn(.startsOverlappingRuns)
         next = calendar.firstUnsettled(from: next, isOverlapAllowed: isOverlapAllowed, rules.table)
-        // Only the zone says whether a repeated hour comes first, which a removal must close too.
+        // Wait for the zone: a repeated hour's runs may come first, and removal must close them.
         guard rules.policy.repeatsAfter == nil || !rules.awaitsZone else { return step }
         if let run = rules.nextRun(from: next, isOverlapAllowed: isOverlapAllowed),
             !(rules.isRemoved && context.mutation.isOn(.removesScheduleOnFlag))

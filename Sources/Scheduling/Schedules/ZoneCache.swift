@@ -5,7 +5,7 @@ import Model
 struct ZoneCache: Sendable {
     private struct Entry: Sendable {
         var rules: ZoneRules?
-        /// When to ask again; `nil` while the driver has not answered.
+        /// When to reload the zone; `nil` while a load is pending.
         var expires: Instant?
     }
 
@@ -30,7 +30,6 @@ struct ZoneCache: Sendable {
         return [.loadTimeZone(name)]
     }
 
-    /// The driver has answered.
     mutating func loaded(_ name: String, _ rules: ZoneRules?, at now: Instant) -> [Action] {
         let expires = now + (rules == nil ? Self.retryInterval : Self.refreshInterval)
         entries[name] = Entry(rules: rules, expires: expires)

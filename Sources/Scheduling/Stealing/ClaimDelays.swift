@@ -5,7 +5,7 @@ import Messaging
 import Model
 import Table
 
-/// Puts candidates off for as long as asking the lock would be futile, or another node's job.
+/// Postpones candidates while asking the lock would be futile, or is another node's job.
 struct ClaimDelays {
     let node: NodeID
     let voids: VoidClaims
@@ -30,9 +30,9 @@ struct ClaimDelays {
         switch denial {
         case .heldBy(let holder, let token, let retryAfter):
             // The table shows the task as queued. Either it was just claimed, and a row will say
-            // so, or its release is on the way to the lock. That changes no row, so nothing would
-            // offer the task again. A task that waits for its node may do so for days, though, as
-            // for the original of a copied node.
+            // so, or its release is on the way to the lock. A release changes no row, so only a
+            // retry offers the task again. But a task that waits for its node, such as the original
+            // of a duplicated node, may do so for days.
             if let record, record.state == .queued, record.spec.onPartition != .wait {
                 let delay = min(retryAfter, closeDelay(of: task, stealer))
                 return stealer.denied(task, retryAfter: delay, at: now)
@@ -51,8 +51,8 @@ struct ClaimDelays {
         _ record: TaskRecord, onlyCloses: Bool, _ stealer: inout Stealer
     ) {
         let task = record.id
-        // An own attempt that ended before a restart is closed at once: the lock gives the task to
-        // others as soon as the earlier lease is over.
+        // This node's attempt that ended before a restart is closed at once: the lock gives the
+        // task to others as soon as the earlier lease is over.
         let isOwnEnd = record.state.isTerminal && record.latestAttempt?.node == node
         if onlyCloses, !isOwnEnd {
             stealer.postpone(task, until: now + closeDelay(of: task, stealer))
@@ -92,7 +92,7 @@ struct ClaimDelays {
         of record: TaskRecord, heldBy holder: NodeID, _ token: FencingToken,
         _ stealer: Stealer
     ) -> Duration {
-        // The leader gives a paused attempt up as soon as its task only needs closing.
+        // The leader drops a paused attempt as soon as its task only needs closing.
         let isPaused =
             record.spec.onPartition == .pause && !record.isCancelRequested
             && !record.state.isTerminal && record.state != .queued
@@ -104,10 +104,10 @@ struct ClaimDelays {
         return Self.absenceDelay(atPlace: stealer.ring.place(for: record.id))
     }
 
-    /// That delay for the node at this place among the task's candidates.
+    /// The delay between requests for an absent holder's task, by this node's ring position.
     ///
-    /// The task may wait for any length of time. The delay grows with the place, so that many nodes
-    /// ask little more often than few, and one with room still comes soon.
+    /// The task may wait for any length of time. The delay grows with the position, so that many
+    /// nodes ask little more often than few, and one with room still comes soon.
     static func absenceDelay(atPlace place: Int) -> Duration {
         min(absenceDelayMin * (1 + place), absenceDelayMax)
     }

@@ -15,7 +15,7 @@ struct DataDelay {
     /// An estimate of what the node would have to fetch, without small trees and images.
     private let missingBytes: Double
 
-    /// Adds up what is not here; `imageBytes` is the size of the task's image if the node lacks it.
+    /// Adds up the missing data; `imageBytes` is the image's size if the node lacks it.
     init(for spec: TaskSpec, parentOutputs: [FileTree], trees: TreeRetention, imageBytes: UInt64) {
         var bytes = imageBytes < TreeSketch.sizeBytesMin ? 0 : Double(imageBytes)
         for tree in spec.uploads + parentOutputs

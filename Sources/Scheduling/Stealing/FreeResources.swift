@@ -1,31 +1,29 @@
 import Model
 import Table
 
-/// What a node has left for one more task: by its books, by what its tasks use, and by what the machine reports.
+/// A node's free capacity, from reservations, measured use and the machine's reports.
 struct FreeResources: Sendable {
-    /// What the node gives to tasks.
     var capacity: Resources
-    /// How many of its GPUs other programs have filled.
+    /// How many of the node's GPUs other programs have filled.
     var busyGPUCount: UInt32 = 0
-    /// What its tasks use beyond their reservations.
+    /// What the node's tasks use beyond their reservations.
     var overuse = Overuse()
-    /// What its tasks reserve, and those that the lock was asked for.
+    /// The reservations of the node's tasks and pending claims.
     private(set) var reserved = HolderIndex.Usage()
-    /// What the machine has left beside all bookkeeping, as its driver said last.
+    /// The driver's latest report of the machine's free memory and disk.
     private(set) var pressure: MachinePressure?
-    /// How many such reports there were.
+    /// How many pressure reports have arrived.
     private(set) var reportCount = 0
-    /// For each of the last ones, the memory that the machine had for tasks: what was available, and
-    /// what they had reserved.
+    /// For each recent report, the memory for tasks: what was available plus what tasks had taken.
     private var memoryForTasks: [UInt64] = []
-    /// The memory that was reserved since the last one and is not free again, in bytes.
+    /// The bytes reserved since the last pressure report and not yet released.
     private var newlyReservedBytes: UInt64 = 0
-    /// Until when the node takes no tasks, since it could not make a container.
+    /// Until when the node takes no tasks, after failing to create a container.
     private(set) var backoffEnd: Instant?
-    /// How many such rests there were since it last made one.
+    /// The backoffs since the node last created a container.
     private var backoffCount = 0
 
-    /// One core of many would not outweigh a first candidate's head start over idle nodes.
+    /// Added to unmeasured or outside load: one core of many would not outweigh the rank delay.
     private static let loadStep = 0.25
 
     init(capacity: Resources) {
@@ -40,7 +38,7 @@ struct FreeResources: Sendable {
             newlyReservedBytes.addingReportingOverflow(resources.memoryBytes).partialValue
     }
 
-    /// `reports` is what `reportCount` was when the resources were reserved.
+    /// Frees a reservation; `reports` is the `reportCount` at which it was made.
     mutating func release(_ resources: Resources, reservedAfter reports: Int) {
         reserved.subtract(resources)
         if reports == reportCount {
@@ -48,12 +46,12 @@ struct FreeResources: Sendable {
         }
     }
 
-    /// Takes in a report of the machine.
+    /// Records a pressure report.
     ///
-    /// Programs take their memory some time after they were given it, and until then it looks
-    /// available. So the least counts that the machine had for all tasks in the last reports: a task that
-    /// has just begun is in none of the earlier ones, and one that uses less than it reserves leaves the
-    /// rest to others once it is in all of them.
+    /// Programs allocate their memory some time after they start, and until then it looks
+    /// available. So the minimum of `memoryForTasks` counts: a new task is in none of the earlier
+    /// reports, and a task that uses less than it reserves frees the rest once it is in all of
+    /// them.
     mutating func felt(_ pressure: MachinePressure) {
         self.pressure = pressure
         reportCount += 1
@@ -63,9 +61,9 @@ struct FreeResources: Sendable {
         if memoryForTasks.count > Stealer.reportsMax { memoryForTasks.removeFirst() }
     }
 
-    /// Begins a rest of a second, and of twice as long each time after that, up to a minute.
+    /// Begins a backoff of one second, doubling each time, up to a minute.
     ///
-    /// - Returns: Its length; `nil` during a rest, since what was claimed before that says nothing new.
+    /// - Returns: Its length; `nil` during a backoff, since failures of earlier claims add nothing.
     mutating func backOff(at now: Instant) -> Duration? {
         if let end = backoffEnd, end > now { return nil }
         let backoff = RestartBackoff.delay(doublings: backoffCount)
@@ -74,17 +72,16 @@ struct FreeResources: Sendable {
         return backoff
     }
 
-    /// Ends a rest that is over.
     mutating func endBackoff(at now: Instant) {
         if let end = backoffEnd, end <= now { backoffEnd = nil }
     }
 
-    /// The node has made a container: it rests no more, and the next rest is a short one.
+    /// Ends the backoff and resets its length, after a container was created.
     mutating func recover() { (backoffEnd, backoffCount) = (nil, 0) }
 
     // MARK: Queries
 
-    /// What the node's tasks count for: each the larger of its reservation and its measured use.
+    /// The sum, over the node's tasks, of the larger of reservation and measured use.
     var taken: Resources { reserved.resources + overuse.total }
 
     /// The load that goes into the steal delay of a task.
@@ -99,18 +96,17 @@ struct FreeResources: Sendable {
         pressure.map { $0.outsideLoad > 0 ? min(1, Self.loadStep + $0.outsideLoad) : 0 } ?? 0
     }
 
-    /// What is left, once tasks that take so much have ended.
     func room(freeing freed: Resources = .zero) -> Resources {
         var room = room(beside: taken.left(after: freed))
         guard let pressure else { return room }
-        // What a task has given back it may not have used: the next report tells.
+        // Released memory may never have been used, so only the next report can add it.
         let reported = Resources(cpuMillis: 0, memoryBytes: pressure.memoryAvailableBytes)
         let available = (reported + freed).memoryBytes
         room.memoryBytes = min(room.memoryBytes, available - min(available, newlyReservedBytes))
         return room
     }
 
-    /// What would be left if the node's tasks took so much.
+    /// The free capacity if the node's tasks took `taken`.
     func room(beside taken: Resources) -> Resources {
         var room = capacity.left(after: taken)
         if busyGPUCount > 0 {
@@ -128,8 +124,7 @@ struct FreeResources: Sendable {
 package struct MachinePressure: Hashable, Sendable {
     /// Memory that can still be had without swapping, in bytes.
     package var memoryAvailableBytes: UInt64
-    /// Whether the disk that holds state has less room than it needs to go on safely, for bytes or for
-    /// files, or can't be changed at all.
+    /// Whether the data directory's disk is short of bytes or inodes, or is not writable.
     package var isDiskFull: Bool
     /// The share of the cores that programs outside Magpie keep busy, from 0 to 1.
     package var outsideLoad = 0.0

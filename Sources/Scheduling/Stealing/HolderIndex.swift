@@ -2,13 +2,13 @@ package import Gossip
 import Messaging
 package import Model
 
-/// Which node and which submitter hold how much, according to the table; kept up with every change of a record.
+/// The resources that each node and submitter hold, kept in step with the table.
 package struct HolderIndex: Sendable {
     /// What one node's tasks add up to.
     package struct Usage: Sendable {
-        /// How many tasks it runs or has claimed.
+        /// How many tasks are running or claimed.
         package var count = 0
-        /// Thousandths of cores; wide, since records come from peers.
+        /// Thousandths of cores; 64 bits, so that peers' records can't overflow the sum.
         var cpuMillis: UInt64 = 0
         /// Bytes of memory; wraps without harm, since what is added is subtracted again.
         var memoryBytes: UInt64 = 0
@@ -43,9 +43,9 @@ package struct HolderIndex: Sendable {
     private var tasksByNode: [NodeID: Set<TaskID>] = [:]
     /// What each submitter's tasks reserve.
     package private(set) var shares = ClusterShares()
-    /// This node's tasks whose room is free; their rows say so only once their logs are stored.
+    /// This node's exited tasks, whose rows show the end only once their logs are stored.
     private(set) var exited: Set<TaskID> = []
-    /// The revision of the members from which the cluster's capacity was added up.
+    /// The membership revision for which the cluster's capacity was computed.
     private var membersRevision: UInt64?
 
     /// What `node` holds.
@@ -62,7 +62,7 @@ package struct HolderIndex: Sendable {
         holders.compactMap { task, held in held.key.submitter == name ? task : nil }
     }
 
-    /// Takes note of who holds a task now, `nil` for nobody; returns whether that is news.
+    /// Records a task's holder, `nil` for none; returns whether that changed.
     @discardableResult
     mutating func update(
         _ task: TaskID, holder: NodeID?, resources: Resources, key: QueueKey, at now: Instant
@@ -84,14 +84,14 @@ package struct HolderIndex: Sendable {
         return true
     }
 
-    /// A container of `node`, which is this node, has ended.
+    /// Notes that a task's container has exited on this node, whose ID is `node`.
     mutating func markExited(_ task: TaskID, on node: NodeID) {
         if holders[task]?.node == node { exited.insert(task) }
     }
 
     /// The shares without this node's exited tasks.
     ///
-    /// Counted, a whole-node task would cost its submitter the turn just when the node is free for the next.
+    /// Otherwise a whole-node task would cost its submitter the turn just as the node becomes free.
     var liveShares: ClusterShares {
         var live = shares
         for task in exited {
@@ -107,7 +107,7 @@ package struct HolderIndex: Sendable {
         shares.capacity = capacity(of: membership)
     }
 
-    /// What the members give to tasks; one that takes no tasks counts if it still holds some.
+    /// The cluster's capacity; a member that takes no tasks counts while it still holds some.
     package func capacity(of membership: Membership) -> Resources {
         membership.members.reduce(.zero) { sum, member in
             let counts = member.state.isInReach && member.metadata.isEligible

@@ -10,7 +10,7 @@ package import Table
 /// Waiting as long as it would take to redo the work costs at most twice what the best choice would
 /// have, however long the outage turns out to be: the rule of the ski rental problem.
 package struct Patience {
-    /// How many claims the leader gives up at a time; the next look continues.
+    /// The most claims that the leader drops at a time; the next call continues.
     static let dropsMax = 1_024
 
     private let table: TaskTable
@@ -18,7 +18,7 @@ package struct Patience {
     private let leaseLength: Duration
     private let clock: WallClock
 
-    /// Looks at the cluster at one instant.
+    /// Describes the cluster at one instant.
     package init(_ table: TaskTable, _ membership: Membership, _ lock: LockNode, _ clock: WallClock)
     {
         (self.table, self.membership) = (table, membership)
@@ -32,7 +32,7 @@ package struct Patience {
         isLastAttempt ? limit : min(max(work, .zero), limit)
     }
 
-    /// As the leader, gives up the claims whose patience is over, unless that would be in vain.
+    /// As the leader, drops claims whose patience is over, unless no other node has room.
     package func drops(
         _ lock: LockNode, _ arrays: TaskArrays, _ holders: HolderIndex, mutation: NodeMutation?,
         at now: Instant
@@ -52,7 +52,7 @@ package struct Patience {
         return claims.isEmpty ? [] : [.lock(.drop(claims))]
     }
 
-    /// How long a claim waits for its absent node; `nil` for as long as it takes.
+    /// How long a claim waits for its absent node; `nil` for indefinitely.
     package func length(
         of record: TaskRecord, _ token: FencingToken, on node: NodeID, absentSince: Instant
     ) -> Duration? {
@@ -69,7 +69,7 @@ package struct Patience {
             // The other ranks hold their nodes meanwhile.
             return task.spec.rankCount > 1 ? limit : nil
         }
-        // The node was last heard of about a lease before its absence began.
+        // The last contact with the node was about a lease before `absentSince`.
         let saved = max(started, task.checkpoints.first?.time ?? started)
         let work = clock.time(at: absentSince) - saved - leaseLength
         return Self.length(atStake: work, isLastAttempt: isLast, limit: limit)
@@ -84,7 +84,7 @@ package struct Patience {
         return task.spec.runsAgain(after: .loss, row.count)
     }
 
-    /// Whether another node has room for a task, could make it, or has given some to another task.
+    /// Whether another node has room for a task, could preempt, or claimed a task after `end`.
     private func mayStart(
         _ spec: TaskSpec, awayFrom node: NodeID, since end: Instant, _ holders: HolderIndex
     ) -> Bool {
@@ -105,14 +105,14 @@ package struct Patience {
         membership.member(node).map { NodeAbilities.mayPause($0.metadata) } ?? true
     }
 
-    /// Two nodes may have taken in one task with different defaults, and the claim follows the other.
+    /// Whether a claim may be dropped: `rerun` too, as the claim may use another node's default.
     ///
-    /// A task that may not run again waits for a person after a forced quorum.
+    /// A task that may not run again waits for an operator after a forced quorum.
     private func isDroppable(_ spec: TaskSpec) -> Bool {
         spec.onPartition == .pause || spec.onPartition == .rerun && spec.restart != .never
     }
 
-    /// Whether nobody wants the attempt to go on.
+    /// Whether the attempt is pointless: its task is canceled or closed, or rank 0 has moved on.
     private func isVain(_ record: TaskRecord, _ token: FencingToken, of task: TaskRecord) -> Bool {
         task.isCancelRequested || task.outcome != nil || record.hasOutlived(task, under: token)
     }

@@ -5,16 +5,16 @@ import Table
 
 /// Keeps this node, or one of its GPUs, away from an array whose members fail there at once.
 ///
-/// Such a place is always free, and so would get most of the members. It backs off only while another
-/// place runs the array without failing, so a script that fails everywhere is not slowed down.
+/// Such a node or GPU is always free, and so would get most of the members. It backs off only while
+/// another runs the array without failing, so a script that fails everywhere is not slowed down.
 ///
 /// Source: decision 111.
 package struct QuickFailures: Sendable {
-    /// What an array may have of this node now.
+    /// The current restrictions on an array on this node.
     struct Allowance {
-        /// How many more members it may start.
+        /// How many more of the array's members may start.
         var memberCount = Int.max
-        /// The `shortName` of each GPU that it must not get.
+        /// The `shortName` of each GPU that the array must not get.
         var avoidedGPUs: Set<String> = []
     }
 
@@ -23,7 +23,7 @@ package struct QuickFailures: Sendable {
         case ownGPU(String)
     }
 
-    /// What has become of an array's latest members in one place.
+    /// The results of an array's latest members on one node or GPU.
     private struct Streak {
         /// The quick failures in a row.
         var count = 0
@@ -48,25 +48,25 @@ package struct QuickFailures: Sendable {
         var attempts: [Int: Attempt] = [:]
         /// The longest run among this node's quick failures.
         var failureTime = Duration.zero
-        /// The places of this node with `streakMin` failures in a row.
+        /// This node and its GPUs, if they have `streakMin` quick failures in a row.
         var suspects: Set<Place> = []
     }
 
-    /// After how many quick failures in a row a place backs off.
+    /// After how many quick failures in a row a node or GPU backs off.
     package static let streakMin = 3
-    /// A failure is quick if the program ran for less; loading a framework and a model takes some of it.
+    /// A failure within this run time is quick; allows for loading a framework and a model.
     package static let quickTime: Duration = .seconds(60)
     /// The first backoff, which doubles up to `doublingsMax` times.
     package static let backoffMin: Duration = .seconds(60)
     private static let doublingsMax = 10
-    /// How long after a success a place still counts as running the array: it is between two members.
+    /// How long after a success a node or GPU still counts as working, between two members.
     package static let gapMax: Duration = .seconds(5)
-    /// How often a member that was passed over is looked at again.
+    /// How often an array member that was held back is reconsidered.
     static let lookInterval: Duration = .milliseconds(250)
 
     private let node: NodeID
     private let mutation: NodeMutation?
-    /// One for each open array that has begun.
+    /// The history of each open array that has started.
     private var arrays: [TaskID: History] = [:]
 
     init(node: NodeID, mutation: NodeMutation?) { (self.node, self.mutation) = (node, mutation) }
@@ -107,7 +107,7 @@ package struct QuickFailures: Sendable {
         _ row: AttemptRow, of chunk: ChunkSpec, in history: inout History, at now: Instant
     ) {
         let known = history.attempts[chunk.number].flatMap { $0.token == row.token ? $0 : nil }
-        // Only a peer's row can arrive with its end; an own one is then a repeat.
+        // Count each end once; an own row that is first seen as ended is a duplicate.
         guard known?.hasEnded != true, known != nil || row.node != node || !row.phase.isTerminal
         else { return }
         var attempt = known ?? Attempt(token: row.token, node: row.node)
@@ -145,7 +145,7 @@ package struct QuickFailures: Sendable {
         arrays[array]?.suspects.isEmpty == false
     }
 
-    /// What a chunk's array may have; `nil` if there is no restriction.
+    /// The restrictions on a chunk's array on this node; `nil` if there are none.
     func allowance(
         for spec: TaskSpec, _ table: TaskTable, _ membership: Membership, at now: Instant
     ) -> Allowance? {
@@ -173,7 +173,7 @@ package struct QuickFailures: Sendable {
             let isOver = history.streaks[place]?.backoffEnd ?? now <= now
             switch place {
             case .ownGPU(let name): if !isOver { allowance.avoidedGPUs.insert(name) }
-            // After a backoff, one member finds out whether the node has recovered.
+            // After a backoff, one member probes whether the node has recovered.
             case .node:
                 if !hasWorkingGPU {
                     allowance.memberCount = isOver && !running.contains { $0.node == node } ? 1 : 0

@@ -30,7 +30,7 @@ package enum ReleasedClaims {
         return Array(rows.prefix(rowsMax))
     }
 
-    /// The leader has given up a paused attempt: others would take long to ask for its task.
+    /// Requeues a dropped claim's task at once; other nodes would take long to ask for it.
     package static func dropped(
         _ claim: ContainerID, _ table: TaskTable, _ membership: Membership, _ lock: LockNode
     ) -> [Action] {

@@ -2,13 +2,13 @@ import Lock
 package import Model
 
 extension Scheduler {
-    /// What other components tell it about candidates.
+    /// Changes to candidates, reported by other components.
     package enum Event {
-        /// Other nodes get the first chance at the task until then: it failed here, or its data is elsewhere.
+        /// Leave the task to other nodes until then: it failed here, or its data is elsewhere.
         case yielded(TaskID, until: Instant)
         /// The task needs no claim, or is about to be offered afresh.
         case withdrawn(TaskID)
-        /// A chunk without a row may be claimed, and could have been for some time.
+        /// A chunk without a row is claimable, and has been for `waited`.
         indirect case chunkOffered(TaskID, Resources, QueueKey, waited: Duration)
     }
 
@@ -17,7 +17,7 @@ extension Scheduler {
         var pass: Stealer.Pass
         let mayClaim: Bool
         var batch: [AcquireRequest] = []
-        /// Whether it asks for nothing more: its last task preempts others.
+        /// Whether the batch takes no more claims, because its last task preempts others.
         var isComplete = false
 
         /// Asks the lock for the gathered claims.

@@ -2,7 +2,7 @@ package import Model
 package import Table
 
 extension Scheduler {
-    /// Whether this node has room for a task, and first waits to see what its other tasks use.
+    /// Whether a task fits, but slow start holds it back until other tasks have been measured.
     package func startsSlowly(_ record: TaskRecord, demand: Resources) -> Bool {
         stealer.hasRoom(for: demand) && slowStartHold(on: record, demand) != nil
     }

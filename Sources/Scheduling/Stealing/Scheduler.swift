@@ -8,22 +8,22 @@ package import Table
 
 /// Decides which tasks this node claims from the lock, and when.
 ///
-/// It offers its `Stealer` every task that nobody seems to work on and that this node could run or
-/// close, and delays those for which asking now would be futile. The lock has the last word.
+/// It offers its `Stealer` every unattended task that this node could run or close, and delays
+/// those for which asking now would be futile. The lock makes the final decision.
 package struct Scheduler: Sendable {
     let node: NodeID
     let mutation: NodeMutation?
     /// Which tasks this node can run at all.
     private(set) var eligibility: Eligibility
-    /// Whether it has the files of its own that their software needs.
+    /// Whether this node has the system files that tasks' software needs.
     package var systemFiles: SystemFiles
     /// The queue of candidates, and this node's free resources.
     package private(set) var stealer: Stealer
     /// Which node holds which task, according to the table.
     package private(set) var holders = HolderIndex()
-    /// Which of those claims no longer count.
+    /// The claims in the table that no longer count, such as those of expired sessions.
     package private(set) var voids = VoidClaims()
-    /// Which task may stop preemptible ones here.
+    /// Chooses the task that may preempt others here.
     private var preemptor: Preemptor
     private var announcer = RoomAnnouncer()
     private var planner = RoomPlanner()
@@ -103,13 +103,13 @@ package struct Scheduler: Sendable {
         }
     }
 
-    /// Sets what limits leave to each submitter; call it before each round.
+    /// Sets each submitter's allowance; call it before each round.
     package mutating func limit(to allowances: LimitAllowances) { stealer.limit(to: allowances) }
 
     /// Requests another round: a wait is over, or something else may allow a claim.
     package mutating func wake() { stealer.wake() }
 
-    /// When a round is wanted although nothing happens.
+    /// When the next round is due without an event.
     var nextDeadline: Instant? {
         var next = stealer.nextPass
         next.bringForward(to: preemptor.nextDeadline)
@@ -120,7 +120,7 @@ package struct Scheduler: Sendable {
 
     // MARK: Candidates
 
-    /// These peers compete for tasks.
+    /// Sets the peers that compete for tasks.
     package mutating func peersChanged(_ peers: [NodeID]) {
         stealer.ring = CandidateRing(of: node, among: peers)
         replan()
@@ -135,7 +135,7 @@ package struct Scheduler: Sendable {
             key: record.map { QueueKey($0.spec) } ?? QueueKey(), at: now)
         if isNew || record?.kind.startsAlone != true { replan() }
         if let record { preemptor.recent.observe(record) }
-        // A new holder ends every delay.
+        // Withdrawing the task resets its delays when the holder changes.
         if isNew || record == nil { withdraw(task) }
     }
 
@@ -170,21 +170,21 @@ package struct Scheduler: Sendable {
         return !onlyCloses
     }
 
-    /// A task waits for several nodes, or does so no longer.
+    /// Adds a multi-node task to those waiting for nodes, or removes it if `record` is `nil`.
     mutating func set(_ task: TaskID, waiting record: TaskRecord?) {
         rankTurn.set(task, waiting: record)
         replan()
     }
 
-    /// Something has changed that the plan for such tasks reads.
+    /// Marks the plan for multi-node tasks as stale.
     private mutating func replan() { if rankTurn.invalidate() { stealer.wake() } }
 
-    /// Makes a new plan before a round, if one is due; returns whether it did.
+    /// Replans multi-node tasks before a round, if that is due; returns whether it did.
     mutating func planRanks(
         _ supervisor: ContainerSupervisor, _ arrays: TaskArrays, _ context: RankContext,
         wall: WallTime, at now: Instant
     ) -> Bool {
-        // A request under way reserves room that the table does not show.
+        // A pending claim request reserves room that the table does not show.
         guard rankTurn.beginRound(at: now), !stealer.isAsking else { return false }
         holders.updateCapacity(context.membership)
         let plan = RankPlan(
@@ -196,7 +196,7 @@ package struct Scheduler: Sendable {
         return true
     }
 
-    /// Catches up with what no record reports, and gives back claims that should not wait here.
+    /// Periodic upkeep: replans, expires slow-start entries, and releases late or movable claims.
     package mutating func keepHouse(
         _ supervisor: ContainerSupervisor, _ table: TaskTable, _ membership: Membership,
         _ clock: WallClock, at now: Instant
@@ -396,8 +396,8 @@ package struct Scheduler: Sendable {
             if mutation.isOn(.closesWithoutOutputs) {
                 outcome.reason = OutcomeReason(outcome.reason.text)
             }
-            // The last holder reported an end, and was lost before the lock heard of it. Running
-            // the task again, or calling it canceled, would undo what a client may have read.
+            // The last holder reported an end, and was lost before closing the task. Running the
+            // task again, or calling it canceled, would undo what a client may have read.
             return [.lock(.close(id.task, id.token, outcome))]
         }
         if isBeingStored(record, membership) { return [release] }
@@ -469,7 +469,6 @@ package struct Scheduler: Sendable {
             attemptsMax: record.spec.attemptsMax, onPartition: record.spec.onPartition)
     }
 
-    /// The rules by which candidates are put off, at this instant.
     func delays(_ membership: Membership, at now: Instant) -> ClaimDelays {
         ClaimDelays(node: node, voids: voids, membership: membership, now: now)
     }

@@ -4,15 +4,15 @@ import Table
 
 /// Delays claims on tasks that name no resources, until the node knows what its earlier ones use.
 ///
-/// Such a task weighs as one core until it has been measured, and as the memory of its array's
-/// earlier members. As in TCP's slow start, each one that proves light lets more of its kind in.
-/// See `Docs/Internals/Decisions/0109`.
+/// Until measured, such a task counts as one core, and as the memory of its array's earlier
+/// members. As in TCP's slow start, each task that proves light admits more of its kind. See
+/// `Docs/Internals/Decisions/0109`.
 struct SlowStart: Sendable {
     /// Why a task is not claimed yet.
     enum Hold {
-        /// Unmeasured tasks weigh as all free cores. That ends in seconds, so later tasks wait too.
+        /// Unmeasured tasks count as all free cores; that ends in seconds, so later tasks wait too.
         case cores
-        /// It would not fit beside tasks of its kind. That may last, so later tasks go first.
+        /// The task would not fit beside its kind; that may last, so later tasks go first.
         case siblings
     }
 
@@ -29,15 +29,15 @@ struct SlowStart: Sendable {
     private struct Entry {
         enum Stage { case unmeasured, slowToCreate, measured, mature }
 
-        /// `nil` until the lock has answered.
+        /// The task's container; `nil` until the lock has answered.
         let container: ContainerID?
-        /// When it was claimed, or started after a slow creation.
+        /// When the task was claimed, or started after a slow creation.
         var since: Instant
         /// The memory that had to be free for the claim.
         let demandBytes: UInt64
-        /// What the node's books have for it: the larger of reservation and use.
+        /// What the node accounts for the task: the larger of reservation and use.
         var counted: Resources
-        /// When it was last measured, or seen not to run yet.
+        /// When the task was last measured, or seen not to run yet.
         var lastSeen: Instant
         var peakBytes: UInt64?
         var stage = Stage.unmeasured
@@ -45,15 +45,15 @@ struct SlowStart: Sendable {
 
     private struct Group {
         var entries: [TaskID: Entry] = [:]
-        /// How many unmeasured tasks weigh no core.
+        /// How many unmeasured tasks may start without counting as a core each.
         var credit = 0
-        /// Whether a task had to wait; only then do separate tasks earn credit, so that a few still spread.
+        /// Whether a task had to wait; only then do plain tasks earn credit, so a few still spread.
         var wasHeld = false
-        /// What an array's members have used here; it decays as smaller ones end.
+        /// The peak memory of the array's members here; it decays as smaller members end.
         var memberBytes: UInt64 = 0
         var lastClaim: Instant
 
-        /// Its unmeasured tasks, and the CPU that they weigh beyond the books.
+        /// The number of unmeasured tasks, and their assumed CPU beyond what is accounted.
         func weight(withSlow: Bool = false) -> (count: Int, cpuMillis: Int) {
             var (count, sum) = (0, 0)
             for entry in entries.values
@@ -64,7 +64,7 @@ struct SlowStart: Sendable {
             return (count, count > credit ? sum * (count - credit) / count : 0)
         }
 
-        /// The memory that its young tasks are still expected to take.
+        /// The memory that the group's recently started tasks are still expected to take.
         var pendingMemory: Resources {
             entries.values.lazy.filter { $0.stage != .mature }.reduce(.zero) {
                 $0 + SlowStart.memory(max(memberBytes, $1.demandBytes)).left(after: $1.counted)
@@ -78,11 +78,11 @@ struct SlowStart: Sendable {
         }
     }
 
-    /// How long a task holds others back without a measurement: three of the driver's intervals.
+    /// How long an unmeasured task holds others back: three of the driver's sampling intervals.
     static let silenceMax: Duration = .seconds(6)
-    /// For how long after its claim a task is expected to grow.
+    /// For how long after its claim a task's memory is expected to grow.
     static let growthTimeMax: Duration = .seconds(60)
-    /// Less growth between two measurements is noise.
+    /// Memory growth below this between two measurements is noise.
     private static let growthBytesMin: UInt64 = 8 << 20
     /// A light task uses at most a fifth of a core.
     private static let lightMillisMax: UInt32 = 200
@@ -107,7 +107,7 @@ struct SlowStart: Sendable {
             counted: container == nil ? demand : spec.resources, lastSeen: now)
     }
 
-    /// The lock has answered, or will not.
+    /// Removes a pending claim, once the lock has answered or never will.
     mutating func answered(_ task: TaskID) {
         if let kind = asked.removeValue(forKey: task) { groups[kind]?.entries[task] = nil }
     }
@@ -143,7 +143,7 @@ struct SlowStart: Sendable {
             let peak = max(entry.peakBytes ?? 0, total ?? 0)
             if task.spec.chunk != nil { group.memberBytes = max(peak, group.memberBytes / 8 * 7) }
             guard isShort else { return }
-            // Without totals, only a moment is too short to have filled much memory.
+            // Without usage totals, only a very short run is surely light on memory.
             let isLight =
                 task.usage.map {
                     time < .seconds(1) || .microseconds($0.cpuMicroseconds) < time / 5
@@ -153,7 +153,7 @@ struct SlowStart: Sendable {
         }
     }
 
-    /// Ends the weights that have lasted too long; returns whether there were any.
+    /// Ages the entries and drops idle groups; returns whether there were any groups.
     mutating func expire(_ supervisor: ContainerSupervisor, at now: Instant) -> Bool {
         let hadTasks = !groups.isEmpty
         groups = groups.compactMapValues { group in
@@ -168,12 +168,12 @@ struct SlowStart: Sendable {
 
     // MARK: Queries
 
-    /// The CPU that unmeasured tasks weigh beyond the node's books.
+    /// The CPU that unmeasured tasks are assumed to use beyond what is accounted.
     var cpuMillis: Int { groups.values.reduce(0) { $0 + $1.weight().cpuMillis } }
 
     /// Why a task must wait although its `demand` fits into `room`; `nil` if it need not.
     ///
-    /// A task for which room is kept may not be passed.
+    /// `mayBePassed` is false for a task that room is kept for: others must not overtake it.
     func hold(on spec: TaskSpec, demand: Resources, room: Resources, mayBePassed: Bool) -> Hold? {
         guard Self.applies(to: spec, demand) else { return nil }
         let own = groups[Kind(spec)] ?? Group(lastClaim: .zero)
@@ -193,7 +193,7 @@ struct SlowStart: Sendable {
 
     // MARK: Helpers
 
-    /// A claim without demand only closes its task, and a head job mostly waits for its children.
+    /// Whether slow start applies: not to close-only claims, nor to head jobs, which mostly wait.
     private static func applies(to spec: TaskSpec, _ demand: Resources) -> Bool {
         spec.unnamedLimits.contains([.cpu, .memory]) && demand != .zero && demand.counts.isEmpty
             && spec.kind.startsAlone && !spec.options.hasClient

@@ -25,33 +25,31 @@ package struct StealOffer: Hashable, Sendable {
     }
 }
 
-/// How a policy waits: one file in `Policies` holds one.
+/// A steal policy's wait function; each file in `Policies` has one.
 ///
-/// A rule decides the wait and nothing else, from its arguments and its numbers alone, so that the
-/// same code runs in the daemon and in the simulator, and nodes with different rules get along.
+/// A rule computes only the wait, from its arguments and parameters alone, so that the same code
+/// runs in the daemon and in the simulator, and nodes with different rules can work together.
 package protocol StealRule: Sendable {
-    /// How many nodes are candidates of the first rank for a task; `nil` when all nodes are alike to
-    /// the rule.
+    /// How many nodes are first-rank candidates for a task; `nil` if the rule ignores ranks.
     var candidates: UInt32? { get }
 
     /// The longest that `wait` gives to a candidate of the first rank.
     var longestWait: Duration { get }
 
-    /// The shortest that `wait` gives to a node that is so far behind, whatever its load; what it
-    /// gives to one that is farther behind is no shorter.
+    /// The lower bound of `wait` at this lag, whatever the load; it never falls as `lag` grows.
     ///
-    /// Who simulates many nodes need not ask them all about each task.
+    /// With it, a simulation of many nodes need not evaluate every node for each task.
     func shortestWait(lag: Double) -> Duration
 
     /// The wait from the moment when the task became stealable; never negative.
     ///
-    /// It is asked again whenever the node's load has changed, with the generator as it was: the
-    /// same draws for one task.
+    /// It is called again whenever the node's load changes, with the same generator state, so that
+    /// a task's random draws stay the same.
     func wait(for offer: StealOffer, using generator: inout SeededGenerator) -> Duration
 }
 
 extension StealRule {
-    /// None: what suits every rule.
+    /// Zero by default, which is a valid bound for every rule.
     func shortestWait(lag: Double) -> Duration { .zero }
 }
 
@@ -60,16 +58,16 @@ extension StealRule {
 /// The wait sorts the contenders: the least loaded node asks the lock first, and the others see
 /// its claim before they would ask themselves. A policy is a value: a name and a rule.
 package struct StealPolicy: Sendable {
-    /// What command lines call it.
+    /// The policy's name on the command line.
     package let name: String
-    /// The longest that a node waits in addition because it lacks a task's data; 0…`dataDelayLimit`.
+    /// The longest extra wait of a node that lacks a task's data; 0…`dataDelayLimit`.
     package var dataDelayMax: Duration = .seconds(3)
-    /// How it waits.
+    /// The rule that computes the wait.
     package var rule: any StealRule { holder.rule }
     private let holder: Holder
 
-    /// Keeps the rule out of the values that hold a policy: with an existential within they would be
-    /// copied as a whole for each look at one of their parts.
+    /// Boxes the rule: a struct that contains an existential would be copied whole on each access
+    /// to one of its fields.
     private final class Holder: Sendable {
         let rule: any StealRule
 
@@ -87,7 +85,7 @@ package struct StealPolicy: Sendable {
         holder = Holder(rule)
     }
 
-    /// The policies that command lines know, with their usual numbers; the default comes first.
+    /// The selectable policies, with standard tuning; the default comes first.
     package static let all = all(.standard)
 
     private static func all(_ tuning: StealTuning) -> [StealPolicy] {
@@ -97,7 +95,7 @@ package struct StealPolicy: Sendable {
         ]
     }
 
-    /// The policy of this name, with its usual numbers for such a network.
+    /// The policy with this name, tuned for a timing profile.
     package static func named(
         _ name: some StringProtocol, for profile: TimingProfile = .lan
     ) -> StealPolicy? {
@@ -111,9 +109,9 @@ package struct StealPolicy: Sendable {
         rule.wait(for: offer, using: &generator)
     }
 
-    /// The rank of the node before which `place` others stand for a task, and how far behind the
-    /// first of its rank it is: 0 ..< 1 for the first `candidates`, and each further rank holds as
-    /// many as all the earlier ones together.
+    /// Converts a ring position to a rank, plus a fraction for the position within that rank.
+    ///
+    /// Rank 0 has the first `candidates` nodes, and each further rank as many as all earlier ones.
     package func lag(at place: Int) -> Double {
         guard let candidates = rule.candidates else { return 0 }
         var before = 0

@@ -1,19 +1,19 @@
 import Model
 
-/// The numbers of a wait that grows with some amount.
+/// The parameters of a steal delay that grows with an amount, such as the load.
 package struct StealTuning: Hashable, Sendable {
-    /// The wait where the amount is 1: of a node that the task would fill wholly, say; 0…10 s.
+    /// The wait at amount 1, such as on a node that the task would fill; 0…10 s.
     package var slope: Duration
     /// The random part of every wait, uniform from zero to this, 0…1 s; breaks ties of nodes that
     /// do not agree on their places.
     package var jitter: Duration
     /// How many nodes are first-rank candidates of a task, 1 or more.
     package var candidates: UInt32
-    /// The head start of each rank of candidates over the next one.
+    /// The delay from each rank of candidates to the next.
     ///
-    /// The candidates of a rank are spread over it evenly: it should be longer than a claim and its
-    /// news take, times `candidates`. Each rank doubles the number of candidates, so that n nodes
-    /// make about log₂(n / candidates) ranks.
+    /// A rank's candidates are spread evenly over it, so it should exceed `candidates` times the
+    /// time to commit and replicate a claim. Each rank doubles the number of candidates, so that n
+    /// nodes make about log₂(n / candidates) ranks.
     package var rankDelay: Duration
 
     /// Suits claims that take a few milliseconds: an idle node of a small cluster asks after
@@ -29,7 +29,7 @@ package struct StealTuning: Hashable, Sendable {
         slope: .milliseconds(320), jitter: .milliseconds(8), candidates: 4,
         rankDelay: .milliseconds(160))
 
-    /// The numbers for such a network; all nodes of a cluster should have the same.
+    /// The default tuning for a timing profile; all nodes of a cluster should use the same.
     static func usual(for profile: TimingProfile) -> StealTuning {
         switch profile {
         case .lan, .local: .standard
@@ -47,7 +47,7 @@ package struct StealTuning: Hashable, Sendable {
 }
 
 extension StealTuning {
-    /// The wait at this amount, which is kept within 0…1, and this far behind the first candidate.
+    /// The wait for `amount`, clamped to 0…1, at `lag` ranks behind the first candidate.
     func wait(
         at amount: Double, lag: Double, using generator: inout SeededGenerator
     ) -> Duration {

@@ -6,9 +6,9 @@ extension Stealer {
         /// The task.
         package let task: TaskID
         let resources: Resources
-        /// When the node was offered it.
+        /// When the node was offered the task.
         let since: Instant
-        /// Whether it takes room that is kept for another task.
+        /// Whether the task takes room that is kept for another task.
         let isBackfill: Bool
 
         init(_ candidate: StealQueue.Candidate, isBackfill: Bool = false) {

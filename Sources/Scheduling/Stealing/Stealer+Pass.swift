@@ -1,22 +1,22 @@
 import Model
 
 extension Stealer {
-    /// A look at the candidates that the node has room for, in the order in which it prefers them.
+    /// One scan of the candidates that fit, in the node's order of preference.
     package struct Pass: Sendable {
         let shares: ClusterShares
         let contention: Contention
         var order: LineOrder
-        /// Whether the node's room is too small for a line with a backlog.
+        /// Whether the node's room is too small for a queue with a backlog.
         ///
-        /// All nodes are nearly full then, so it waits for its rank only, and not for its load.
+        /// All nodes are nearly full then, so the node waits only its rank delay, ignoring load.
         let hasLeftoverRoom: Bool
-        /// The tasks that the pass has named.
+        /// The tasks that the pass has chosen.
         var named: Set<TaskID> = []
-        /// The lines from which it has named a chunk.
+        /// The queues from which the pass has chosen a chunk.
         var chunkLines: Set<Int> = []
-        /// How many more tasks it may name that only need closing.
+        /// How many more close-only tasks the pass may choose.
         var closesLeft = Stealer.windowCount
-        /// What the node keeps for tasks on several nodes, unless it keeps room for another.
+        /// The room kept for multi-node tasks; ignored while room is kept for a single-node task.
         var withheld: Resources?
 
         /// The highest priority of a task that has room; `nil` if none has.

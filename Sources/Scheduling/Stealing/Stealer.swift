@@ -1,43 +1,41 @@
 package import Model
 package import Table
 
-/// What a node could take, and when it asks for it: stealing without table, lock and membership.
+/// Decides which tasks a node asks for, and when, without using table, lock or membership.
 ///
-/// `Scheduler` tells it of tasks on which nobody works, and asks the lock for what it names. Studies of
-/// many nodes drive the same value (`Docs/Studies.md`, "Fidelity"): what is decided about stealing
-/// belongs here.
+/// `Scheduler` offers it unattended tasks, and asks the lock for the tasks it chooses. Large-scale
+/// studies drive this same type (`Docs/Studies.md`, "Fidelity"), so all stealing decisions belong
+/// here.
 package struct Stealer: Sendable {
     private typealias Candidate = StealQueue.Candidate
 
     /// How long the node waits before it asks.
     private let policy: StealPolicy
-    /// What it has left for tasks.
     private var free: FreeResources
-    /// Where the node stands among those who could take tasks.
+    /// The node's position among the nodes that could take tasks.
     package var ring: CandidateRing
-    /// What unmeasured tasks add to its load in the steal delay: `SlowStart.cpuMillis`.
+    /// What unmeasured tasks add to the load in the steal delay: `SlowStart.cpuMillis`.
     var unmeasuredMillis = 0
-    /// The tasks that it could claim.
     private(set) var queue = QueueLines()
-    /// The line at which the next pass begins: `LineOrder.nextStart`.
+    /// The queue at which the next pass begins: `LineOrder.nextStart`.
     private var firstLine = 0
-    /// Tasks that the lock was asked for, what they reserve, and how many reports there were by then.
+    /// The pending claims, with their reservations and the `reportCount` when each was made.
     private var asked: [TaskID: (resources: Resources, reports: Int)] = [:]
-    /// What it keeps free for a task that does not fit yet.
+    /// The room kept for a task that does not fit yet.
     private var kept: KeptRoom?
-    /// When it looks again for a task that needs that.
+    /// The earliest next search for an overtaken task that needs kept room.
     private var nextLook = Instant.zero
-    /// When the first wait or rest that is not over ends, as far as the last pass has seen.
+    /// When the earliest wait or backoff seen by the last pass ends.
     package private(set) var nextPass: Instant?
-    /// Whether something has changed since then that may let the node ask.
+    /// Whether a change since the last pass may let the node claim a task.
     package private(set) var isPassNeeded = false
 
     /// How many claims one request to the lock may hold.
     package static let batchMax = 64
-    /// How many of the oldest candidates of a line are weighed, of those that find room and are not put off.
+    /// How many of a queue's oldest fitting, unpostponed candidates are compared.
     package static let windowCount = StealQueue.windowCount
-    /// For so many reports of the machine a program may go without the memory that it has asked for,
-    /// and nobody else gets it: half a minute, with one every two seconds.
+    /// For how many pressure reports a new task's unused memory stays reserved: 30 s, at one report
+    /// every 2 s.
     static let reportsMax = 15
     /// The shortest time after which a denied claim is tried again.
     package static let retryAfterMin: Duration = .milliseconds(50)
@@ -51,16 +49,15 @@ package struct Stealer: Sendable {
         self.ring = ring
     }
 
-    /// Gives tasks another capacity from now on.
     mutating func resize(to capacity: Resources) { free.capacity = capacity }
 
     /// Sets how many GPUs other programs have filled.
     mutating func withhold(gpuCount: Int) { free.busyGPUCount = UInt32(gpuCount) }
 
-    /// Sets what limits leave to each submitter; each pass needs that afresh.
+    /// Sets each submitter's allowance; call it before each pass.
     mutating func limit(to allowances: LimitAllowances) { queue.limit(to: allowances) }
 
-    /// Whether limits may hold back the tasks of a line.
+    /// Whether limits may hold back the tasks with this key.
     func isLimited(_ key: QueueKey) -> Bool {
         !key.isExempt && queue.allowances[key.submitter] != nil
     }
@@ -70,13 +67,13 @@ package struct Stealer: Sendable {
     /// How many tasks the node could claim if it had room.
     var candidateCount: Int { queue.count }
 
-    /// Whether the task is among them, or the lock was asked for it.
+    /// Whether the task is a candidate, or has a pending claim.
     package func knows(_ task: TaskID) -> Bool { queue.key(of: task) != nil || asked[task] != nil }
 
-    /// What a candidate would reserve; `nil` when the task is none.
+    /// What a candidate would reserve; `nil` for any other task.
     func resources(of task: TaskID) -> Resources? { queue[task]?.resources }
 
-    /// The line in which a candidate waits; `nil` when the task is none.
+    /// A candidate's queue key; `nil` for any other task.
     func key(of task: TaskID) -> QueueKey? { queue.key(of: task) }
 
     /// How far the node is behind the first candidate of a task, in ranks.
@@ -85,14 +82,14 @@ package struct Stealer: Sendable {
     /// How long the node leaves a task to the candidates before it.
     func rankDelay(for task: TaskID) -> Duration { policy.rule.shortestWait(lag: lag(for: task)) }
 
-    /// Nobody works on a task, as of `now`; it must not be known yet.
+    /// Adds an unattended task as a candidate; it must not be known yet.
     package mutating func offer(
         _ task: TaskID, resources: Resources, key: QueueKey = QueueKey(), at now: Instant,
         generator: SeededGenerator
     ) {
         let revision = queue.revision
         queue.insert(task, resources: resources, key: key, at: now, generator: generator)
-        // It may have a higher priority than all others, and must not be overtaken even once.
+        // A new queue may have the top priority, so its task must not be overtaken even once.
         if queue.revision != revision, !hasRoom(for: resources) { nextLook = .zero }
         isPassNeeded = true
     }
@@ -114,43 +111,43 @@ package struct Stealer: Sendable {
         queue.withLine(of: task) { $0.postpone(task, until: instant) }
     }
 
-    /// Somebody works on the task, or nobody needs to any more.
+    /// Removes a task that was claimed, or needs no claim any more.
     package mutating func remove(_ task: TaskID) {
         queue.remove(task)
         if kept?.task == task { giveUpRoom() }
     }
 
-    /// The node keeps no room any more, and looks at once for the next task that needs it.
+    /// Releases the kept room, and looks at once for the next task that needs some.
     mutating func giveUpRoom() {
         guard kept != nil else { return }
         (kept, nextLook, isPassNeeded) = (nil, .zero, true)
     }
 
-    /// The next pass looks for overtaken tasks, however recently one did.
+    /// Makes the next pass search for overtaken tasks, however recent the last search.
     mutating func lookAgain() { nextLook = .zero }
 
-    /// The lock has not granted a claim, and names the time after which there is any sense in another.
+    /// Postpones a task whose claim the lock has denied.
     package mutating func denied(_ task: TaskID, retryAfter: Duration, at now: Instant) {
         postpone(task, until: now + max(retryAfter, Stealer.retryAfterMin))
         if kept?.task == task { kept = nil }
     }
 
-    /// A task is a rank, which no pass chooses.
+    /// Marks a task as a rank, so that passes skip it.
     mutating func markPlanned(_ task: TaskID) {
         queue.withLine(of: task) { $0.markPlanned(task) }
     }
 
-    /// Somebody holds a task, whose node is perhaps away: no room is kept for it until it is offered anew.
+    /// Marks a task as held by a possibly absent node; it gets no kept room until offered again.
     mutating func markHeld(_ task: TaskID) {
         queue.withLine(of: task) { $0.markHeld(task) }
     }
 
     // MARK: Asking
 
-    /// Begins a look at the candidates; `nil` when the node is to ask for none of them.
+    /// Begins a scan of the candidates; `nil` if the node may not claim any now.
     ///
-    /// At most one request is under way: while it is, more candidates gather, and the next request
-    /// takes them together. Nor does a node ask while it has no lease, or the like: `mayAsk`.
+    /// At most one request is in flight; candidates that become due meanwhile are batched in the
+    /// next. `mayAsk` is false when the node has no lease, for example.
     package mutating func beginPass(
         mayAsk: Bool, shares: ClusterShares = ClusterShares(), at now: Instant
     ) -> Pass? {
@@ -218,7 +215,7 @@ package struct Stealer: Sendable {
             } else if kept == nil, let withheld = pass.withheld {
                 (unkept, isLending) = (room.left(after: withheld), true)
             }
-            // A backlog in another line shows that no node is idle, so the steal delay has nothing
+            // A backlog in another queue shows that no node is idle, so the steal delay has nothing
             // to sort, and would only give this room to a task that should come later.
             let backlog = pass.order.entries.first { $0.isOverdue && $0.line != entry.line }
             var found = best(in: entry.line, fitting: unkept, pass, backlog: backlog, at: now)
@@ -233,16 +230,16 @@ package struct Stealer: Sendable {
                 if found.isChunk { pass.chunkLines.insert(entry.line) }
                 return Choice(found, isBackfill: isBackfill)
             }
-            // An array's window is refilled with the lock's answer: its turn must not go to others.
+            // Stop here, so the array keeps its turn: the lock's answer refills its window.
             if pass.chunkLines.contains(entry.line), !asked.isEmpty { return nil }
             dropLines(from: &pass, with: entry, room: room, at: now)
         }
         return nil
     }
 
-    /// Drops a line that has nothing to claim, and with it all others that plainly have nothing.
+    /// Drops a queue with nothing to claim from the pass, and all others that plainly have nothing.
     ///
-    /// One at a time, they would cost the square of their number.
+    /// Dropping them one at a time would take quadratic time.
     private mutating func dropLines(
         from pass: inout Pass, with done: LineOrder.Entry, room: Resources, at now: Instant
     ) {
@@ -268,10 +265,10 @@ package struct Stealer: Sendable {
         return nil
     }
 
-    /// Of a line's tasks that may be claimed now, the one whose turn comes first on this node.
+    /// The claimable task in a queue whose turn comes first on this node.
     ///
-    /// Ranks go by the members of now: a node that starts is offered its whole backlog before it has
-    /// heard of anybody, and all nodes would ask for the same tasks.
+    /// Ranks use the current membership: a starting node is offered its whole backlog before it
+    /// knows any peer, so with ranks fixed then, all nodes would ask for the same tasks.
     private mutating func best(
         in line: Int, fitting room: Resources, _ pass: Pass, backlog: LineOrder.Entry?,
         at now: Instant, among isIncluded: (TaskID, Instant) -> Bool = { _, _ in true }
@@ -290,7 +287,7 @@ package struct Stealer: Sendable {
             let lag = policy.lag(at: place)
             let turn = candidate.turn(lag: lag)
             guard turn < bestTurn else {
-                // Younger tasks from this place on come later still.
+                // Younger tasks at this ring position or a later one can't win either.
                 if !candidate.isChunk { placeToBeat = place }
                 return true
             }
@@ -315,14 +312,14 @@ package struct Stealer: Sendable {
         return best
     }
 
-    /// The lock is asked for a task that a pass has named.
+    /// Reserves resources for a chosen task while the lock is asked for it.
     package mutating func ask(for choice: Choice) {
         reserve(choice.resources)
         queue.spendAllowance(on: choice.task)
         asked[choice.task] = (choice.resources, reportCount)
     }
 
-    /// The lock has answered for a task that it was asked for, or will not.
+    /// Ends a pending claim, once the lock has answered or never will.
     ///
     /// - Returns: What was reserved for the request; `nil` when there was none.
     @discardableResult
@@ -332,19 +329,19 @@ package struct Stealer: Sendable {
         return resources
     }
 
-    /// Whether the lock has still to answer.
+    /// Whether a claim request to the lock is pending.
     package var isAsking: Bool { !asked.isEmpty }
 
-    /// The tasks for which it has, in rising order.
+    /// The tasks with pending claims, sorted.
     var askedTasks: [TaskID] { asked.keys.sorted() }
 
     /// When a task may be claimed with the load that the node has now.
     private func earliestClaim(of candidate: Candidate, lag: Double) -> Instant {
-        // Who had to wait for the lock waits for its turn after that: else all would ask at once.
+        // The steal delay starts after any backoff, or all nodes would ask at once.
         candidate.notBefore + wait(for: candidate.resources, lag: lag, candidate.generator)
     }
 
-    /// How long the node waits after it hears of a task, with the load that it has now.
+    /// The steal delay for a task at the node's current load.
     ///
     /// `lag` is from `lag(for:)`, and `generator` is the one with which the task is offered.
     package func wait(
@@ -363,10 +360,10 @@ package struct Stealer: Sendable {
 
     // MARK: Room
 
-    /// What the machine has left beside all bookkeeping, as its driver said last.
+    /// The driver's latest report of the machine's free memory and disk.
     package var pressure: MachinePressure? { free.pressure }
 
-    /// How many such reports there were.
+    /// How many pressure reports have arrived.
     package var reportCount: Int { free.reportCount }
 
     /// Whether a task would fit if the running tasks used no more than they reserve.
@@ -378,24 +375,23 @@ package struct Stealer: Sendable {
     /// What the node has left for one more task.
     var room: Resources { free.room() }
 
-    /// What it would have left once tasks that take so much have ended.
     func room(freeing freed: Resources) -> Resources { free.room(freeing: freed) }
 
-    /// Whether there is room for one more task that asks for so much.
+    /// Whether one more task with these resources fits.
     package func hasRoom(for resources: Resources) -> Bool { resources.fits(within: room) }
 
-    /// The room that the node keeps until others have ended.
+    /// The room that the node keeps for a task that does not fit yet.
     ///
-    /// Inlined into other types, reading it crashes the optimiser of Swift 6.3.
+    /// Inlining this getter into other types crashes the optimiser of Swift 6.3.
     @inline(never)
     package var keptRoom: KeptRoom? { kept }
 
-    /// The task that it is for.
+    /// The task that room is kept for.
     var favored: TaskID? { keptRoom?.task }
 
     /// The tasks that this pass would overtake although they come first, the oldest of each size.
     ///
-    /// None shortly after the last look. While room is kept, only those of a higher priority.
+    /// Empty within `lookInterval` of the last search. While room is kept, only higher priorities.
     package mutating func passedTasks(in pass: Pass, lead: Duration? = nil, at now: Instant)
         -> [PassedTask]
     {
@@ -407,7 +403,7 @@ package struct Stealer: Sendable {
             in: &queue, before: next, pass.order, priorityMin: levelMin,
             lead: lead ?? PassedTask.lead, room: room,
             capacity: free.capacity, at: now)
-        // Most nodes with room never ask for a given task, and need not work out whether they may.
+        // Only a node that would claim something now can overtake; most never ask for a task.
         var trial = pass
         guard
             passed.isEmpty || kept != nil
@@ -417,7 +413,7 @@ package struct Stealer: Sendable {
         return passed
     }
 
-    /// The tasks that do not fit and that a rank of this priority might overtake; none shortly after the last look.
+    /// The tasks that don't fit and that a rank of this priority might overtake; rate-limited.
     mutating func passedTasks(byRankOf priority: Int32, lead: Duration, at now: Instant)
         -> [PassedTask]
     {
@@ -427,14 +423,14 @@ package struct Stealer: Sendable {
         return passed
     }
 
-    /// The node takes nothing that comes later until the task has started, here or elsewhere.
+    /// Keeps room for an overtaken task until it starts, here or elsewhere.
     mutating func keepRoom(for passed: PassedTask) {
         kept = KeptRoom(
             task: passed.task, resources: passed.resources,
             key: queue.key(of: passed.task) ?? QueueKey(), level: passed.level)
     }
 
-    /// The kept room may be free at this time, unless that was to be sooner.
+    /// Brings the backfill deadline forward to `end`, unless it is earlier already.
     mutating func limitBackfill(to end: Instant) {
         if let known = kept?.backfillEnd { kept?.backfillEnd = min(known, end) }
     }
@@ -442,10 +438,10 @@ package struct Stealer: Sendable {
     /// How often the node looks for tasks that are passed over, at most.
     static let lookInterval: Duration = .seconds(1)
 
-    /// The node has a task, and keeps room for it.
+    /// Reserves resources for one of the node's tasks.
     package mutating func reserve(_ resources: Resources) { free.reserve(resources) }
 
-    /// What was reserved, once for each task, is free again; `reports` is what `reportCount` was by then.
+    /// Frees one task's reservation; `reports` is the `reportCount` at which it was made.
     package mutating func release(_ resources: Resources, reservedAfter reports: Int) {
         free.release(resources, reservedAfter: reports)
         isPassNeeded = true
@@ -463,7 +459,7 @@ package struct Stealer: Sendable {
     /// A container has ended: it uses nothing any more.
     mutating func endOveruse(of container: ContainerID) { free.overuse.remove(container) }
 
-    /// The driver says what the machine has left.
+    /// Records the driver's report of the machine's free memory and disk.
     mutating func felt(_ pressure: MachinePressure) {
         free.felt(pressure)
         isPassNeeded = true
@@ -472,22 +468,22 @@ package struct Stealer: Sendable {
     /// Whether the node takes no tasks for a while, since it could not make a container.
     package var isBackingOff: Bool { free.backoffEnd != nil }
 
-    /// The node could not make a container, and rests; returns for how long, or `nil` if it did so already.
+    /// Backs off after a failed container creation; returns the length, or `nil` during a backoff.
     ///
-    /// With room again at once it would be the least loaded node, and go through the whole queue.
+    /// Otherwise the node would stay the least loaded, and fail its way through the whole queue.
     mutating func couldNotMake(at now: Instant) -> Duration? {
         let backoff = free.backOff(at: now)
         if backoff != nil { isPassNeeded = true }
         return backoff
     }
 
-    /// The node has made a container: nothing hinders it any more.
+    /// Ends the backoff after a container was created.
     mutating func made() {
         if isBackingOff { isPassNeeded = true }
         free.recover()
     }
 
-    /// Something outside has changed that may let the node ask.
+    /// Requests a pass, because an outside change may allow a claim.
     mutating func wake() { isPassNeeded = true }
 
     /// Asks for a pass at this time at the latest.

@@ -3,27 +3,27 @@ import Gossip
 package import Model
 import Table
 
-/// Knows whether this node has the files of its own that open tasks' software needs.
+/// Tracks whether this node has the system files that open tasks' software needs.
 ///
-/// Tasks with the same list of files share one answer. The driver is asked about one list at a time:
-/// at once about a new one, and about all again with each housekeeping, since files are
-/// installed and removed while a daemon runs.
+/// Tasks with the same list of files share one answer. The driver checks one list at a time: a new
+/// list at once, and all lists with each housekeeping, since files are installed and removed while
+/// a daemon runs.
 package struct SystemFiles: Sendable {
     private struct Need: Sendable {
         var tasks: Set<TaskID> = []
-        /// Those of the tasks that no node has.
+        /// The subset of `tasks` that is unclaimed.
         var queued: Set<TaskID> = []
-        /// `nil` until the driver has answered.
+        /// The missing files; `nil` until the driver has answered.
         var missing: [String]?
     }
 
-    /// So many entries of `due` may be outdated, beyond one for each list.
+    /// How many stale entries `due` may have, beyond one per list, before it is compacted.
     static let dueSlack = 64
 
     private let takesTasks: Bool
     private var needs: [[String]: Need] = [:]
     private var lists: [TaskID: [String]] = [:]
-    /// The lists to ask about; the last comes first.
+    /// A stack of the file lists to check.
     private(set) var due: [[String]] = []
     private var asked: [String]?
 
@@ -50,7 +50,7 @@ package struct SystemFiles: Sendable {
         return askNext()
     }
 
-    /// The driver has answered; returns the tasks for which that is news, and the next question.
+    /// Stores a check's result; returns the tasks whose result changed, and the next check.
     package mutating func checked(missing: [String]) -> (tasks: [TaskID], next: [Action]) {
         var tasks: [TaskID] = []
         if let list = asked, let need = needs[list], need.missing != missing {
@@ -69,7 +69,7 @@ package struct SystemFiles: Sendable {
         return list.isEmpty ? [] : needs[list]?.missing
     }
 
-    /// What peers are to know: files for which tasks wait, with each task's first before any second.
+    /// The missing files to gossip for queued tasks; each task's first file precedes any second.
     package var missingForQueued: [String] {
         let ranked = needs.values.filter { !$0.queued.isEmpty }
             .flatMap { ($0.missing ?? []).enumerated().map { ($0.offset, $0.element) } }
@@ -87,7 +87,7 @@ package struct SystemFiles: Sendable {
         guard takesTasks else { return }
         guard let record, record.outcome == nil else { return forget(task) }
         let list = record.spec.hostFiles
-        // Two submissions with one ID may have different specs, until the table has chosen.
+        // Two submissions with one ID may have different specs, until the merge keeps one.
         if !lists.isEmpty, lists[task] != list { forget(task) }
         guard !list.isEmpty else { return }
         if needs[list] == nil { due.append(list) }

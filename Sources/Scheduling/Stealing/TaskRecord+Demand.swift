@@ -2,11 +2,11 @@ package import Gossip
 package import Model
 import Table
 
-/// A task that gave way for lack of memory waits for as much as it used then.
+/// A task that was killed to free memory waits for as much memory as it used then.
 ///
-/// With its small reservation alone it would start again at once, beside the task that displaced it.
+/// With only its small reservation it would restart at once, beside the task that displaced it.
 extension TaskRecord {
-    /// The most memory that an attempt used when it gave way, in bytes; `nil` if none did.
+    /// The peak memory of attempts that were killed to free memory, in bytes; `nil` if none was.
     var displacedMemoryBytes: UInt64? {
         attempts.lazy.filter { $0.phase == .lost && $0.exit?.wasOutOfMemory == true }
             .compactMap { $0.usage?.memoryPeakBytes }.max()

@@ -3,16 +3,16 @@ package import Model
 
 /// How a chunk ended, by its committed close.
 ///
-/// A chunk has one close. If a recovered lock commits a second one, the later case wins, so a
-/// chunk that once counted as ended for the concurrency limit always does.
+/// A chunk has one close. If a recovered lock commits a second one, the case listed later wins, so
+/// a chunk that once counted as ended for the concurrency limit always does.
 package enum ChunkEnd: UInt8, Comparable, CaseIterable, Sendable {
-    /// It was closed because its array was stopped.
+    /// The chunk was closed because its array was stopped.
     case stopped
-    /// Its node was lost, and it may not run again.
+    /// The chunk's node was lost, and it may not run again.
     case lost
     /// A member failed, or its container could not be started.
     case failed
-    /// All its members succeeded.
+    /// All of the chunk's members succeeded.
     case complete
 
     /// The end that an outcome stands for.
@@ -25,7 +25,6 @@ package enum ChunkEnd: UInt8, Comparable, CaseIterable, Sendable {
         }
     }
 
-    /// The end in the lowest two bits of a number.
     init(lowBitsOf number: UInt64) { self = ChunkEnd(rawValue: UInt8(number & 3)) ?? .stopped }
 
     /// The kind of the chunk's outcome.
@@ -47,24 +46,24 @@ package enum ChunkEnd: UInt8, Comparable, CaseIterable, Sendable {
     }
 }
 
-/// How an array's chunks ended: a grow-only map, kept as runs of equal ends.
+/// How an array's chunks ended: a grow-only map, run-length encoded.
 package struct ArraySummary: Lattice, Hashable, Sendable {
     /// Consecutive chunks that ended in the same way.
     package struct Run: Hashable, Sendable {
-        /// Their numbers.
+        /// The chunks' numbers.
         package var chunks: ClosedRange<Int>
-        /// How they ended.
+        /// How the chunks ended.
         package var end: ChunkEnd
     }
 
-    /// In rising order; neighbours with the same end are one run.
+    /// The runs in rising order; adjacent chunks with the same end form one run.
     package private(set) var runs: [Run] = []
 
     /// The most runs; a join that needs more changes nothing.
     ///
     /// The limits on failed, running and stopped chunks keep a real array below it.
     static let runsMax = 1 << 17
-    /// No summary's encoding is larger: the runs of two million chunks average under three bytes.
+    /// The largest encoded summary: with two million chunks, runs average under three bytes.
     static let sizeBytesMax = 3 * runsMax
 
     /// Makes a summary without ends.
@@ -112,7 +111,7 @@ package struct ArraySummary: Lattice, Hashable, Sendable {
         return true
     }
 
-    /// Walks both lists from one boundary of a run to the next.
+    /// Merges two lists of runs; where they overlap, the greater end wins.
     private static func merged(_ left: ArraySlice<Run>, _ right: ArraySlice<Run>) -> [Run] {
         var (left, right) = (left, right)
         var merged: [Run] = []
@@ -158,7 +157,7 @@ extension ArraySummary: WireCodable {
         }
     }
 
-    /// Reads a summary within the bounds.
+    /// Decodes a summary, checking its bounds.
     package init(from reader: inout ByteReader) throws(CodecError) {
         let countMax = UInt64(ArraySpec.chunkCountMax)
         var next = 0

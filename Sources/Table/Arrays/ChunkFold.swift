@@ -1,12 +1,12 @@
 import Model
 
-/// What an array's summary and pages lack of the results of some closed chunks.
+/// The results of closed chunks that are not yet in their array's summary and result pages.
 struct ChunkFold {
     /// The ends that the summary lacks.
     private(set) var summary = ArraySummary()
     /// The results that each page lacks, by position.
     private(set) var pages: [Int: [Int: ChunkResult]] = [:]
-    /// The chunks of which nothing is lacking.
+    /// The chunks whose results are already fully in summary and pages.
     private(set) var held: [Int] = []
 
     /// Compares chunks with what is folded already.
@@ -22,7 +22,7 @@ struct ChunkFold {
             guard let number = chunk.spec.chunk?.number, let outcome = chunk.outcome else {
                 continue
             }
-            // Only a faulty peer makes a chunk beyond the end; there is nothing to keep of it.
+            // Only a faulty peer creates a chunk number past the array's end; ignore its result.
             guard number < count else {
                 held.append(number)
                 continue

@@ -19,7 +19,7 @@ package struct ChunkResult: Hashable, Sendable {
     private var exit: ExitStatus?
     private var files: FileTree?
     private var log: FileTree?
-    /// The outcome's reason without the trees, which take twice the room as text.
+    /// The outcome's reason without the file trees, which take twice the space as text.
     private var remark: OutcomeReason = ""
 
     /// Makes a result that says nothing about an attempt.
@@ -58,7 +58,7 @@ package struct ChunkResult: Hashable, Sendable {
     /// The GPUs of the last attempt.
     var gpus: GPUUsage? { remark.gpus }
 
-    /// Whether it has left outputs, or a checkpoint without completing.
+    /// Whether the chunk left outputs, or a checkpoint without completing.
     var hasResults: Bool { files != nil || end != .complete && remark.outputs.checkpoint != nil }
 
     /// The committed outcome.
@@ -94,7 +94,7 @@ package struct ChunkResult: Hashable, Sendable {
 }
 
 extension ChunkResult {
-    /// What the earlier entries of a page have said; an entry says only how it differs.
+    /// The delta-encoding state that a page's earlier entries have built up.
     struct Context {
         fileprivate var nodes: [NodeID] = []
         fileprivate var tokenIndex: UInt64 = 0
@@ -132,7 +132,7 @@ extension ChunkResult {
         return head
     }
 
-    /// Writes the entry; a node is spelled out only the first time that a page names it.
+    /// Writes the entry; a node's full ID is written only on its first use in a page.
     func encode(into writer: inout ByteWriter, after context: inout Context) {
         writer.varint(head)
         if let exit, exit != ExitStatus(code: 0) {

@@ -2,17 +2,17 @@ package import Model
 
 /// The results of an array's closed chunks at one moment; cheap to take, and readable on any thread.
 package struct ChunkResults: Sendable {
-    /// How one chunk ended, and what it left.
+    /// How one chunk ended, and its outputs.
     package struct Chunk: Sendable {
-        /// Its number in the array.
+        /// The chunk's number in the array.
         package let number: Int
-        /// How it ended.
+        /// How the chunk ended.
         package let kind: TaskOutcome.Kind
-        /// What it left.
+        /// The chunk's outputs.
         package let outputs: AttemptOutputs
-        /// The node of its last attempt, if that is known.
+        /// The node of the last attempt, if known.
         package let node: NodeID?
-        /// The GPUs that it had there.
+        /// The GPUs of the last attempt.
         package let gpus: GPUUsage?
     }
 

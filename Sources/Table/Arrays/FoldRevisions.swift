@@ -1,10 +1,10 @@
 import CRDT
 
-/// At which revision the table took in each recent change of an array or a result page.
+/// The table revision at which each recent change of an array or a result page was applied.
 ///
-/// A peer that lacks a change of a task is known to have all that came before that task's latest
-/// change, apart from the task itself. That is not enough for a chunk, which goes once an earlier
-/// change of its array is stable while later ones keep coming.
+/// A record's own revision only dates its latest change. That is too coarse to tell what a peer
+/// has: a chunk is collected once an earlier change of its array is stable, even while later
+/// changes keep coming.
 struct FoldRevisions: Sendable {
     private var revisions: [Dot: UInt64] = [:]
 
@@ -22,6 +22,6 @@ struct FoldRevisions: Sendable {
         if !revisions.isEmpty { revisions = revisions.filter { $0.value > stable } }
     }
 
-    /// A revision that is not after the one at which a change was taken in.
+    /// A lower bound on the revision at which a change was applied.
     subscript(dot: Dot) -> UInt64 { revisions[dot] ?? FoldRevisions.earliest }
 }

@@ -1,4 +1,4 @@
-/// What some records take of the things that the cluster can run out of.
+/// How much of the cluster's bounded storage some records use.
 struct PartCost: Hashable, Sendable {
     /// Records in the table.
     var rows = 0
@@ -6,10 +6,10 @@ struct PartCost: Hashable, Sendable {
     var lockSizeBytes = 0
     /// Memory of result pages.
     var pageSizeBytes = 0
-    /// What the pages name that takes room on disks.
+    /// The stored results that the records refer to, which take disk space.
     var results = ResultTally()
 
-    /// What an ended task takes in the lock's table beside its reason.
+    /// An ended task's bytes in the lock's table, excluding its reason.
     static let lockEntrySizeBytes = 80
     /// The memory of a result page beside its entries: record, spec, dots and index entries.
     static let emptyPageSizeBytes = 2_048

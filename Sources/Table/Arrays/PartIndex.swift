@@ -1,15 +1,15 @@
 import Model
 
-/// Which parts each array has in the table, and how far each closed chunk is on its way out.
+/// Indexes each array's parts (chunks and result pages), and closed chunks awaiting collection.
 ///
-/// A closed chunk is unfolded until summary and page hold its result. A complete or stopped one
-/// is then folded, and waits until the table's revision of that moment is stable.
+/// A closed chunk is "unfolded" until the summary and a page hold its result. A complete or stopped
+/// one is then "folded", and is collected once the table's revision of that moment is stable.
 struct PartIndex: Sendable {
     private struct Row: Sendable {
         var id: TaskID
         var cost = PartCost(rows: 1)
         var isClosed = false
-        /// Whether it stays for as long as its array.
+        /// Whether the part is kept for as long as its array.
         var isKept = false
     }
 
@@ -17,12 +17,12 @@ struct PartIndex: Sendable {
         var chunks: [Int: Row] = [:]
         var pages: [Int: Row] = [:]
         var unfolded: Set<Int> = []
-        /// The revision at which each chunk's fold was seen.
+        /// For each chunk, the revision at which its result was seen in summary and page.
         var folded: [Int: UInt64] = [:]
         var kept = PartCost()
     }
 
-    /// From so many kept rows of an array on, no further one stays for the sake of a kept folder.
+    /// Once an array has this many kept rows, no more are kept just for their kept folders.
     static let folderRowsMax = 4_096
 
     private var arrays: [TaskID: Parts] = [:]
@@ -32,14 +32,12 @@ struct PartIndex: Sendable {
     private var unchecked: Set<TaskID> = []
     /// Since when parts wait for their array's record.
     private var orphans: [TaskID: Instant] = [:]
-    /// What all parts take.
     private(set) var total = PartCost()
-    /// What those take that stay for as long as their arrays.
+    /// The cost of the parts that are kept for as long as their arrays.
     private(set) var kept = PartCost()
 
     // MARK: Changes of the table
 
-    /// Takes a part's current record.
     mutating func update(_ part: TaskRecord) {
         var row = Row(id: part.id)
         switch part.spec.arrayRole {
@@ -66,7 +64,7 @@ struct PartIndex: Sendable {
         }
     }
 
-    /// A closed chunk's row has changed, as when its node reports late.
+    /// Updates a closed chunk's result tally, as when its node reports late.
     mutating func setResults(_ results: ResultTally, of chunk: ChunkSpec) {
         guard let old = arrays[chunk.array]?.chunks[chunk.number], old.cost.results != results
         else { return }
@@ -110,19 +108,19 @@ struct PartIndex: Sendable {
 
     // MARK: Folding
 
-    /// An array's summary or pages may hold results of its unfolded chunks.
+    /// Queues an array for a check of whether its summary and pages now hold more results.
     mutating func check(_ array: TaskID) {
         if hasUnfolded(array) { unchecked.insert(array) }
     }
 
-    /// Takes the arrays that `check` has named, in rising order.
+    /// Removes and returns the arrays that `check` has queued, sorted.
     mutating func takeUnchecked() -> [TaskID] {
         guard !unchecked.isEmpty else { return [] }
         defer { unchecked = [] }
         return unchecked.sorted()
     }
 
-    /// Summary and page hold a chunk's result, as of a revision of the table.
+    /// Notes that summary and page hold a chunk's result, as of a revision of the table.
     mutating func markFolded(_ chunk: ChunkID, at revision: UInt64) {
         arrays[chunk.array]?.unfolded.remove(chunk.number)
         guard arrays[chunk.array]?.chunks[chunk.number]?.isKept == false else { return }
@@ -144,12 +142,12 @@ struct PartIndex: Sendable {
 
     // MARK: Parts without their array
 
-    /// A part is in the table, and its array is not.
+    /// Notes that a part is in the table without its array's record.
     mutating func awaitArray(_ array: TaskID, from now: Instant) {
         if orphans[array] == nil { orphans[array] = now }
     }
 
-    /// Takes the awaited arrays for which `isOver` holds, given since when; in rising order.
+    /// Removes and returns, sorted, the missing arrays whose wait `isOver`.
     mutating func takeAwaited(where isOver: (TaskID, Instant) -> Bool) -> [TaskID] {
         let taken = orphans.filter { isOver($0.key, $0.value) }.keys.sorted()
         for array in taken { orphans[array] = nil }
@@ -170,7 +168,7 @@ struct PartIndex: Sendable {
         arrays[array]?.chunks.sorted { $0.key < $1.key }.map(\.value.id) ?? []
     }
 
-    /// Those of them whose result is a kept folder; `pages` limits them to some result pages.
+    /// An array's chunks whose result is a kept folder, optionally only on some result pages.
     func chunks(withResultsOf array: TaskID, on pages: Set<Int>?) -> [TaskID] {
         let rows = arrays[array]?.chunks.filter {
             $1.cost.results.fate != nil && pages?.contains($0 / ResultPage.chunkCount) != false
@@ -192,12 +190,12 @@ struct PartIndex: Sendable {
     /// The numbers of an array's unfolded chunks in rising order.
     func unfolded(of array: TaskID) -> [Int] { arrays[array]?.unfolded.sorted() ?? [] }
 
-    /// What the parts take that stay for as long as the array.
+    /// The cost of the parts that are kept for as long as the array.
     func kept(by array: TaskID) -> PartCost { arrays[array]?.kept ?? PartCost() }
 }
 
 extension TaskRecord {
-    /// Whether an earlier attempt has left files that the last one, which resumed, may not have written again.
+    /// Whether an earlier attempt left files that the resumed last attempt may not have rewritten.
     fileprivate var hasFilesBeforeResume: Bool {
         !checkpoints.isEmpty && attempts.dropLast().contains { $0.outputs.files != nil }
     }

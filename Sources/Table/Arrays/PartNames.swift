@@ -1,19 +1,19 @@
 package import Model
 
-/// The IDs and births of an array's parts: its chunks and its result pages.
+/// The IDs and submission dots ("births") of an array's chunks and result pages.
 ///
 /// They follow from the array's ID alone, so all nodes create the same records. The hash is
 /// cryptographic because clients choose IDs: nobody can find an array whose parts have the ID or
-/// birth of another task.
+/// dot of another task.
 package struct PartNames: Hashable, Sendable {
     /// The array.
     package let array: TaskID
-    /// The origin of all births of its parts.
+    /// The origin shared by the submission dots of all parts.
     let origin: UInt64
 
     /// The most pages of one array.
     static let pageCountMax = ArraySpec.chunkCountMax / ResultPage.chunkCount + 1
-    /// The sequences of all births that parts can have: chunks, then pages, then `collectionMark`.
+    /// The sequence numbers of the parts' dots: chunks, then pages, then `collectionMark`.
     static let sequences = 1...UInt64(ArraySpec.chunkCountMax + pageCountMax + 1)
 
     /// Derives the names for an array.
@@ -25,18 +25,17 @@ package struct PartNames: Hashable, Sendable {
     /// The ID of a chunk.
     package func id(ofChunk number: Int) -> TaskID { id(of: birth(ofChunk: number)) }
 
-    /// The birth of a chunk; those of consecutive chunks form one interval.
+    /// A chunk's submission dot; those of consecutive chunks form one interval.
     package func birth(ofChunk number: Int) -> BirthDot { birth(UInt64(number) + 1) }
 
     /// The ID of a result page.
     package func id(ofPage number: Int) -> TaskID { id(of: birth(ofPage: number)) }
 
-    /// The birth of a result page.
     func birth(ofPage number: Int) -> BirthDot {
         birth(UInt64(ArraySpec.chunkCountMax + number) + 1)
     }
 
-    /// A birth that no part has; it is collected only together with the array.
+    /// A dot that no part has; it is collected only together with the array.
     var collectionMark: BirthDot { birth(PartNames.sequences.upperBound) }
 
     private func birth(_ sequence: UInt64) -> BirthDot {
@@ -51,7 +50,7 @@ package struct PartNames: Hashable, Sendable {
         Wide128(hashing: "magpie array part", array, sequence)
     }
 
-    /// Whether a submission may stand under an ID: a part must have its derived ID and birth.
+    /// Whether a submission is valid for an ID: a part must have its derived ID and dot.
     static func fits(_ submission: TaskRecord.Submission, _ id: TaskID) -> Bool {
         guard let array = submission.spec.owningArray else { return true }
         let names = PartNames(array: array)
@@ -66,7 +65,7 @@ package struct PartNames: Hashable, Sendable {
 }
 
 extension TaskID {
-    /// A UUID of version 8 with another's time, so that parts sort next to their owner.
+    /// A version 8 UUID with the owner's timestamp, so that parts sort next to their owner.
     ///
     /// Source: RFC 9562, section 5.8.
     init(beside owner: TaskID, bits: Wide128) {
@@ -79,7 +78,7 @@ extension TaskID {
 package struct ChunkID: Hashable, Sendable {
     /// The array.
     package var array: TaskID
-    /// The chunk's number in it, from 0.
+    /// The chunk's number in the array, from 0.
     package var number: Int
 
     /// Names a chunk.
@@ -90,6 +89,6 @@ package struct ChunkID: Hashable, Sendable {
 }
 
 extension TaskSpec {
-    /// The chunk that this is, if it is one.
+    /// The chunk's ID, if this is a chunk's spec.
     package var chunkID: ChunkID? { chunk.map { ChunkID(array: $0.array, number: $0.number) } }
 }

@@ -30,7 +30,7 @@ package struct ResultPage: Lattice, Hashable, Sendable {
             results[position]?.encode(into: &writer, after: &context)
         }
         hasResults = results.values.contains(where: \.hasResults)
-        // The writer's buffer has grown by doubling; a copy takes only what it needs.
+        // Copy to drop the spare capacity of the writer's buffer.
         bytes = writer.bytes.map { $0 }
     }
 

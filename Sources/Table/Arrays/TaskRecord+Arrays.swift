@@ -1,6 +1,6 @@
 import Model
 
-/// What only arrays and their parts have, and the records that are derived from an array's.
+/// Array-specific state, and the chunk and page records derived from an array's record.
 extension TaskRecord {
     /// Where folded results are kept: an array has only a summary, a result page only a page.
     struct Folded: Hashable, Sendable {
@@ -15,7 +15,7 @@ extension TaskRecord {
             return page.join(other.page) || hasSummaryGrown
         }
 
-        /// As much as a record with this spec can have, whatever a peer has sent.
+        /// Trims the results to what a record with this spec can hold, whatever a peer has sent.
         func fitted(to spec: TaskSpec) -> Folded {
             switch spec.arrayRole {
             case .array(let array): Folded(summary: summary.prefix(array.chunkCount))
@@ -30,7 +30,7 @@ extension TaskRecord {
     /// How many bytes a chunk's spec is longer than its array's at most.
     static let chunkSpecGrowthBytesMax = 64
 
-    /// How the chunks ended, as far as that was folded; empty unless this is an array.
+    /// How the chunks ended, as far as recorded here; empty unless this is an array.
     package var summary: ArraySummary { content.folded.summary }
     /// The results of chunks; empty unless this is a result page.
     package var results: ResultPage { content.folded.page }
@@ -40,7 +40,7 @@ extension TaskRecord {
         if case .results = spec.arrayRole { true } else { false }
     }
 
-    /// Whether results are folded into this record, so that it may change without pause.
+    /// Whether chunk results are merged into this record, so that it may change continuously.
     var takesResults: Bool { isResultPage || spec.array != nil }
 
     /// One of this array's chunks before anything has happened to it; `nil` if there is no such chunk.
@@ -53,7 +53,7 @@ extension TaskRecord {
         if chunk.hasSeveralMembers, let timeout = spec.timeout {
             chunk.memberTimeout = timeout
             let total = (timeout + spec.grace) * chunk.indices.count + TaskRecord.chunkTimeoutMargin
-            // A century stands for any longer time: sums of times must fit 64 bits.
+            // Cap at a century: sums of times must fit 64 bits.
             spec.timeout = max(min(total, .seconds(100 * 365 * 86_400)), timeout)
         }
         spec.arrayRole = .chunk(chunk)
@@ -64,7 +64,7 @@ extension TaskRecord {
 
     /// One of this array's result pages, empty.
     func emptyPage(_ number: Int) -> TaskRecord {
-        // A spec without a command cannot be read.
+        // A spec without a command cannot be decoded.
         var spec = TaskSpec(command: ["results"])
         spec.arrayRole = .results(array: id, page: number)
         let names = PartNames(array: id)
@@ -76,7 +76,7 @@ extension TaskRecord {
             id: id, submission: Box(Submission(birth: birth, spec: spec, submitted: submitted)))
     }
 
-    /// This queued chunk with the close and the attempt that a result tells of.
+    /// This queued chunk, with its close and last attempt rebuilt from a result.
     func ended(with result: ChunkResult) -> TaskRecord {
         let outcome = result.outcome
         var delta = TaskDelta(id: id, dots: [])

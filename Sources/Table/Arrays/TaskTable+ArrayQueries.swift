@@ -3,17 +3,17 @@ package import Model
 
 /// What the table knows about the chunks of arrays, and whether it has room for more.
 extension TaskTable {
-    /// With so many bytes of ended tasks and chunks in the lock, new arrays are refused.
+    /// New arrays are refused once ended tasks and chunks take this many bytes in the lock.
     ///
     /// History keeps 36 MiB, and at 48 MiB the lock stops every task.
     static let lockSizeBytesForArraysMax = 40 << 20
-    /// With so many, no further chunk starts until some are collected.
+    /// At this many bytes in the lock, no further chunk starts until some are collected.
     static let lockSizeBytesForChunksMax = 44 << 20
 
     /// All that is known about a chunk; `nil` when there is no such chunk here.
     ///
-    /// A chunk without a closed row is made up from its page, its open row or the summary, in this
-    /// order, or else as queued. Which members were canceled alone in time, the array's close says.
+    /// A chunk without a closed row is rebuilt from its page, its open row or the summary, in this
+    /// order, or else as queued. The array's close lists the members canceled before they started.
     package func chunk(_ id: ChunkID) -> TaskRecord? {
         let known = knownChunk(id)
         guard let array = tasks[id.array], let cancels = array.outcome?.reason.cancels,
@@ -66,9 +66,9 @@ extension TaskTable {
         isCollected(PartNames(array: id.array).birth(ofChunk: id.number))
     }
 
-    /// The births of the chunks that summaries call complete or stopped.
+    /// The dot ranges of the chunks that summaries record as complete or stopped.
     ///
-    /// A recovered lock takes them for collected: their rows may not be here, and they must not run again.
+    /// A recovered lock treats them as collected: their rows may be gone, and they must not rerun.
     package var settledChunks: [(first: BirthDot, last: UInt64)] {
         records.flatMap { array -> [(first: BirthDot, last: UInt64)] in
             let runs = array.summary.runs.filter { !$0.end.keepsRow }.map(\.chunks)
@@ -89,7 +89,7 @@ extension TaskTable {
         !isFull && lockSizeBytes < TaskTable.lockSizeBytesForChunksMax
     }
 
-    /// Why the table does not take a new array; `nil` when it does.
+    /// Why the table refuses a new array; `nil` if it accepts it.
     package func arrayRefusal(_ spec: TaskSpec, id: TaskID) -> String? {
         if isCollected(array: id) {
             return "an array with this ID has ended and was removed; submit it with a new ID"
@@ -109,7 +109,7 @@ extension TaskTable {
         return nil
     }
 
-    /// Why nothing is taken in whose parts need an interval of their own among the collected births.
+    /// Why tasks whose parts need their own interval in the set of collected dots are refused.
     package var intervalRefusal: String? {
         guard collected.intervalCount >= configuration.intervalsMax / 2 else { return nil }
         return "the cluster's record of removed tasks is half full, and the rest is reserved "
@@ -118,13 +118,13 @@ extension TaskTable {
 }
 
 extension TaskOutcome {
-    /// The end of a member that must not run; a failure, since a canceled chunk stops its array.
+    /// The outcome of a member that must not run; a failure, as a canceled chunk stops its array.
     package init(canceledMember cause: String) {
         self.init(
             kind: .failed, exit: ExitStatus(code: 125),
             reason: OutcomeReason(.memberCanceled(cause)))
     }
 
-    /// The end of a member that a user has canceled alone.
+    /// The outcome of a member that a user has canceled individually.
     package static let canceledMember = TaskOutcome(canceledMember: "on request")
 }

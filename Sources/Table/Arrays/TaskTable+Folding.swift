@@ -1,9 +1,9 @@
 import CRDT
 import Model
 
-/// This node's own changes of arrays: rows for chunks, and their results folded into summary and pages.
+/// Local writes to arrays: chunk rows, and folding their results into summary and pages.
 extension TaskTable {
-    /// A summary of up to so many runs is pushed whole, so that each push makes up for lost ones.
+    /// A summary with at most this many runs is pushed whole, to make up for lost pushes.
     private static let wholeSummaryRunsMax = 64
 
     /// Writes an attempt of a chunk, and creates the chunk's row with it if there is none.
@@ -30,17 +30,17 @@ extension TaskTable {
         fold([chunk], into: array, at: now)
     }
 
-    /// Folds all closed chunks of an array whose results its summary or pages lack.
+    /// Copies the missing results of an array's closed chunks into its summary and pages.
     mutating func fold(_ id: TaskID, at now: Instant) {
         guard let array = tasks[id] else { return }
         fold(rows(parts.unfolded(of: id), of: id), into: array, at: now)
         parts.check(id)
     }
 
-    /// Adds to summary and pages what they lack of the results of some chunks.
+    /// Adds these chunks' results to the summary and pages, where missing.
     mutating func fold(_ chunks: [TaskRecord], into array: TaskRecord, at now: Instant) {
         let lacking = compare(chunks, with: array)
-        // Pages first: a peer that reads of an end in the summary then has the outputs too.
+        // Pages first: a peer that sees an end in the summary then has the outputs too.
         for (number, results) in lacking.pages.sorted(by: { $0.key < $1.key }) {
             let folded = TaskRecord.Folded(page: ResultPage(results))
             if let page = parts.id(ofPage: number, of: array.id) {

@@ -3,15 +3,16 @@ package import Model
 
 /// Collection of chunks and result pages.
 ///
-/// A complete or stopped chunk goes once its fold is stable. All other parts go with their array, and so
-/// does a chunk that has resumed from a checkpoint or may have a kept folder, for those files.
+/// A complete or stopped chunk is collected once every peer has its result. Other parts are
+/// collected with their array, and so is a chunk that has resumed from a checkpoint or may have a
+/// kept folder, to keep those files.
 extension TaskTable {
     /// Whether an array was collected with all its parts.
     package func isCollected(array: TaskID) -> Bool {
         isCollected(PartNames(array: array).collectionMark)
     }
 
-    /// Drops the chunks whose results every peer has, and parts whose array does not come.
+    /// Drops the chunks whose results every peer has, and parts whose array never arrives.
     mutating func collectParts(stable: UInt64, _ io: inout TableIO) {
         foldRevisions.forget(upTo: stable)
         // The row must be stable too: the lock's leader frees an entry when it drops the row.
@@ -33,7 +34,7 @@ extension TaskTable {
         if !isCollected(array: id), !configuration.mutation.isOn(.collectsUnfoldedChunks) {
             if let array = tasks[id] {
                 fold(chunks, into: array, at: io.now)
-                // The page must name a chunk's trees before the chunk ceases to.
+                // Report the page first, so the chunk's file trees are never unreferenced.
                 tellGrown(&io)
             } else {
                 for chunk in chunks { collect(chunk.birth) }
@@ -43,7 +44,7 @@ extension TaskTable {
         for chunk in dropped { remove(chunk, &io) }
     }
 
-    /// Collects all births that an array's parts can have, and drops the parts that are here.
+    /// Collects all dots that an array's parts can have, and drops the parts that are here.
     mutating func dropParts(of array: TaskID, _ io: inout TableIO) {
         guard !configuration.mutation.isOn(.keepsPartsOfCollectedArrays) else { return }
         collect(PartNames.sequences, of: PartNames(array: array).origin)

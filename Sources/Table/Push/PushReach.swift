@@ -1,15 +1,15 @@
 package import Model
 
-/// How far the receiver of a push passes it on.
+/// How far the receiver of a push forwards it.
 enum PushReach: Hashable, Sendable {
-    /// It keeps it to itself.
+    /// The receiver does not forward it.
     case none
-    /// It tells what was news to somebody by chance, and so on, this many times at most.
+    /// The receiver forwards new changes to random peers, for at most this many hops.
     case rumour(hops: UInt8)
-    /// It tells all nodes of this span, news or not, and what was news to somebody by chance.
+    /// The receiver forwards the whole push to this span, and new changes to random peers.
     case span(PushSpan)
 
-    /// How often news of the push are passed on by chance; `nil` when they are not.
+    /// The hops left for forwarding new changes to random peers; `nil` for none.
     var hopsLeft: UInt8? {
         switch self {
         case .none: nil
@@ -19,34 +19,32 @@ enum PushReach: Hashable, Sendable {
     }
 }
 
-/// A part of the ring of all node IDs: from `lower` up to `upper`, both included, over the end of the
-/// ring when `upper` is the smaller one.
+/// A range of the ring of node IDs, from `lower` through `upper`; it wraps around if `upper` is
+/// smaller.
 ///
-/// Who pushes a change to many nodes divides the ring among a few of them; each divides its span
-/// again, by what it knows of members itself. So every node hears of a change once, after
-/// log(n) steps, and one hears of it twice at most where views differ.
+/// To broadcast a change, a node divides the ring among a few peers, and each divides its span
+/// again, using its own member list. So every node receives a change once, after log(n) steps, or
+/// twice at most where member lists differ.
 ///
-/// Source: El-Ansary et al., "Efficient Broadcast in Structured P2P Networks" (IPTPS 2003), with heads
-/// drawn by chance, so that a node that has just failed does not hide the same part of the ring from
+/// Source: El-Ansary et al., "Efficient Broadcast in Structured P2P Networks" (IPTPS 2003), with
+/// random heads, so that a node that has just failed does not hide the same part of the ring from
 /// every change.
 package struct PushSpan: Hashable, Sendable {
-    /// Where it begins.
     var lower: NodeID
-    /// Where it ends.
     var upper: NodeID
 
-    /// A part of a span, and who is to tell it.
+    /// A part of a span, and the node that forwards to it.
     package struct Part: Hashable, Sendable {
-        /// Who is told, and tells the others.
+        /// The node that receives the push and forwards it to the rest of the part.
         package var head: NodeID
-        /// All nodes of the part; the head when it is alone.
+        /// All nodes of the part, including the head.
         package var span: PushSpan
 
-        /// Whether the head has nobody to tell.
+        /// Whether the head is the part's only node.
         package var isLeaf: Bool { span.lower == span.upper }
     }
 
-    /// All nodes but this one, which begins with its neighbours.
+    /// The span of all peers, from the successor of `node` around to its predecessor.
     package static func all(_ peers: [NodeID], around node: NodeID) -> PushSpan? {
         guard let last = peers.last, let first = peers.first else { return nil }
         let next = peers.partitionPoint { $0 < node }
@@ -57,8 +55,8 @@ package struct PushSpan: Hashable, Sendable {
 
     /// Divides the span among about `count` of its nodes.
     ///
-    /// The parts hold each of `peers`, which rise, once, and never `node`. There may be one part more,
-    /// since none reaches over `node`. Heads are drawn by chance, but `first` heads its part.
+    /// The parts hold each of the sorted `peers` once, and never `node`. There may be one part
+    /// more, since no part crosses `node`. Heads are random, but `first` heads its part.
     package func divided(
         among count: Int, of peers: [NodeID], around node: NodeID, first: NodeID? = nil,
         using random: inout SeededGenerator
@@ -94,7 +92,7 @@ package struct PushSpan: Hashable, Sendable {
         lower <= upper ? lower <= node && node <= upper : lower <= node || node <= upper
     }
 
-    /// Where the peers of this span are, in cyclic order.
+    /// The cyclic range of indices in `peers` that this span covers.
     private func run(in peers: [NodeID]) -> (first: Int, count: Int) {
         guard !peers.isEmpty else { return (0, 0) }
         let first = peers.partitionPoint { $0 < lower }

@@ -1,15 +1,15 @@
 import Model
 
-/// Changes that wait to be pushed, one delta per task: own ones, and rumours that are passed on.
+/// Changes that wait to be pushed, one delta per task: local changes, and rumours to forward.
 struct TableOutbox: Sendable {
-    /// Changes that are told to the same peers.
+    /// Changes that are sent to the same peers.
     struct Lane: Sendable {
         private(set) var deltas: [TaskID: TaskDelta] = [:]
         private var order: [TaskID] = []
-        /// How far the rumours in it still travel.
+        /// How many more hops the lane's rumours travel.
         private(set) var hops: UInt8 = 0
 
-        /// The tasks in it, in the order in which they were changed.
+        /// The lane's tasks, in the order in which they were changed.
         var ids: [TaskID] { order.filter { deltas[$0] != nil } }
 
         var isEmpty: Bool { deltas.isEmpty }
@@ -30,7 +30,7 @@ struct TableOutbox: Sendable {
     var own = Lane()
     var passedOn = Lane()
 
-    /// So many tasks wait at most before they are pushed without further delay.
+    /// With this many tasks waiting, the outbox is pushed at once.
     static let countMax = 4_096
 
     var isEmpty: Bool { own.isEmpty && passedOn.isEmpty }
@@ -49,36 +49,36 @@ struct TableSubmission: Sendable {
     var isOnOwnDisk = false
     var isOwnDiskRefused = false
     var holders: Set<NodeID> = []
-    /// How often it was found to lack copies.
+    /// How many resend checks have found too few copies.
     var looks = 0
-    /// At which look it is pushed again.
+    /// The check at which the submission is resent.
     ///
-    /// Not at the first, which comes soon after the submission itself: that is given its time.
+    /// The first check is skipped: it comes too soon after the original push.
     private(set) var nextPush = 2
 
     var copies: Int { (isOnOwnDisk ? 1 : 0) + holders.count }
 
-    /// It was pushed to peers that lack it: the next time is twice as far, unless some were left out.
+    /// Schedules the next resend: at double the check count, or next check if peers were left out.
     mutating func wasPushed(toAll isWhole: Bool) {
         nextPush = isWhole ? max(2, 2 * looks) : min(nextPush, looks + 1)
     }
 }
 
-/// What may still be sent to gather copies of submissions, of all peers together.
+/// The byte budget, across all peers, for resending submissions that lack copies.
 struct CopyBudget: Sendable {
     private var leftBytes = 0
     private var end = Instant.zero
 
-    /// Begins anew when the last one's time is over.
+    /// Refills the budget once its interval is over.
     mutating func renew(at now: Instant, for interval: Duration) {
         guard end <= now else { return }
         leftBytes = TableConfiguration.copiesSizeBytesMax
         end = now + interval
     }
 
-    /// Takes what up to `count` copies cost.
+    /// Spends the budget on up to `count` copies.
     ///
-    /// - Returns: How many there is room for.
+    /// - Returns: How many copies it covered.
     mutating func take(_ count: Int, sizeBytes: Int) -> Int {
         let paid = min(count, leftBytes / sizeBytes)
         leftBytes -= paid * sizeBytes
@@ -88,7 +88,7 @@ struct CopyBudget: Sendable {
 
 /// Encoded deltas that fit one message.
 struct TablePart: Sendable {
-    /// The tasks whose submission is among them.
+    /// The tasks whose submission is in these deltas.
     private(set) var submitted: [TaskID] = []
     private(set) var count = 0
     private var content = ByteWriter()
@@ -107,7 +107,7 @@ struct TablePart: Sendable {
         return true
     }
 
-    /// The message, with the head that `TableMessage` writes before the deltas.
+    /// The message: the header from `TableMessage`, then the deltas.
     func message(after head: [UInt8]) -> [UInt8] {
         var writer = ByteWriter(reservingBytes: head.count + content.bytes.count + 8)
         writer.raw(head)
@@ -116,7 +116,7 @@ struct TablePart: Sendable {
         return writer.bytes
     }
 
-    /// Deltas in portions that fit a message, at least one in each.
+    /// Splits deltas into parts that each fit a message and have at least one delta.
     static func divide(_ deltas: [TaskDelta], sizeBytesMax: Int) -> [TablePart] {
         var parts: [TablePart] = []
         var part = TablePart()

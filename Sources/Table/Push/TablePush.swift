@@ -1,9 +1,8 @@
 import CRDT
 import Model
 
-/// Eager push: changes go out at once, and submissions until enough disks have them.
+/// Eager push: changes go out at once, and submissions are resent until enough disks have them.
 struct TablePush: Sendable {
-    /// Why a submission fails that no disk has taken.
     private static let diskRefusal = "the disk refused the write"
 
     private var lastPush = Instant.zero
@@ -12,9 +11,9 @@ struct TablePush: Sendable {
     private(set) var submissions: [TaskID: TableSubmission] = [:]
     private var copyBudget = CopyBudget()
     private(set) var acks: [UInt64: [TaskID]] = [:]
-    /// Begins anywhere, so that an answer to an earlier life of this node fits nothing.
+    /// Starts at random, so that acks meant for an earlier daemon process match nothing.
     private var lastAck: UInt64
-    /// When a submission may have to be pushed again; looked at all together.
+    /// When all pending submissions are next checked for a resend.
     private var nextResend: Instant?
 
     init(using random: inout SeededGenerator) { lastAck = random.next() >> 16 }
@@ -25,12 +24,12 @@ struct TablePush: Sendable {
         return next
     }
 
-    /// Pushes what has gathered: at once when the last push is a while ago, else a little later
-    /// and together with what comes until then.
+    /// Pushes the outbox, at most once per `pushInterval` unless it is full; changes that come
+    /// sooner are batched.
     ///
     /// - Returns: Whether the outbox was pushed, and is to be emptied.
     mutating func flush(_ outbox: TableOutbox, _ table: TaskTable, _ io: inout TableIO) -> Bool {
-        // What waited may have been dropped with its task.
+        // The waiting changes may have been dropped with their tasks.
         due = nil
         guard !outbox.isEmpty else { return false }
         let earliest = lastPush + io.configuration.pushInterval
@@ -39,7 +38,7 @@ struct TablePush: Sendable {
             return false
         }
         var own = deltas(in: outbox.own, table)
-        // Others pass these on as they are: what a direct push leaves to its sender is said.
+        // Peers forward these unchanged, so name the node that a direct push leaves implicit.
         if !io.hasFewPeers { own = own.map { $0.passedOn(from: io.node) } }
         send(own, to: io.everybody(for: own), &io)
         if !io.hasFewPeers { seekCopies(of: needingMoreThanHeads(in: own), table, &io) }
@@ -52,7 +51,7 @@ struct TablePush: Sendable {
         return true
     }
 
-    /// What a lane says; the whole record where that is more than one delta may hold.
+    /// A lane's deltas; the whole record replaces a delta that exceeds the decoding limits.
     private func deltas(in lane: TableOutbox.Lane, _ table: TaskTable) -> [TaskDelta] {
         lane.ids.compactMap { id in
             guard let delta = lane.deltas[id] else { return nil }
@@ -60,8 +59,8 @@ struct TablePush: Sendable {
         }
     }
 
-    /// Passes a push on to its span as it came, but for its head of `headSizeBytes` bytes; nobody
-    /// there vouches for a copy of it.
+    /// Forwards a push to its span, replacing only its header of `headSizeBytes` bytes; the
+    /// receivers send no acks.
     func pass(_ bytes: [UInt8], after headSizeBytes: Int, on span: PushSpan, _ io: inout TableIO) {
         for (peer, reach) in io.heads(of: span) {
             io.send(TableMessage.pushHead(0, reach) + bytes[headSizeBytes...], to: peer)
@@ -76,7 +75,7 @@ struct TablePush: Sendable {
         guard !targets.isEmpty, !deltas.isEmpty else { return }
         let parts = TablePart.divide(deltas, sizeBytesMax: TableConfiguration.messageSizeBytesMax)
         for part in parts {
-            // Who gets less than the whole submission can't keep it, and so can't vouch for it.
+            // Ask for acks only for whole submissions: a peer can't store a partial one.
             let ack = drawAck(for: part.submitted.filter { submissions[$0] != nil })
             var message: (reach: PushReach, bytes: [UInt8])?
             for (peer, reach) in targets {
@@ -90,12 +89,12 @@ struct TablePush: Sendable {
         }
     }
 
-    /// Draws the number under which peers tell that they have these on disk; 0 for none.
+    /// Allocates the number with which peers acknowledge storing these tasks; 0 for none.
     private mutating func drawAck(for waiting: [TaskID]) -> UInt64 {
         guard !waiting.isEmpty else { return 0 }
         lastAck += 1
         acks[lastAck] = waiting
-        // Numbers are drawn in a row: the oldest go when there are too many.
+        // Ack numbers are sequential; evict the oldest when there are too many.
         if lastAck > UInt64(TableConfiguration.acksMax) {
             acks[lastAck - UInt64(TableConfiguration.acksMax)] = nil
         }
@@ -110,8 +109,8 @@ struct TablePush: Sendable {
         nextResend = nextResend ?? io.now + io.configuration.resendInterval
     }
 
-    /// The new tasks that more disks are to hold than those of the peers who tell the others: nobody
-    /// else vouches for what it is told.
+    /// The new tasks that need more copies than the broadcast's direct receivers, which alone send
+    /// acks.
     private func needingMoreThanHeads(in deltas: [TaskDelta]) -> [TaskID] {
         deltas.filter { delta in
             let wanted = submissions[delta.id]?.wantedCopies ?? 0
@@ -119,14 +118,14 @@ struct TablePush: Sendable {
         }.map(\.id)
     }
 
-    /// Pushes submissions to peers that have not vouched for them.
+    /// Pushes submissions to peers that have not acknowledged them.
     ///
-    /// To as many as copies are lacking, and a few to spare; to all when they are few. What there is no
-    /// room for now is due at the next look.
+    /// Sends to one peer per missing copy plus a few spares, or to all peers if they are few.
+    /// Copies over the budget wait for the next check.
     private mutating func seekCopies(of ids: [TaskID], _ table: TaskTable, _ io: inout TableIO) {
         guard !ids.isEmpty else { return }
         copyBudget.renew(at: io.now, for: io.configuration.resendInterval)
-        // In one order for all of them: what goes to the same peers goes in the same messages.
+        // Use one peer order for all tasks, so that they share messages.
         let order = io.hasFewPeers ? io.peers : io.peers.shuffled(using: &io.random)
         var lots = [[TaskID]](repeating: [], count: order.count)
         for id in ids {
@@ -139,7 +138,7 @@ struct TablePush: Sendable {
             for index in chosen.prefix(paid) { lots[index].append(id) }
             submissions[id]?.wasPushed(toAll: paid == chosen.count)
         }
-        // Whoever has heard of them passes nothing on.
+        // Peers that have these tasks already do not forward them.
         let reach: PushReach = io.hasFewPeers ? .none : .rumour(hops: TableConfiguration.hopsMax)
         var begin = 0
         while begin < order.count {
@@ -151,7 +150,7 @@ struct TablePush: Sendable {
         }
     }
 
-    /// A peer has a push on its disk; returns the submissions that it had not vouched for before.
+    /// Handles a peer's ack; returns the submissions that it had not acknowledged before.
     mutating func storedRemotely(_ ack: UInt64, by peer: NodeID, _ io: inout TableIO) -> [TaskID] {
         guard let waiting = acks[ack] else { return [] }
         var confirmed: [TaskID] = []
@@ -163,7 +162,7 @@ struct TablePush: Sendable {
         return confirmed
     }
 
-    /// These records are on the own disk.
+    /// These records are on the local disk.
     mutating func storedLocally(_ ids: [TaskID], _ table: TaskTable, _ io: inout TableIO) {
         for id in ids
         where submissions[id]?.isOnOwnDisk == false && table.tasks.position(of: id) != nil {
@@ -172,11 +171,11 @@ struct TablePush: Sendable {
         }
     }
 
-    /// The own disk has refused a task.
+    /// The local write of a task has failed.
     ///
-    /// A submission still counts on other nodes' disks; it fails when there are none. It may have
-    /// reached a node all the same, and is not withdrawn there: its client may have repeated itself,
-    /// and been promised that the task is safe.
+    /// Copies on other nodes' disks still count; without peers the submission fails. A copy that
+    /// reached a node anyway is not withdrawn: the client may have retried there, and been told
+    /// that the task is stored.
     mutating func refusedLocally(_ id: TaskID, _ io: inout TableIO) {
         guard submissions[id] != nil else { return }
         if io.peers.isEmpty {
@@ -200,7 +199,7 @@ struct TablePush: Sendable {
         }
     }
 
-    /// Pushes submissions again that still lack copies, ever more rarely and for a bounded time.
+    /// Resends submissions that still lack copies, with exponential backoff and for a bounded time.
     mutating func resendSubmissions(_ table: TaskTable, _ io: inout TableIO) {
         guard let due = nextResend, due <= io.now else { return }
         var lacking: [(look: Int, id: TaskID)] = []
@@ -219,14 +218,14 @@ struct TablePush: Sendable {
                 lacking.append((submission.nextPush, id))
             }
         }
-        // Whoever has waited for longest comes first: there may not be room for all.
+        // Most overdue first: the budget may not cover all.
         lacking.sort { ($0.look, $0.id) < ($1.look, $1.id) }
         seekCopies(of: lacking.map(\.id), table, &io)
         nextResend = submissions.isEmpty ? nil : io.now + io.configuration.resendInterval
         if submissions.isEmpty { acks = [:] }
     }
 
-    /// No more copies are sought; the own disk, when it has not answered yet, is waited for.
+    /// Stops seeking copies, unless the local disk write is still pending.
     private mutating func giveUpCopies(
         of id: TaskID, _ submission: TableSubmission, _ io: inout TableIO
     ) {
@@ -235,7 +234,7 @@ struct TablePush: Sendable {
         if submission.copies == 0 { io.emit(.submitFailed(id, reason: TablePush.diskRefusal)) }
     }
 
-    /// A client repeats a submission that this node knows: its copies are counted anew.
+    /// Counts a known task's copies again, after a client has resubmitted it.
     mutating func secure(_ id: TaskID, copies: Int, _ table: TaskTable, _ io: inout TableIO) {
         guard table.record(id) != nil else { return }
         if submissions[id] == nil {
@@ -251,16 +250,15 @@ struct TablePush: Sendable {
     }
 }
 
-/// Whom a push goes to.
 extension TableIO {
-    /// A peer that is sent a push, and how far it passes it on.
+    /// A receiver of a push, and how far it forwards it.
     fileprivate typealias Target = (peer: NodeID, reach: PushReach)
 
     fileprivate var hasFewPeers: Bool { peers.count <= TableConfiguration.directPeersMax }
 
-    /// All peers when they are few, else some who tell the rest.
+    /// All peers if they are few, else some that forward to the rest.
     ///
-    /// Who may ask for the first new task without a wait is told without a detour.
+    /// The first new task's first candidate, which may claim without waiting, gets it directly.
     fileprivate mutating func everybody(for deltas: [TaskDelta]) -> [Target] {
         guard !hasFewPeers else { return peers.map { ($0, .none) } }
         guard let span = PushSpan.all(peers, around: node) else { return [] }
@@ -278,7 +276,7 @@ extension TableIO {
         }
     }
 
-    /// So many peers by chance; all when they are few.
+    /// `count` random peers, or all peers if they are few.
     fileprivate mutating func somebody(_ count: Int) -> [NodeID] {
         guard !hasFewPeers else { return peers }
         var chosen: [NodeID] = []
@@ -290,7 +288,7 @@ extension TableIO {
 }
 
 extension TaskDelta {
-    /// The delta as any node may say it that heard it from `sender`.
+    /// The delta with its implicit `sender` made explicit, so that any node can forward it.
     fileprivate func passedOn(from sender: NodeID) -> TaskDelta {
         guard !patches.isEmpty else { return self }
         var delta = self

@@ -1,6 +1,6 @@
 package import Model
 
-/// The IDs and births of a task's ranks.
+/// The IDs and submission dots of a task's ranks.
 ///
 /// They follow from the task's ID alone, and not from the attempt. So the lock itself keeps a rank
 /// from starting while an earlier attempt's copy may run, whatever the new rank 0 knows.
@@ -17,12 +17,12 @@ package struct RankNames: Hashable, Sendable {
         number == 0 ? task : TaskID(beside: task, bits: hash(number))
     }
 
-    /// The birth of a rank other than 0; those of one task form one interval.
+    /// The submission dot of a rank other than 0; those of one task form one interval.
     func birth(of number: Int) -> BirthDot {
         BirthDot(origin: BootID(hash(0).high), sequence: UInt64(number))
     }
 
-    /// Whether a submission may stand under an ID: a rank must have its derived ID and birth.
+    /// Whether a submission is valid for an ID: a rank must have its derived ID and dot.
     static func fits(_ submission: TaskRecord.Submission, _ id: TaskID) -> Bool {
         guard let part = submission.spec.ranks?.part else { return true }
         let names = RankNames(task: part.task)

@@ -1,7 +1,6 @@
 import CRDT
 package import Model
 
-/// What only tasks with `--nodes` and their ranks have.
 extension TaskRecord {
     /// How many bytes a rank's spec is longer than its task's at most.
     package static let rankSpecGrowthBytesMax = 64
@@ -9,19 +8,19 @@ extension TaskRecord {
     /// Whether this is a rank other than 0, which users do not see as a task.
     package var isRank: Bool { spec.owningTask != nil }
 
-    /// What rank 0 has last told the others.
+    /// The latest roster that rank 0 has written.
     package var roster: Roster? { content.roster?.content }
 
     /// The numbers of this task's other ranks; none for any other record.
     package var otherRanks: Range<Int> { 1..<(spec.leadsRanks ? spec.rankCount : 1) }
 
-    /// Whether the task is lost if its rank 0 is; finding that out must need no room, which the others hold.
+    /// Whether losing rank 0 ends the task; closing it must need no room, which other ranks hold.
     package var endsWithRankZero: Bool {
         guard spec.leadsRanks, state != .queued, let row = latestAttempt else { return false }
         return !spec.runsAgain(after: .loss, row.count)
     }
 
-    /// About what an ended task takes in the lock's table; its ranks go only with it, and count here.
+    /// An ended task's approximate size in the lock, including its ranks, which are freed with it.
     var lockSizeBytesWithRanks: Int { isRank ? 0 : (close?.lockSizeBytes ?? 0) * spec.rankCount }
 
     /// The row of this claim.
@@ -37,8 +36,8 @@ extension TaskRecord {
 
     /// The submission of one of this task's other ranks.
     ///
-    /// Rank 0 alone decides when it runs. Its claim takes the variables, the dependencies and the
-    /// checkpoint from the task's record.
+    /// Only rank 0 decides when the rank runs. The rank's claim takes the variables, dependencies
+    /// and checkpoint from the task's record.
     fileprivate func submission(ofRank number: Int) -> Submission {
         var spec = spec
         spec.ranks?.part = RankSpec.Part(task: id, birth: birth, number: number)
@@ -53,7 +52,7 @@ extension TaskRecord {
     /// Which rank this is; `nil` without `--nodes`.
     package var rankNumber: Int? { spec.ranks?.number }
 
-    /// The part of a checkpoint that a rank has left for rank 0 to merge, while that may need it.
+    /// A rank's part of a checkpoint, for as long as rank 0 may need to merge it.
     package var finalPart: Checkpoint? {
         isRank && outcome == nil ? latestAttempt?.outputs.checkpoint : nil
     }
@@ -61,7 +60,7 @@ extension TaskRecord {
 
 /// Writes, finds and collects the records of ranks.
 extension TaskTable {
-    /// Joins a roster into its task; the ranks get their records when it first gathers.
+    /// Merges a roster into its task, and creates missing rank records while gathering.
     mutating func write(_ roster: Roster, of id: TaskID, at now: Instant) {
         mutate(id, at: now) { $0.boxedRoster = Box(roster) }
         guard roster.stage == .gathering, let task = tasks[id] else { return }
@@ -81,7 +80,7 @@ extension TaskTable {
         }
     }
 
-    /// Those records of a task's other ranks that are here.
+    /// The records of a task's other ranks that this table has.
     package func ranks(of task: TaskRecord) -> [TaskRecord] {
         task.otherRanks.compactMap { rank($0, of: task.id) }
     }
@@ -95,7 +94,7 @@ extension TaskTable {
         return record.spec.owningTask != task
     }
 
-    /// Whether the ends of all ranks are here that a task's outcome counts; its close may come first.
+    /// Whether all rank results behind a task's outcome have arrived; its close may come first.
     package func hasRankResults(of task: TaskRecord) -> Bool {
         guard task.spec.leadsRanks, let attempt = task.outcome?.reason.rankZero else { return true }
         return task.otherRanks.allSatisfy { number in
@@ -104,12 +103,12 @@ extension TaskTable {
         }
     }
 
-    /// Whether a record is a rank that stays for its task, which shows its results.
+    /// Whether a record is a rank that is retained because its task still shows its results.
     func isKeptForTask(_ record: TaskRecord) -> Bool {
         record.spec.owningTask.map { tasks[$0] != nil } ?? false
     }
 
-    /// Lets the ended ranks of a task that has left the table follow it.
+    /// Makes a collected task's ended ranks due for collection too.
     mutating func expireRanks(of task: TaskRecord, at now: Instant) {
         for rank in ranks(of: task) {
             guard let time = rank.closed else { continue }
@@ -123,7 +122,7 @@ extension TaskSpec {
     /// On how many nodes the task runs.
     package var rankCount: Int { ranks?.count ?? 1 }
 
-    /// What all ranks need together, if each needs so much.
+    /// The resources of all ranks together, if each needs `resources`.
     package func total(_ resources: Resources) -> Resources {
         (1..<rankCount).reduce(resources) { sum, _ in sum + resources }
     }
