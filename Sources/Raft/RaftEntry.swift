@@ -4,17 +4,17 @@ package import Model
 package struct RaftEntry: Hashable, Sendable {
     /// What an entry is for.
     package enum Content: Hashable, Sendable {
-        /// Begins a leader's term: lets it commit what it found (paper §8).
+        /// Starts a leader's term, so that it can commit entries of earlier terms (paper §8).
         case noop
         /// A command of the application.
         case command([UInt8])
-        /// A change of members; in force from the moment when it stands in a log (paper §6).
+        /// A membership change; takes effect as soon as it is appended (paper §6).
         case members(RaftMembers)
     }
 
-    /// The term of the leader that made it.
+    /// The term of the leader that created the entry.
     package var term: UInt64
-    /// What it is for.
+    /// The entry's payload.
     package var content: Content
 
     /// The largest command, in bytes.
@@ -35,19 +35,19 @@ package struct RaftEntry: Hashable, Sendable {
     }
 }
 
-/// Who takes part in the log, and how.
+/// The voters and learners of a Raft group.
 ///
-/// Voters vote; while `outgoingVoters` is not empty the change is joint, and every decision needs
-/// a majority of both sets. Learners receive the log only. Source: Raft paper, section 6.
+/// While `outgoingVoters` is not empty the configuration is joint, and every decision needs a
+/// majority of both sets. Learners only receive the log. Source: Raft paper, section 6.
 package struct RaftMembers: Hashable, Sendable {
     /// The voters, sorted; the new ones while a change is joint.
     package var voters: [NodeID]
     /// The voters before the change, sorted; empty unless a change is joint.
     package var outgoingVoters: [NodeID]
-    /// Who receives the log without a vote, sorted.
+    /// The nodes that receive the log but do not vote, sorted.
     package var learners: [NodeID]
 
-    /// The most nodes of one kind.
+    /// The most nodes in each list.
     package static let countMax = 64
 
     /// Makes a set of members; the lists are sorted here, and name each node once.
@@ -71,7 +71,7 @@ package struct RaftMembers: Hashable, Sendable {
         voters.contains(node) || outgoingVoters.contains(node)
     }
 
-    /// Whether those for which `holds` is true are a majority, of both sides while joint.
+    /// Whether the voters that satisfy `holds` are a majority, of both sets while joint.
     func hasQuorum(where holds: (NodeID) -> Bool) -> Bool {
         func majority(of nodes: [NodeID]) -> Bool {
             nodes.isEmpty || nodes.count(where: holds) > nodes.count / 2

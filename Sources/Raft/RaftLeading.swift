@@ -1,8 +1,8 @@
 import Model
 
-/// What only a leader keeps: how far each member is, and what waits for them.
+/// Leader-only state: each member's replication progress, and pending requests.
 struct RaftLeading: Sendable {
-    /// How far a member's log is known to agree, and what is under way to it.
+    /// How far a member's log is known to match, and the appends in flight to it.
     struct Progress: Sendable {
         /// The last entry that the member has on disk.
         var matchIndex: UInt64 = 0
@@ -10,24 +10,22 @@ struct RaftLeading: Sendable {
         var nextIndex: UInt64
         /// Whether `nextIndex` is a guess: then one message at a time is sent.
         var isProbing = true
-        /// The appends with entries that wait for an answer: the last index of each.
+        /// The last index of each unacknowledged append that carried entries.
         var inflight: [UInt64] = []
         /// The last heartbeat round that the member answered.
         var answeredRound: UInt64 = 0
         /// How many heartbeats have gone to the member since it last answered anything.
         var unansweredHeartbeats = 0
-        /// How much of the snapshot the member holds, while it gets one, and in which round the next
-        /// part was sent.
+        /// The snapshot in transfer: the bytes received, and the round of the part in flight.
         var snapshot: (index: UInt64, sentBytes: UInt64, round: UInt64)?
 
-        /// After so many heartbeats without an answer a member gets nothing but heartbeats.
+        /// After this many unanswered heartbeats, a member is sent only heartbeats.
         static let unansweredHeartbeatsMax = 8
 
-        /// Whether the member seems not to be there: what it lacks is sent once it answers.
+        /// Whether the member seems down; replication resumes once it answers.
         var isSilent: Bool { unansweredHeartbeats > Progress.unansweredHeartbeatsMax }
 
-        /// Whether the member has answered what was sent after the last part of the snapshot, but not
-        /// that part.
+        /// Whether the last snapshot part was lost: the member has answered a later round instead.
         var hasLostPart: Bool { snapshot.map { $0.round < answeredRound } ?? false }
     }
 
@@ -45,14 +43,14 @@ struct RaftLeading: Sendable {
     }
 
     var progress: [NodeID: Progress] = [:]
-    /// Counts heartbeat rounds; answers name the round that they answer.
+    /// The current heartbeat round; replies echo it.
     var round: UInt64 = 0
-    /// When the last round began, and how long it said that the leader may be silent.
+    /// When the last round began; `quiescence` is the silence that it announced.
     var roundBegan: Instant
     var quiescence: Duration = .zero
-    /// When another round must begin at the latest, for reads that gather.
+    /// The deadline for starting the next round, set by batched reads.
     var roundDue: Instant?
-    /// The round at the start of the last election time-out, and when that ends (check-quorum).
+    /// The round at which the current check-quorum period began; it ends at `quorumDeadline`.
     var quorumRound: UInt64 = 0
     var quorumDeadline: Instant
     var reads: [Read] = []

@@ -2,18 +2,18 @@ import Model
 
 /// The state of an application at a point of the log, in place of the entries before it.
 package struct RaftSnapshot: Hashable, Sendable {
-    /// The last entry that it covers; 0 for none.
+    /// The index of the last entry covered; 0 for none.
     package var index: UInt64
-    /// That entry's term.
+    /// The term of the last entry covered.
     package var term: UInt64
-    /// The members in force at that point.
+    /// The membership as of `index`.
     package var members: RaftMembers
     /// The application's state; opaque here.
     package var payload: [UInt8]
 
     /// The largest application state, in bytes.
     package static let payloadSizeBytesMax = 64 << 20
-    /// The beginning of every log.
+    /// The empty snapshot that every log starts from.
     package static let none = RaftSnapshot(
         index: 0, term: 0, members: RaftMembers(voters: []), payload: [])
 
@@ -26,16 +26,16 @@ package struct RaftSnapshot: Hashable, Sendable {
     }
 }
 
-/// The entries behind a snapshot.
+/// A snapshot and the entries after it.
 struct RaftLog {
     private(set) var snapshot: RaftSnapshot
     private var entries: [RaftEntry]
-    /// For each entry the size of all up to it, in bytes, counted from `compactedSizeBytes` on.
+    /// The cumulative size at the end of each entry, starting from `compactedSizeBytes`.
     private var endsBytes: [UInt64]
-    /// The size of what was compacted away.
+    /// The total size of the compacted entries.
     private var compactedSizeBytes: UInt64 = 0
 
-    /// The last index that a log may have; no sum with it overflows.
+    /// The largest allowed index, low enough that index arithmetic cannot overflow.
     static let indexMax = UInt64.max / 2
 
     init(snapshot: RaftSnapshot, entries: [RaftEntry]) {
@@ -74,7 +74,7 @@ struct RaftLog {
         return batch
     }
 
-    /// The size of the entries behind `index`, in bytes.
+    /// The size of the entries after `index`, in bytes.
     func sizeBytes(after index: UInt64) -> UInt64 {
         guard index < lastIndex, let end = endsBytes.last else { return 0 }
         return end - (index < firstIndex ? compactedSizeBytes : endsBytes[Int(index - firstIndex)])
@@ -93,7 +93,7 @@ struct RaftLog {
         endsBytes.removeSubrange(Int(index - firstIndex)...)
     }
 
-    /// Lets a snapshot stand for the entries up to its index.
+    /// Replaces the entries up to the snapshot's index with the snapshot.
     mutating func compact(into newer: RaftSnapshot) {
         invariant(
             newer.index >= snapshot.index, "snapshot \(newer.index) follows \(snapshot.index)")
@@ -112,7 +112,7 @@ struct RaftLog {
         compactedSizeBytes = 0
     }
 
-    /// The newest members that stand in the log, committed or not, and where.
+    /// The latest membership in the log, committed or not, and its index.
     var newestMembers: (members: RaftMembers, index: UInt64) {
         for (offset, entry) in entries.enumerated().reversed() {
             if case .members(let members) = entry.content {

@@ -1,11 +1,11 @@
-/// The last entry of a log: of two logs the one whose end is larger is more up-to-date.
+/// The term and index of a log's last entry; a larger value means a more up-to-date log.
 ///
-/// Source: paper §5.4.1; the term counts first, since a longer log of an earlier term may lack what
-/// was committed since.
+/// Source: paper §5.4.1. Terms are compared first, since a longer log of an earlier term may lack
+/// entries committed since.
 package struct RaftLogEnd: Hashable, Sendable {
     /// The term of the leader that made the entry.
     package var term: UInt64
-    /// Its place in the log.
+    /// The entry's index.
     package var index: UInt64
 
     /// Names the last entry of a log.

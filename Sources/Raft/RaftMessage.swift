@@ -1,46 +1,45 @@
 package import Model
 
-/// What the members of one log say to each other.
+/// A message between members of a Raft group.
 ///
-/// Every message carries its sender's term. Numbers in it are claims of a peer: the engine checks
-/// them before it computes with them.
+/// It carries its sender's term. Its numbers are untrusted: the engine validates them before use.
 package struct RaftMessage: Hashable, Sendable {
     /// The kinds of messages.
     package enum Content: Hashable, Sendable {
-        /// Would you vote for me in this term? Changes nothing (Raft thesis §9.6).
+        /// Asks whether the receiver would vote; changes no state (Raft thesis §9.6).
         case preVoteRequest(lastIndex: UInt64, lastTerm: UInt64)
         /// Answers `preVoteRequest`, with the term that was asked for when granted.
         case preVoteReply(isGranted: Bool)
-        /// Vote for me (paper §5.2); `isTransfer` when the leader itself asked for the election.
+        /// Requests a vote (paper §5.2); `isTransfer` if the leader asked for the election.
         case voteRequest(lastIndex: UInt64, lastTerm: UInt64, isTransfer: Bool)
         /// Answers `voteRequest`.
         case voteReply(isGranted: Bool)
-        /// Entries that follow (previousIndex, previousTerm); without entries, a heartbeat.
-        /// `round` comes back in the answer and confirms that the leader still led when it was sent.
-        /// If there is nothing to do, the next one may take as long as `quiescence` says.
+        /// Entries that follow (previousIndex, previousTerm); without entries, a heartbeat. The
+        /// reply echoes `round`, which confirms that the sender was still leader. An idle leader
+        /// may delay the next heartbeat by up to `quiescence`.
         case append(
             previousIndex: UInt64, previousTerm: UInt64, entries: [RaftEntry], commit: UInt64,
             round: UInt64, quiescence: Duration = .zero)
         /// The log agrees with the leader's up to `matchIndex`, and that much is on disk.
         case appendReply(matchIndex: UInt64, round: UInt64)
-        /// The entry at `previousIndex` is another or missing; go on from `hintIndex` at most.
+        /// The entry at `previousIndex` differs or is missing; retry from `hintIndex` at most.
         case appendReject(previousIndex: UInt64, hintIndex: UInt64, round: UInt64)
         /// A part of the snapshot that ends at (index, term), from `offset` of `totalBytes` on.
         case snapshot(
             index: UInt64, term: UInt64, members: RaftMembers, offset: UInt64, totalBytes: UInt64,
             chunk: [UInt8], round: UInt64)
-        /// Holds the snapshot's first `receivedBytes`; send what follows.
+        /// Acknowledges the snapshot's first `receivedBytes` and asks for the rest.
         case snapshotReply(index: UInt64, receivedBytes: UInt64, round: UInt64)
-        /// Campaign at once: the leader hands over to you (Raft thesis §3.10).
+        /// Leadership transfer: the receiver campaigns at once (Raft thesis §3.10).
         case timeoutNow
-        /// Somebody waits for the leader: who leads, speak; who follows, wait no longer for it than
-        /// for a busy one.
+        /// Ends quiescence: the leader sends a heartbeat, and a follower returns to its normal
+        /// election timeout.
         case leaderMissed
     }
 
-    /// The sender's term; of the term that would begin, in `preVoteRequest`.
+    /// The sender's term; in `preVoteRequest`, the proposed term.
     package var term: UInt64
-    /// What is said.
+    /// The message body.
     package var content: Content
 
     /// The most entries in one `append`.
@@ -49,7 +48,7 @@ package struct RaftMessage: Hashable, Sendable {
     package static let entriesSizeBytesMax = 512 << 10
     /// The most bytes in one part of a snapshot.
     package static let chunkSizeBytesMax = 512 << 10
-    /// The longest rest that a follower grants its leader.
+    /// The longest leader quiescence that a follower accepts.
     package static let quiescenceMax: Duration = .seconds(60)
 
     /// Makes a message.
@@ -95,7 +94,7 @@ extension RaftMessage: WireCodable {
             writer.byte(Kind.append.rawValue)
             writer.numbers(index, term, commit, round)
             writer.list(entries) { $1.encode(into: &$0) }
-            // Earlier versions know of none.
+            // Omitted when zero: older versions lack this field.
             if quiescence > .zero { writer.varint(UInt64(clamping: quiescence.nanoseconds)) }
         case .appendReply(let matchIndex, let round):
             writer.byte(Kind.appendReply.rawValue)
@@ -172,7 +171,7 @@ extension RaftMessage: WireCodable {
         if reader.remaining > 0 {
             quiescence = .nanoseconds(
                 Int64(try reader.varint(max: UInt64(quiescenceMax.nanoseconds))))
-            // None is left out.
+            // Zero is encoded by omitting the field.
             guard quiescence > .zero else { throw .notCanonical }
         }
         return .append(

@@ -1,6 +1,6 @@
 import Model
 
-/// Known bugs of Raft implementations, to be put back by tests: each must be caught.
+/// Known Raft bugs that tests switch on, to check that each is caught.
 package enum RaftMutation: String, MutationSwitch {
     // MARK: Elections
 
@@ -16,11 +16,11 @@ package enum RaftMutation: String, MutationSwitch {
     case skipsPreVote
     /// Counts grants of an earlier round of pre-votes.
     case countsStalePreVotes
-    /// Helps a candidate though a leader lives (thesis §4.2.3).
+    /// Supports a candidate although a leader is alive (thesis §4.2.3).
     case disturbsLeaders
-    /// Leads on although no majority answers (thesis §6.2).
+    /// Stays leader although no majority answers (thesis §6.2).
     case leadsWithoutQuorum
-    /// Rests on although somebody misses the leader.
+    /// Stays quiescent despite a `leaderMissed` message.
     case restsThroughDoubts
 
     // MARK: Replication
@@ -35,18 +35,18 @@ package enum RaftMutation: String, MutationSwitch {
     case answersLastIndex
     /// Commits what the leader has committed, whether or not it has been compared.
     case commitsUnchecked
-    /// Cuts its log behind every append, also behind an old copy of one.
+    /// Truncates its log after every append, even a stale duplicate.
     case truncatesAlways
-    /// Keeps the members that a replaced entry named (paper §6).
+    /// Keeps the membership of an overwritten entry (paper §6).
     case keepsLostMembers
 
     // MARK: Snapshots
 
-    /// Keeps its log behind a snapshot that contradicts it (paper §7).
+    /// Keeps its log after a snapshot that conflicts with it (paper §7).
     case keepsLogBehindSnapshot
     /// Puts the parts of two leaders' snapshots together.
     case mixesSnapshots
-    /// Does not begin again when a receiver has lost the parts that it had.
+    /// Does not restart a snapshot transfer when the receiver has lost its parts.
     case forgetsRestartedReceivers
 
     // MARK: Members
@@ -55,7 +55,7 @@ package enum RaftMutation: String, MutationSwitch {
     case overlapsChanges
     /// Goes from old voters to new ones without a joint configuration (paper §6).
     case skipsJoint
-    /// Counts one majority of both sides of a joint configuration.
+    /// Counts one majority over the union of a joint configuration's voters.
     case countsJointAsOne
     /// Stops campaigning as soon as it is removed, committed or not (thesis §4.2.2).
     case leavesTooEarly
@@ -70,6 +70,6 @@ package enum RaftMutation: String, MutationSwitch {
     case readsWithOldRound
     /// Reads before an entry of its own term is committed (thesis §6.4).
     case readsBeforeOwnEntry
-    /// Makes a voter campaign that lacks entries (thesis §3.10).
+    /// Transfers leadership to a voter that lacks entries (thesis §3.10).
     case transfersTooEarly
 }

@@ -6,52 +6,52 @@ package enum RaftEvent: Sendable {
     case received(RaftMessage, from: NodeID)
     /// The write that the ticket names is on disk.
     case persisted(RaftTicket)
-    /// The application wants a command in the log; answered by `proposed` or `dropped`.
+    /// Appends a command to the log; answered by `proposed` or `dropped`.
     ///
-    /// One that `canWait` goes to a member once that has answered what is under way, or with whatever is
-    /// sent to it before: a crowd of them shares appends and writes (thesis §10.2.2).
+    /// With `canWait`, it is sent to a member once that member acknowledges the appends in flight,
+    /// or with any earlier message. This batches appends and writes (thesis §10.2.2).
     case propose([UInt8], context: UInt64, canWait: Bool = false)
     /// The leader should change the voters to these; ignored while another change is under way.
     case proposeMembers(voters: [NodeID])
-    /// The application wants to know from which index on its state is current; answered by
-    /// `readReady` or `readDropped`, after a round that begins within that time.
+    /// Requests the index at which a read is linearizable; answered by `readReady` or
+    /// `readDropped`, after a heartbeat round that starts no later than `within` from now.
     case readIndex(context: UInt64, within: Duration = .zero)
-    /// The application's state up to `upTo` is this; entries up to there may go.
+    /// Supplies a snapshot as of `upTo`, so that entries up to there can be dropped.
     case compact(upTo: UInt64, snapshot: [UInt8])
     /// The leader should hand over to this voter.
     case transferLeadership(NodeID)
-    /// A new log begins with these voters; on an empty disk only.
+    /// Starts a new log with these voters; only on an empty disk.
     case bootstrap(voters: [NodeID])
-    /// Somebody waits for the leader in vain: is it still there?
+    /// A request to the leader went unanswered; check that it is still alive.
     case doubtLeader
     /// The time that `nextDeadline` named has come.
     case deadlineReached
 }
 
-/// Everything that an engine can ask of its surroundings.
+/// Everything that an engine can ask its driver to do.
 ///
-/// Messages that depend on something durable are held back until it is; the others may go out
-/// while the disk is still busy. Writes are performed in order, each whole.
+/// A message that depends on a write is held until the write is durable; others may go out earlier.
+/// Writes are performed in order, each atomically.
 package enum RaftEffect: Sendable {
-    /// Send a message; it may be lost, doubled or late.
+    /// Send a message; it may be lost, duplicated or late.
     case send(RaftMessage, to: NodeID)
     /// Write to disk, then answer `persisted`.
     case persist(RaftWrite, RaftTicket)
-    /// A committed command, in order, each once per life of the engine.
+    /// Apply a committed command; emitted in order, once per engine instance.
     case apply(index: UInt64, term: UInt64, payload: [UInt8])
     /// Everything up to this index has been applied, entries without a command included.
     case applied(upTo: UInt64)
-    /// Forget the state, and go on from this one.
+    /// Replace the application's state with this snapshot.
     case installSnapshot(index: UInt64, term: UInt64, payload: [UInt8])
-    /// The command of this context stands in the leader's log at this index.
+    /// The proposed command was appended to the leader's log at this index.
     case proposed(context: UInt64, index: UInt64)
     /// This node does not lead: the command was not taken; ask `leader`, if known.
     case dropped(context: UInt64, leader: NodeID?)
-    /// Once everything up to `index` is applied, the state is as new as the request.
+    /// The read is linearizable once everything up to `index` is applied.
     case readReady(context: UInt64, index: UInt64)
     /// Leadership ended before the read was confirmed.
     case readDropped(context: UInt64)
-    /// Who leads, as far as this node knows.
+    /// The current leader, as far as this node knows.
     case leaderChanged(NodeID?, term: UInt64)
     /// The members in force have changed.
     case membersChanged(RaftMembers)
@@ -59,17 +59,16 @@ package enum RaftEffect: Sendable {
 
 /// The time-outs of an engine.
 package struct RaftConfiguration: Hashable, Sendable {
-    /// How often a leader shows that it lives.
+    /// How often a leader sends heartbeats.
     package var heartbeatInterval: Duration
     /// The shortest silence after which a follower campaigns.
     ///
     /// At least ten round trips, and several heartbeats. The wait is drawn between this and twice this.
     package var electionTimeout: Duration
-    /// How long a leader may be silent when there is nothing to do; zero for never longer than
-    /// `heartbeatInterval`.
+    /// How long an idle leader may be silent; zero means `heartbeatInterval`.
     ///
-    /// At most `RaftMessage.quiescenceMax`. Nobody notices for so long that a leader has failed, unless
-    /// somebody misses it (`RaftEvent.doubtLeader`).
+    /// At most `RaftMessage.quiescenceMax`. A leader's failure can go unnoticed for this long,
+    /// unless a node raises `RaftEvent.doubtLeader`.
     package var quiescenceInterval: Duration
     /// The most `append` messages with entries that wait for one follower's answer.
     package var inflightMax = 8
@@ -79,7 +78,7 @@ package struct RaftConfiguration: Hashable, Sendable {
     package var chunkSizeBytes = RaftMessage.chunkSizeBytesMax
     /// The most entries that are in a leader's log, but not committed; more are dropped.
     package var uncommittedMax: UInt64 = 65_536
-    /// The most bytes of such entries: a leader that is cut off must not fill its memory.
+    /// The most bytes of uncommitted entries, so that a cut-off leader cannot fill its memory.
     package var uncommittedSizeBytesMax: UInt64 = 64 << 20
     /// The most reads that wait for confirmation.
     package var readsMax = 4_096

@@ -1,17 +1,17 @@
 package import Model
 
-/// What a node must not forget besides the log: its term, and for whom it voted in it.
+/// The durable state besides the log: the current term and the vote in it.
 package struct RaftHardState: Hashable, Sendable {
     /// The newest term that the node has seen.
     package var term: UInt64
-    /// The node's vote in that term.
+    /// The node's vote in the current term.
     package var vote: NodeID?
-    /// The entry by which this node ceased to vote, once it knows that this is committed.
+    /// The index of the entry that removed this node as a voter, once known to be committed.
     ///
-    /// Until then it may be needed as a candidate still; see `RaftEngine.mayCampaign`.
+    /// Until then the node may still be needed as a candidate; see `RaftEngine.mayCampaign`.
     package var leftAtIndex: UInt64 = 0
 
-    /// Before the first term.
+    /// The state before the first term.
     package static let initial = RaftHardState(term: 0, vote: nil)
 
     /// Makes a hard state.
@@ -21,9 +21,9 @@ package struct RaftHardState: Hashable, Sendable {
     }
 }
 
-/// Names a write of the engine; counts from 1.
+/// The ID of one of the engine's disk writes; counts from 1.
 package struct RaftTicket: Hashable, Comparable, Sendable {
-    /// The count.
+    /// The sequence number.
     package var value: UInt64
 
     /// Makes a ticket.
@@ -37,11 +37,11 @@ package struct RaftTicket: Hashable, Comparable, Sendable {
     }
 }
 
-/// One change to a node's durable log; performed whole and in order.
+/// One change to a node's durable log; applied atomically and in order.
 package struct RaftWrite: Hashable, Sendable {
     /// The new hard state, if it changed.
     package var hardState: RaftHardState?
-    /// Replaces everything before it, and all entries when `dropsEntries`.
+    /// Replaces the entries up to its index, or all entries if `dropsEntries`.
     package var snapshot: RaftSnapshot?
     /// Whether a leader's snapshot takes the place of the whole log.
     package var dropsEntries = false
@@ -96,13 +96,13 @@ package struct RaftWrite: Hashable, Sendable {
     }
 }
 
-/// What a node finds on its disk: hard state, snapshot and the entries behind it.
+/// The Raft state read from disk: hard state, snapshot and later entries.
 package struct RaftImage: Hashable, Sendable {
     /// Term and vote.
     package var hardState: RaftHardState
     /// The snapshot; `none` when there is none.
     package var snapshot: RaftSnapshot
-    /// The entries behind the snapshot, without a gap.
+    /// The entries after the snapshot, without a gap.
     package var entries: [RaftEntry]
 
     static let hardStateKey: [UInt8] = [1]
@@ -147,7 +147,7 @@ package struct RaftImage: Hashable, Sendable {
 }
 
 extension RaftHardState: WireCodable {
-    /// Writes the term, the vote if any, and where the node ceased to vote.
+    /// Writes the term, the vote if any, and `leftAtIndex`.
     package func encode(into writer: inout ByteWriter) {
         writer.varint(term)
         writer.bool(vote != nil)
@@ -155,11 +155,11 @@ extension RaftHardState: WireCodable {
         writer.varint(leftAtIndex)
     }
 
-    /// Reads what was written.
+    /// Decodes a hard state.
     package init(from reader: inout ByteReader) throws(CodecError) {
         let term = try reader.varint(max: RaftEngine.termMax)
         self.init(term: term, vote: try reader.bool() ? try NodeID(from: &reader) : nil)
-        // An older disk does not have it.
+        // Older versions did not store this field.
         if reader.remaining > 0 { leftAtIndex = try reader.varint(max: RaftLog.indexMax) }
     }
 }

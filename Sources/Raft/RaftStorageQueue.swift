@@ -1,6 +1,6 @@
 import Model
 
-/// Gathers what one event changes on disk, and holds back messages until it is there.
+/// Batches one event's disk changes, and holds messages until the changes are durable.
 struct RaftStorageQueue {
     /// What will be written at the end of the event.
     var write = RaftWrite()
@@ -16,10 +16,10 @@ struct RaftStorageQueue {
     private var outstanding: [Outstanding] = []
     private var lastTicket = RaftTicket(0)
 
-    /// The first index whose entry may still be another one on disk; `UInt64.max` for none.
+    /// The first index whose entry may differ on disk; `UInt64.max` for none.
     ///
-    /// An entry that was replaced while its write was under way, and has come back since, counts
-    /// only once its last write is done: the ones between would remove it again.
+    /// An entry that was replaced during its write and later restored is durable only after its
+    /// last write, because the writes in between remove it again.
     var firstUnwrittenIndex: UInt64 {
         min(write.firstChangedIndex, outstanding.first?.firstChangedIndex ?? .max)
     }
@@ -29,7 +29,7 @@ struct RaftStorageQueue {
         held.append((message, receiver))
     }
 
-    /// Ends the event: one write at most, and the messages that wait for nothing.
+    /// Ends the event: emits at most one write, and the messages that need not wait.
     mutating func flush(emit: (RaftEffect) -> Void) {
         if !write.isEmpty {
             enqueue()
@@ -54,7 +54,7 @@ struct RaftStorageQueue {
             Outstanding(ticket: lastTicket, firstChangedIndex: first, held: held))
     }
 
-    /// Takes note that a write is on disk, and all before it; returns what may be sent now.
+    /// Marks this write and all earlier ones durable; returns the messages now released.
     mutating func complete(
         _ ticket: RaftTicket
     ) -> [(message: RaftMessage, receiver: NodeID)] {
@@ -67,7 +67,7 @@ struct RaftStorageQueue {
 
 /// A snapshot of which not all parts have arrived yet.
 struct RaftIncomingSnapshot {
-    /// The term of the leader that sends it: another leader's parts may be cut otherwise.
+    /// The sending leader's term; another leader may split the snapshot differently.
     var leaderTerm: UInt64
     var index: UInt64
     var term: UInt64

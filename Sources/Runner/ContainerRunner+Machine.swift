@@ -1,8 +1,7 @@
 import OperatingSystem
 
-/// What the machine lets a runner do.
 extension ContainerRunner {
-    /// The control groups' v2 hierarchy where v1 does the work: runtimes must not see it.
+    /// The cgroup v2 mount to hide from runtimes on a machine that uses v1.
     package var hiddenHierarchy: String? { runtime.processes.cgroups.hidden }
 
     /// Whether memory, processors and processes of tasks can be limited here.
@@ -11,10 +10,10 @@ extension ContainerRunner {
     /// Whether containers can be frozen here.
     package var canPause: Bool { runtime.processes.cgroups.canFreeze }
 
-    /// Says that an installed crun was passed over for its age; `nil` if none was.
+    /// A notice that an installed crun was skipped as too old; `nil` if none was.
     package var runtimeNotice: String? { RuntimeVersion.notice(for: configuration) }
 
-    /// Whose node it is, when it is not root's.
+    /// The user who runs a rootless node; `nil` for root.
     package var rootlessUser: RootlessUser? { configuration.rootlessUser }
 
     /// What tasks without an image see of the host.

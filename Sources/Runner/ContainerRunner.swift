@@ -8,14 +8,14 @@ package import Model
 /// Commands of one container are performed in order; containers are independent of each other.
 /// Everything that may block runs on threads of its own, never on Swift's cooperative ones.
 package final class ContainerRunner: @unchecked Sendable {
-    /// What containers tell, in the order in which it happens to each of them.
+    /// The containers' events, in order for each container.
     package let events: AsyncStream<(ContainerID, ContainerEvent)>
     /// The images of this node.
     package let images: ImageStore
 
-    /// How often ended logs and unpacked trees are looked after, in seconds.
+    /// How often expired logs and unpacked trees are cleaned up, in seconds.
     private static let expiryIntervalSeconds = 10.0
-    /// How often a container whose processes survive their kill is looked at again.
+    /// How often removal is retried for a container whose processes survive being killed.
     private static let removalRetrySeconds = 2.0
 
     private let tell: AsyncStream<(ContainerID, ContainerEvent)>.Continuation
@@ -43,10 +43,10 @@ package final class ContainerRunner: @unchecked Sendable {
     private let pool = DispatchQueue(label: "magpie.runner", attributes: .concurrent)
     private var timers: [any DispatchSourceTimer] = []
 
-    /// Prepares directories and the host's skeleton, and begins to watch.
+    /// Prepares directories and the host's skeleton, and starts watching containers.
     ///
     /// - Parameters:
-    ///   - configuration: The machine, and its operator's wishes.
+    ///   - configuration: The machine's settings.
     ///   - images: The node's images; opened in its data directory when absent.
     /// - Throws: `RunnerError` when a directory can't be made (no permission), or the seccomp
     ///   profile can't be read.
@@ -138,7 +138,7 @@ package final class ContainerRunner: @unchecked Sendable {
     /// Whether what tasks write to disk can be limited here.
     package var limitsDisk: Bool { resources.quota.isEnforced }
 
-    /// How the cache of unpacked trees is doing.
+    /// Usage of the cache of unpacked trees.
     package var unpackedUsage: UnpackedUsage { unpacked.usage }
 
     /// The countable resources of this node, and their devices.
@@ -147,40 +147,40 @@ package final class ContainerRunner: @unchecked Sendable {
     /// The processes of the containers that have devices, for each device; blocks.
     package var deviceUsers: [Device: [Int32]] { devices.users }
 
-    /// Uses another inventory from now on; returns each container's devices by their names in it.
+    /// Replaces the inventory; returns each container's devices under their new names.
     package func replaceInventory(with newer: DeviceInventory) -> [ContainerID: [Device]] {
         devices.replaceInventory(with: newer)
     }
 
-    /// The root file system of tasks without an image; builds it unless it is up to date.
+    /// Returns the root file system for tasks without an image, rebuilding it if outdated.
     ///
-    /// Call it after `recover()`. The first call takes a moment, which a task then need not wait.
+    /// Call it after `recover()`, so that no task has to wait for the slow first call.
     @discardableResult
     package func prepareHostRoot() throws(RunnerError) -> String {
         if let rootfs = configuration.rootfs { return rootfs }
         return try hostRoot.acquire(for: nil)
     }
 
-    /// Has all containers that hang on the node's lease be dead or frozen by this instant of
-    /// CLOCK_BOOTTIME, even when this process is gone or frozen by then; returns at once.
+    /// Sets the CLOCK_BOOTTIME deadline by which the guards kill or freeze all lease-bound
+    /// containers, even if this process is gone or frozen; returns at once.
     ///
-    /// Without it no such container can be made.
+    /// No lease-bound container can be created until this is called.
     package func arm(until deadline: Instant) {
         guards.killing.want(deadline)
         guards.pausing.want(deadline)
         pauses.findFrozen()
     }
 
-    /// Calls back once the guard has the deadline of the last `arm`, or if there is no guard.
+    /// Calls `answer` once the guard has the last `arm` deadline, or if there is no guard.
     ///
-    /// There is no call if the guard does not answer.
+    /// It is never called if the guard does not reply.
     package func confirmGuard(then answer: @escaping @Sendable () -> Void) {
         guards.confirm(then: answer)
     }
 
-    /// Looks at every container of an earlier life; none is told about by `events` before.
+    /// Adopts an earlier daemon's containers; `events` reports none of them before this.
     ///
-    /// What belongs to none is removed, large layers after this returns.
+    /// Orphaned files are removed, large layers in the background.
     package func recover() -> [AdoptedContainer] {
         janitor.removeOrphans()
         let ids = janitor.containers
@@ -191,7 +191,7 @@ package final class ContainerRunner: @unchecked Sendable {
         return ids.map { adopt(paths($0)) }
     }
 
-    /// Ends watching; containers run on.
+    /// Stops watching; containers keep running.
     package func shutdown() {
         for timer in timers { timer.cancel() }
         watcher.stop()
@@ -205,12 +205,12 @@ package final class ContainerRunner: @unchecked Sendable {
         removeIfUnused()
     }
 
-    /// Removes the run directory when no container is in it; a runner that starts makes it anew.
+    /// Removes the run directory if it has no container; the next runner recreates it.
     package func removeIfUnused() { janitor.removeIfUnused() }
 
-    /// Ends and removes every container of a data directory whose daemon does not run.
+    /// Ends and removes every container of a data directory whose daemon is not running.
     ///
-    /// Unless it `keepsFiles`, the files that attempts have not stored go too.
+    /// Unless `keepsFiles` is set, the attempts' unstored files are removed too.
     package func purge(keepsFiles: Bool = false) {
         for paths in janitor.containers.map(paths) {
             runtime.destroy(paths)
@@ -261,7 +261,7 @@ package final class ContainerRunner: @unchecked Sendable {
     package func measureAll(_ handler: @escaping @Sendable ([MeasuredUse]) -> Void) {
         let ids = table.running()
         meter.measure(ids.map(paths), by: runtime.processes.cgroups, on: pool) { [self] in
-            // One that was removed meanwhile is not to be remembered.
+            // Drop the meters of containers removed meanwhile.
             for id in ids where table.lifecycle(of: id).isForgotten { meter.end(id) }
             handler($0)
         }
@@ -269,14 +269,14 @@ package final class ContainerRunner: @unchecked Sendable {
 
     /// Reads a container's log, and waits for output when there is none yet.
     ///
-    /// - Returns: `nil` when there is no such log, or it has expired and is left to its tree.
+    /// - Returns: `nil` if there is no such log, or only its stored tree remains.
     package func readLog(
         _ id: ContainerID, from start: LogStart, waitAtMost: Duration
     ) async -> LogChunk? {
         await logs.read(id, from: start, waitAtMost: waitAtMost)
     }
 
-    /// Carries a call's command out, or refuses it; answers exactly once, from any thread.
+    /// Performs or refuses an exec or attach command; replies exactly once, from any thread.
     package func execSession(
         _ id: ContainerID, _ key: ExecSessionKey, _ command: ExecSessionCommand,
         _ answer: @escaping @Sendable (ExecSessionReply) -> Void
@@ -297,7 +297,7 @@ package final class ContainerRunner: @unchecked Sendable {
         of id: ContainerID, _ files: TaskFiles?,
         _ handler: @escaping @Sendable (AttemptOutputs) -> Void
     ) {
-        // A creation may hang, and has no outputs to wait for.
+        // Do not queue behind a creation: it may hang, and has no outputs.
         (table.queuePastCreation(of: id) ?? DispatchQueue(label: "magpie.outputs")).async {
             [self] in
             let paths = paths(id)
@@ -310,9 +310,9 @@ package final class ContainerRunner: @unchecked Sendable {
         }
     }
 
-    /// Stores a container's checkpoint folder, if it is known to be whole; returns at once.
+    /// Stores a container's checkpoint folder, if it is known to be consistent; returns at once.
     ///
-    /// The handler is called in every case. Later commands for the container wait for a final one.
+    /// The handler is always called. Later commands for the container wait for a final checkpoint.
     package func storeCheckpoint(
         of id: ContainerID, _ request: CheckpointRequest,
         _ handler: @escaping @Sendable (CheckpointResult) -> Void
@@ -321,10 +321,10 @@ package final class ContainerRunner: @unchecked Sendable {
         checkpoints.store(paths(id), request, on: queue, handler)
     }
 
-    /// Stores files of a container's `/work` as they are at the moment; returns at once.
+    /// Stores the current files of a container's `/work`; returns at once.
     ///
-    /// With a path: all at or below it. Without: the outputs so far. It also works for a kept
-    /// folder, which `isLending` puts among the `lentTrees` instead.
+    /// With a path, it stores everything at or below it; without, the outputs so far. It also works
+    /// for a kept folder, which `isLending` adds to `lentTrees` instead of storing it.
     package func snapshot(
         of id: ContainerID, _ files: TaskFiles, path: String?, isLending: Bool = false,
         _ handler: @escaping @Sendable (Result<FileTree, SnapshotFailure>) -> Void
@@ -335,10 +335,10 @@ package final class ContainerRunner: @unchecked Sendable {
     /// The folders that ended attempts have left.
     package var keptWork: KeptWork { work.kept }
 
-    /// The trees through which clients read those.
+    /// The trees through which clients read kept folders.
     package var lentTrees: LentTrees { work.lent }
 
-    // MARK: A container's life
+    // MARK: Container lifecycle
 
     private func paths(_ id: ContainerID) -> ContainerPaths { ContainerPaths(id, configuration) }
 
@@ -346,7 +346,7 @@ package final class ContainerRunner: @unchecked Sendable {
         table.queue(of: id).async { [self] in handle(event, id) }
     }
 
-    /// Tells a container's life of an event, and performs its action.
+    /// Feeds an event to a container's state machine, and performs the resulting action.
     private func handle(_ event: ContainerStateMachine.Event, _ id: ContainerID) {
         guard let action = table.handle(event, of: id) else { return }
         let paths = paths(id)
@@ -381,7 +381,7 @@ package final class ContainerRunner: @unchecked Sendable {
     private func create(_ paths: ContainerPaths, _ spec: TaskSpec, _ devices: [Device]) {
         let id = paths.id
         do {
-            // The log's directory first: whoever asks for the output of what failed finds it empty.
+            // Create the log directory first, so that a failed container has an empty log.
             try paths.makeDirectories()
             if let oldest = logs.keep(id) { perform(oldest, .removeLog) }
             var notes: [String] = []
@@ -397,7 +397,7 @@ package final class ContainerRunner: @unchecked Sendable {
     private func start(_ paths: ContainerPaths) {
         let id = paths.id
         sessions.beginInput(paths)
-        // Whoever follows its log comes now.
+        // Log followers are likely to connect now.
         rotator.withFollowers { $0.expect(in: id, at: .now, isAwaited: true) }
         do {
             try Files.write([], to: paths.startedMark)
@@ -407,7 +407,7 @@ package final class ContainerRunner: @unchecked Sendable {
             rotator.reserve(id)
             if let failure = try runtime.start(paths) {
                 runtime.destroy(paths)
-                // One whose guard died has not failed by its own doing: it may be made elsewhere.
+                // If the guard died, the task is not at fault and may run elsewhere.
                 let isUnguarded = guards.haveKilled(
                     paths, table.lifecycle(of: id).made?.guardInstance)
                 return end(paths, isUnguarded ? .guardDied : .failed(failure))
@@ -420,7 +420,7 @@ package final class ContainerRunner: @unchecked Sendable {
         checkpoints.begin(paths)
         workers.begin(paths)
         tell.yield((id, .started))
-        // A short program may be over by now: its exit file was seen before the start was told.
+        // A short program's exit file may have been seen before the start was reported.
         if Files.exists(paths.exitFile) { handle(.exitFileAppeared, id) }
     }
 
@@ -439,7 +439,7 @@ package final class ContainerRunner: @unchecked Sendable {
             sessions.adopt(paths)
             checkpoints.begin(paths)
             workers.begin(paths)
-            // It may have ended between the look at the exit file and the watch.
+            // The container may have ended between the exit file check and the watch.
             if Files.exists(paths.exitFile) { enqueue(.exitFileAppeared, id) }
         }
         (found.endCause, found.resumed) = (paths.endCause, Files.written(paths.thawMark))

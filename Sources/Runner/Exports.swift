@@ -1,3 +1,3 @@
-// Most files here use them, and so do the signatures that other targets see.
+// Re-exported because most files here, and this target's public signatures, use them.
 @_exported public import OperatingSystem
 @_exported public import Stores

@@ -5,7 +5,7 @@ import Table
 extension ArrayReport {
     /// Completes the status of the array's record, or of one of its chunks.
     ///
-    /// `row` gives the status of a chunk's row: the array shows why its lowest open one did not start.
+    /// `row` returns a chunk's status, to show why the lowest open chunk did not start.
     func complete(_ task: inout TaskStatus, row: (ChunkID) -> TaskStatus?) {
         if let chunk = task.spec.chunk { return complete(chunk: &task, number: chunk.number) }
         task.array = status

@@ -6,13 +6,13 @@ package import Scheduling
 
 /// Whether work can start, how many more nodes may fail, and what is wrong, as one node sees it.
 ///
-/// Nodes advertise their own troubles, so all that are in touch give the same answer.
+/// Nodes advertise their own problems, so all connected nodes give the same answer.
 ///
-/// A *failure* needs a person. A *note* is planned, passing, or the operator's choice.
+/// A *failure* needs an operator. A *note* is planned, temporary, or the operator's choice.
 package struct ClusterHealth: Hashable, Sendable {
     /// One thing that is wrong, or worth knowing.
     package struct Finding: Hashable, Sendable {
-        /// What it is about, for programs.
+        /// The machine-readable kind of a finding.
         package enum Code: String, Sendable, CaseIterable {
             case notMember = "not_member"
             case noQuorum = "no_quorum"
@@ -55,7 +55,7 @@ package struct ClusterHealth: Hashable, Sendable {
             case gpuDriverFailing = "gpu_driver_failing"
             case gpuSpecOutdated = "gpu_spec_outdated"
 
-            /// Whether it makes the cluster unhealthy; otherwise it is a note.
+            /// Whether the finding makes the cluster unhealthy; otherwise it is a note.
             var isFailure: Bool {
                 switch self {
                 case .notMember, .noQuorum, .recovering, .lockStalled, .noWorkers, .nodeDead,
@@ -72,44 +72,44 @@ package struct ClusterHealth: Hashable, Sendable {
             }
         }
 
-        /// What it is about.
+        /// The kind of finding.
         package let code: Code
-        /// What is the case, as a clause without a full stop.
+        /// The description, as a clause without a full stop.
         package let message: String
-        /// What a person can do about it.
+        /// How an operator can fix the problem.
         package let remedy: String?
-        /// The names of the nodes that it is about, sorted.
+        /// The names of the affected nodes, sorted.
         package let nodes: [String]
         /// The daemon's option in which nodes differ, without its dashes.
         package var option: String?
-        /// Whether it is a trouble that peers report of themselves, and that this node does not have.
+        /// Whether peers report this problem about themselves, and this node does not have it.
         package var isPeersOwn = false
-        /// The IDs of the tasks that it is about.
+        /// The IDs of the affected tasks.
         package var tasks: [String]?
 
-        /// Whether it makes the cluster unhealthy; otherwise it is a note.
+        /// Whether the finding makes the cluster unhealthy; otherwise it is a note.
         package var isFailure: Bool { code.isFailure }
     }
 
-    /// The name of the node whose view this is.
+    /// The name of the reporting node.
     package let nodeName: String
     /// How many members have not left and were not evicted.
     package let nodeCount: Int
-    /// How many of them are alive or suspect.
+    /// How many members are alive or suspect.
     package let aliveCount: Int
-    /// How many of those take tasks.
+    /// How many nodes accept tasks.
     package let acceptingCount: Int
-    /// How many of those run a version that would not report a full disk or a broken runtime.
+    /// How many accepting nodes are too old to report a full disk or a broken runtime.
     package let unconfirmedCount: Int
     /// How many nodes vote in the lock.
     package let voterCount: Int
-    /// How many of them are alive or suspect, and can still vote and write.
+    /// How many voters are alive or suspect, and can still vote and write.
     package let reachableVoterCount: Int
     /// Whether the lock can grant claims, and a node would ask for them.
     package let canStartWork: Bool
     /// Whether only this node is known to be out of touch with the lock.
     private let isOutOfTouch: Bool
-    /// Failures first, the gravest of them first.
+    /// All findings: failures first, most severe first.
     package let findings: [Finding]
 
     /// Runs all checks.
@@ -133,7 +133,7 @@ package struct ClusterHealth: Hashable, Sendable {
         canStartWork = !isOutOfTouch && !own.contains(where: stops.contains)
     }
 
-    /// Whether nothing needs a person.
+    /// Whether no finding is a failure.
     package var isHealthy: Bool { !findings.contains(where: \.isFailure) }
 
     /// How many more voters may fail at once; negative when the lock has no quorum.

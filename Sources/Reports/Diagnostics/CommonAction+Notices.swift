@@ -30,7 +30,7 @@ extension CommonAction {
                 + "the other nodes")
     }
 
-    /// A peer has changes under this node's ID that it never made.
+    /// A peer has changes under this node's ID that this node never made.
     package static let foreignChanges = CommonAction.notice(
         .warning,
         "a peer has task changes under this node's ID that this daemon never made (a copied data "
@@ -45,7 +45,7 @@ extension CommonAction {
                 + "its log; meanwhile, ended tasks are removed without waiting for it")
     }
 
-    /// A task goes although nobody has fetched its results.
+    /// A task was removed although nobody fetched its results.
     package static func resultsLapsed(of task: TaskID, _ lapse: ResultLapse) -> CommonAction {
         let cause =
             switch lapse {

@@ -3,7 +3,7 @@ import Gossip
 import Messaging
 
 extension HealthChecks {
-    /// A job gets the host network if the node that takes it in has it, and then waits beside the others.
+    /// Flags mixed `--allow-host-network`: jobs submitted via a node with it cannot use the rest.
     var mixedHostNetwork: Finding? {
         let all = workers.filter { $0.metadata.report != nil }
         let closed = all.filter { !NodeAbilities.allowsHostNetwork($0.metadata) }.map(\.name)

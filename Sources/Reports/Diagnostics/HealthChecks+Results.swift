@@ -2,7 +2,7 @@ import Messaging
 import Model
 import Table
 
-/// Warns before tasks go whose results nobody has fetched.
+/// Warns before tasks with unfetched results are removed.
 extension HealthChecks {
     /// How many expiring tasks are counted.
     private static let expiringCountMax = 1_000

@@ -8,7 +8,7 @@ package import Model
 package import Scheduling
 package import Table
 
-/// The rules behind `ClusterHealth`: each looks at one thing, and words what it finds.
+/// The checks behind `ClusterHealth`; each tests one thing and describes its finding.
 package struct HealthChecks {
     typealias Finding = ClusterHealth.Finding
 
@@ -24,14 +24,14 @@ package struct HealthChecks {
     let clock: NodeClock
     /// The members that have not left and were not evicted, in order of their names.
     let members: [MemberInfo]
-    /// Why this node is no member, if it is none.
+    /// Why this node is not a member; `nil` if it is one.
     let nonMemberRefusal: Refusal?
     let quorumLoss: QuorumLoss?
     let takesWork: Bool
     let ownTroubles: [NodeTrouble]
     let now: Instant
 
-    /// Looks at a node's parts.
+    /// Captures the node state that the checks read.
     package init(
         _ configuration: any ReportSettings, _ membership: Membership, _ lock: LockNode,
         _ table: TaskTable,
@@ -47,7 +47,7 @@ package struct HealthChecks {
         quorumLoss = QuorumLoss(diagnosing: lock, membership)
     }
 
-    /// What is wrong with a reachable member, beside the lock as a whole; `nil` when it does not say.
+    /// A reachable member's own problems, without lock-wide ones; `nil` if it does not report them.
     func troubles(of member: MemberInfo) -> [NodeTrouble]? {
         let all = member.id == id ? ownTroubles : NodeTrouble.advertised(by: member.metadata)
         return isLockWorking ? all : all?.filter { !$0.concernsLock }
@@ -82,12 +82,12 @@ package struct HealthChecks {
 
     private var hasQuorum: Bool { quorumLoss == nil }
 
-    /// Whether there is no `lockFinding`; cheaper than wording it.
+    /// Whether `lockFinding` is `nil`, without building its text.
     private var isLockWorking: Bool {
         hasQuorum && !lock.isRecovering && lock.holdsLease(at: now) && stalledLock == nil
     }
 
-    /// Why the lock gives this node no task.
+    /// Why the lock cannot grant this node a task.
     private var lockFinding: Finding? {
         if let loss = quorumLoss {
             let absent = members.filter { lock.voters.contains($0.id) && !$0.state.isInReach }
@@ -106,7 +106,7 @@ package struct HealthChecks {
                 + "its network and its CPU", nodes: [configuration.name])
     }
 
-    /// Voters whose disks hang still renew leases, but commit nothing.
+    /// Detects a stalled lock: voters with hung disks renew leases, but commit nothing.
     private var stalledLock: Finding? {
         guard let since = lock.unansweredSince, now - since > configuration.lock.leaseLength else {
             return nil
@@ -164,7 +164,7 @@ package struct HealthChecks {
         return finding(.noTasks, idle, "\(subject(idle)) running with --no-tasks", nil)
     }
 
-    /// A node that went down after it was drained is in maintenance, and is not among them.
+    /// Reports dead nodes, except drained ones, which count as in maintenance.
     private var deadNodes: Finding? {
         let dead = members.filter { $0.state == .dead && $0.metadata.drain?.isComplete != true }
         guard !dead.isEmpty else { return nil }
@@ -274,7 +274,7 @@ package struct HealthChecks {
             "read the daemon's log there, or upgrade")
     }
 
-    // MARK: What each node knows of itself
+    // MARK: Node problems
 
     private var nodeTroubles: [Finding] {
         var affected: [NodeTrouble: [MemberInfo]] = [:]
@@ -294,7 +294,7 @@ package struct HealthChecks {
         }
     }
 
-    /// Only a working lock shows that a node without a vote is not all that is left of its cluster.
+    /// The remedy; while the lock is down, a node that lost its vote may hold the last copy.
     private func remedy(for trouble: NodeTrouble, on name: String) -> String? {
         guard trouble == .voteLost, !isLockWorking else { return trouble.remedy(on: name) }
         return
@@ -302,7 +302,7 @@ package struct HealthChecks {
             + "run 'daemon recover-lock' if they are permanently lost"
     }
 
-    /// Nodes compare clocks only while a schedule or a start time depends on them.
+    /// Reports clock skew, which is measured only while a schedule or start time needs it.
     private var clocks: Finding? {
         let remedy = "synchronize the nodes' clocks, for example with NTP"
         if let problem = clock.agreement.problem(of: configuration.name) {
@@ -332,7 +332,7 @@ package struct HealthChecks {
         "\(list(nodes)) \(nodes.count == 1 ? "is" : "are")"
     }
 
-    /// What names the nodes in a command; a replaced machine shares its name with its successor.
+    /// The NODE argument for a command; an ID if a replacement machine shares the name.
     private func argument(_ nodes: [MemberInfo]) -> String {
         guard nodes.count == 1, let only = nodes.first else { return "NODE" }
         return members.count { $0.name == only.name } == 1 ? only.name : "\(only.id)"

@@ -2,15 +2,15 @@ import Gossip
 package import Model
 package import Table
 
-/// How long an ended task is kept, and what has become of its results.
+/// How long an ended task is kept, and the state of its results.
 package struct Keeping: Hashable, Sendable {
-    /// When its retention is over; `nil` until its end is confirmed, and for a chunk.
+    /// When the task's retention ends; `nil` until its end is confirmed, and for a chunk.
     package var until: WallTime?
-    /// Its results; for an array, those of the chunks that have ended.
+    /// The task's results; for an array, those of its ended chunks.
     package var summary = ResultSummary()
-    /// The name of the node that has last removed one of them.
+    /// The name of the node that last removed one of the results.
     package var removerName: String?
-    /// The names of the nodes that have yet to say which files it has left there.
+    /// The nodes, by name, that have not yet reported which of the task's files they keep.
     package var unreportedNodes: [String] = []
 
     init() {}

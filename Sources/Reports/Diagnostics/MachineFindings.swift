@@ -3,7 +3,7 @@ import Gossip
 import Messaging
 import Model
 
-/// Words the faults that the nodes have found in their machines, and in the network between them.
+/// Turns the machine and network faults that nodes report into findings.
 struct MachineFindings {
     typealias Finding = ClusterHealth.Finding
 
@@ -43,7 +43,7 @@ struct MachineFindings {
         }
     }
 
-    /// `nil` if the peer that the fault is about reports it itself.
+    /// Describes a fault; `nil` for a link fault whose peer reports the cause itself.
     private func predicate(_ fault: MachineFault, of member: MemberInfo) -> String? {
         let ranks = "\(Firewall.rankPorts.lowerBound)-\(Firewall.rankPorts.upperBound)/tcp"
         switch fault.kind {
@@ -86,12 +86,12 @@ struct MachineFindings {
 }
 
 extension MemberInfo {
-    /// What its machine lacks, as far as it says.
+    /// The machine faults that the member reports.
     var faults: [MachineFault] { metadata.report?.faults ?? [] }
 }
 
 extension MachineFault {
-    /// Its finding in `health`; `nil` if it is an ordinary state.
+    /// The fault's finding code in `health`; `nil` if it is a normal state.
     package var code: ClusterHealth.Finding.Code? {
         switch kind {
         case .addressLost: .addressLost

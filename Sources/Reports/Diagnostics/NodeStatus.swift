@@ -4,17 +4,17 @@ package import Model
 package import Scheduling
 package import Table
 
-/// One line of the membership view.
+/// One row of the member list.
 package struct NodeStatus: Hashable, Sendable {
-    /// The member.
+    /// The member's ID.
     package var id: NodeID
-    /// The name that its operator gave it.
+    /// The node's name, set by its operator.
     package var name: String
-    /// Where it listens for gossip.
+    /// The node's gossip address.
     package var address: PeerAddress
-    /// How it looks from here.
+    /// The node's state, as seen from here.
     package var state: MemberState
-    /// Whether it takes work.
+    /// Whether the node accepts tasks.
     package var isEligible: Bool
     /// Whether it votes in the lock.
     package var isVoter: Bool
@@ -22,33 +22,33 @@ package struct NodeStatus: Hashable, Sendable {
     package var isLeader: Bool
     /// How many tasks it runs or has claimed.
     package var runningCount: Int
-    /// What its operator gives to tasks.
+    /// The resources that the node offers to tasks.
     package var capacity: Resources
     /// What its tasks reserve.
     package var reserved: Resources
     /// The SWIM incarnation number.
     package var incarnation: UInt64
-    /// The release of its software.
+    /// The node's software release.
     package var version: String
     /// Its labels, `K=V`, sorted.
     package var labels: [String]
-    /// Whether its tasks can have an outbound network, and enforced limits; `nil` if that is unknown.
+    /// Whether the node offers outbound networks, and enforces limits; `nil` if unknown.
     package var allowsOutbound, enforcesLimits: Bool?
-    /// How it was shut out, if it was.
+    /// The node's eviction, if any.
     package var eviction: EvictionStatus?
     /// Its drain, while an operator has taken it out of service.
     package var drain: NodeDrain?
-    /// What it finds wrong with itself; `nil` when it is unreachable, or its version does not say.
+    /// The node's self-reported problems; `nil` if it is unreachable or too old to report them.
     package var problems: [ClusterHealth.Finding.Code]?
 
-    /// What its machine lacks, as far as it says.
+    /// The machine faults that the node reports.
     package var faults: [MachineFault] = []
-    /// What its software can do.
+    /// The node's feature level.
     package var features = FeatureLevel.initial
-    /// Whether its tasks may have its network, as ranks must.
+    /// Whether tasks may use the node's host network, which ranks need.
     package var allowsHostNetwork = false
 
-    /// Whether its vote would count, if it has one: its disk takes the lock's writes.
+    /// Whether the node's vote would count: its disk accepts the lock's writes.
     package var canVote: Bool {
         !NodeTrouble.allCases.contains { $0.voidsVote && problems?.contains($0.code) == true }
     }
@@ -59,46 +59,46 @@ package struct NodeStatus: Hashable, Sendable {
 
 /// One attempt at a task, as one node knows it.
 package struct AttemptStatus: Hashable, Sendable {
-    /// Counts the task's attempts from 1.
+    /// The attempt's number, from 1.
     package var number: Int
     /// Its fencing token.
     package var token: FencingToken
     /// The node that claimed it.
     package var node: NodeID
-    /// That node's name, when it is known.
+    /// The claiming node's name, if known.
     package var nodeName: String?
-    /// How far it has come; `lost` also for one whose node has not reported its end and that a later
-    /// attempt or the task's end has overtaken.
+    /// The attempt's phase; also `lost` if a later attempt or the task's end superseded it before
+    /// its node reported an end.
     package var phase: AttemptRow.Phase
     /// The process's exit, once there is one.
     package var exit: ExitStatus?
-    /// When it was claimed, by that node's clock, as all times here.
+    /// When the attempt was claimed; all its times are by the claiming node's clock.
     package var claimed: WallTime?
     /// When its program started.
     package var started: WallTime?
     /// When it ended.
     package var ended: WallTime?
-    /// Why it ended so, when there is more to say.
+    /// Details on why the attempt ended, if any.
     package var reason: String
-    /// The checkpoint that it began with; `nil` until its container exists, or without checkpoints.
+    /// The checkpoint the attempt started from; `nil` without one, or until its container exists.
     package var start: CheckpointStart?
     /// The task or array for which its program was stopped, if it was preempted.
     package var preemptedFor: TaskID?
-    /// What it has left in the blob store, if the task has files.
+    /// The attempt's outputs in the blob store, if the task has files.
     package var outputs = AttemptOutputs()
     /// Its GPUs.
     package var gpus: GPUUsage?
-    /// What its node keeps of its files without storing them.
+    /// The attempt's files that its node keeps outside the blob store.
     package var folder: KeptFolderStatus?
 }
 
 /// A folder that the node of an attempt keeps.
 package struct KeptFolderStatus: Hashable, Sendable {
-    /// Its size, and whether it is still there.
+    /// The folder's size, and whether it still exists.
     package let entry: KeptFolders.Entry
-    /// What a client reports when it has fetched it.
+    /// The ID that a client reports after fetching the folder.
     package let name: BlobDigest
-    /// Whether it stands in for the task's outputs.
+    /// Whether the folder stands in for the task's outputs.
     package let isResult: Bool
 }
 
@@ -106,21 +106,21 @@ package struct KeptFolderStatus: Hashable, Sendable {
 package struct TaskStatus: Hashable, Sendable {
     /// The task.
     package var id: TaskID
-    /// Its state, derived from outcome, wish and attempts.
+    /// The task's state, derived from its outcome, cancel request and attempts.
     package var state: TaskState
-    /// What was asked for.
+    /// The submitted spec.
     package var spec: TaskSpec
     /// The node of its newest attempt.
     package var node: NodeID?
-    /// That node's name, when it is known.
+    /// The name of `node`, if known.
     package var nodeName: String?
     /// The process's exit, once there is one.
     package var exit: ExitStatus?
-    /// Counts its attempts, 0 while it was never claimed.
+    /// The number of attempts; 0 if never claimed.
     package var attempt: Int
     /// The newest attempt's fencing token.
     package var token: FencingToken?
-    /// Whether a user wishes it to end.
+    /// Whether a user asked to cancel the task.
     package var isCancelRequested: Bool
     /// Whether it has ended, but the end is not yet committed in the lock.
     package var isUnconfirmed: Bool
@@ -130,40 +130,40 @@ package struct TaskStatus: Hashable, Sendable {
     package var started: WallTime?
     /// When it ended.
     package var ended: WallTime?
-    /// Why it is in this state, when there is more to say.
+    /// Details on why the task is in its state, if any.
     package var reason: String
-    /// The same, where code acts on it.
+    /// The typed form of `reason`, for code to act on.
     package var cause: OutcomeReason.Cause?
-    /// What its newest attempt has used up, once that has ended.
+    /// The resources that the newest attempt used, once it has ended.
     package var usage: ResourceUsage?
-    /// The GPUs of that attempt.
+    /// The GPUs of the newest attempt.
     package var gpus: GPUUsage?
-    /// Its attempts, oldest first; the newest `TaskRecord.attemptsMax`.
+    /// The last `TaskRecord.attemptsMax` attempts, oldest first.
     package var attempts: [AttemptStatus] = []
-    /// The reason of the task's standing wait, if it has one; `WaitReport.wait` has every wait in full.
+    /// Why the task is in a lasting wait, if it is; `WaitReport.wait` describes any wait in full.
     package var waitsFor: String?
-    /// Since when it is paused, and when it is given up; for an array, one of its members.
+    /// When the task was paused and when it will be dropped; for an array, one of its members.
     package var pause: PauseStatus?
-    /// What the attempt that ended it has left in the blob store.
+    /// The final attempt's outputs in the blob store.
     package var outputs = AttemptOutputs()
     /// The number of an earlier attempt that completed, although the task did not.
     package var completeAttempt: Int?
-    /// How long it is kept, and what has become of its results.
+    /// How long the task is kept, and the state of its results.
     package var keeping = Keeping()
-    /// Its newest checkpoint, also after its end; a retry has that of its original at first.
+    /// The newest checkpoint, kept after the task ends; a retry starts with its original's.
     package var checkpoint: Checkpoint?
     /// Why the last try to take a checkpoint failed, unless a later one has succeeded.
     package var checkpointWarning: CheckpointFailure?
     /// The checkpoint before the newest, which is kept too.
     package var previousCheckpoint: Checkpoint?
-    /// The folders that no attempt starts from by itself, newest first.
+    /// Checkpoints that no attempt resumes from automatically, newest first.
     package var setAside: [SetAsideCheckpoint] = []
-    /// What a user should know about checkpoints that were stored.
+    /// A remark for the user about the stored checkpoints.
     package var checkpointRemark: CheckpointRemark?
-    /// How far its members have come, if it is an array.
+    /// The members' progress, if the task is an array.
     package var array: ArrayStatus?
     /// Its ranks, from 0, if it has `--nodes`.
     package var ranks: [RankStatus] = []
-    /// What its dependencies have come to.
+    /// The state of each dependency.
     package var dependencies: [DependencyStatus] = []
 }

@@ -1,16 +1,16 @@
 import Execution
 import Messaging
 
-/// Puts into one sentence why none of many nodes runs a task, and into another what would help.
+/// Summarizes why no node runs a task, and what would help, in one sentence each.
 ///
-/// Nodes with the same reasons are named once, and those that lack the least come first.
+/// Nodes with the same reasons are grouped, and the groups closest to eligible come first.
 struct ObstacleSummary {
     private struct Group {
         let reasons: [Ineligibility]
-        /// In order; there is at least one.
+        /// The nodes' names, sorted; never empty.
         let names: [String]
 
-        /// How many settings must change; a node that is meant to run no tasks comes last.
+        /// How many settings must change for the group to be eligible; `--no-tasks` sorts last.
         var distance: Int {
             reasons == [.noTasks] ? .max : reasons.count { !$0.isTrouble && !$0.isDrain }
         }
@@ -56,7 +56,7 @@ struct ObstacleSummary {
         return clauses.joined(separator: "; ")
     }
 
-    /// Ways to get the task started, of which one is enough.
+    /// Alternative ways to get the task started.
     var remedies: [String] {
         groups.prefix(Self.groupsMax).compactMap { group -> String? in
             let steps = group.reasons.prefix(Self.reasonsMax).compactMap {

@@ -11,7 +11,7 @@ package struct OperatorWarnings: Sendable {
     private let node: NodeID
     private let name: String
     private let profile: TimingProfile
-    /// The count of admitted nodes from which the cluster's limit is announced.
+    /// The number of admitted nodes at which to warn of the admission limit.
     private let admittedThreshold: Int
     /// Whether the node can't vote because its data directory was last used on another machine.
     private let isCopy: Bool
@@ -45,7 +45,7 @@ package struct OperatorWarnings: Sendable {
         return checkProfile(of: member) + checkAdmissions(admittedCount)
     }
 
-    /// A member has sent something: if it has this node's name, that is reported once.
+    /// Warns once if a message's sender has this node's name.
     package mutating func heard(from member: NodeID, _ membership: Membership) -> [CommonAction] {
         // A member that has restarted may not have announced its current name yet.
         guard namesakes[member] == false, !membership.isOutdated(member) else { return [] }
@@ -56,7 +56,7 @@ package struct OperatorWarnings: Sendable {
         return [.notice(.warning, text)]
     }
 
-    /// This node has joined: as the second one, it gets no vote.
+    /// Warns a node that joined a one-node cluster that there is still only one voter.
     package func joined(_ membership: Membership) -> [CommonAction] {
         let others = membership.members.filter { $0.id != node && $0.state.isInReach }
         guard others.count == 1, let voter = others.first?.name else { return [] }
@@ -66,7 +66,7 @@ package struct OperatorWarnings: Sendable {
         return [.notice(.warning, text)]
     }
 
-    /// The disk refused a write.
+    /// Logs a failed disk write, rate-limited.
     package mutating func writeFailed(_ reason: String, at now: Instant) -> [CommonAction] {
         diskFailures += 1
         guard nextDiskWarning.map({ $0 <= now }) ?? true else { return [] }
@@ -94,14 +94,14 @@ package struct OperatorWarnings: Sendable {
         return .notice(.error, "this node can no longer vote: \(cause)\(advice)")
     }
 
-    /// A namesake is not reported until it is heard from: it may be this machine's earlier identity,
-    /// whose disk was lost and which only seems alive.
+    /// Records a name clash, which is reported only once the member sends a message: it may be this
+    /// machine's earlier identity, whose disk was lost and which only seems alive.
     private mutating func trackName(of member: MemberInfo) {
         let isNamesake = member.id != node && member.name == name
         namesakes[member.id] = isNamesake ? namesakes[member.id] ?? false : nil
     }
 
-    /// With different timeouts, the hastier node declares the other dead when it is only slow.
+    /// Warns of mixed profiles: a node with shorter timeouts may declare a slow peer dead.
     private mutating func checkProfile(of member: MemberInfo) -> [CommonAction] {
         guard let theirs = member.metadata.profile, member.id != node, member.state == .alive,
             theirs != profile, reportedProfiles.insert(theirs).inserted

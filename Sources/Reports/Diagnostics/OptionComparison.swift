@@ -10,7 +10,7 @@ struct OptionComparison {
 
     /// How many values of one option a message shows.
     private static let valuesMax = 4
-    /// How many nodes it names for each.
+    /// How many nodes a message names per value.
     private static let namesMax = 3
 
     /// One note for each option.
@@ -25,7 +25,7 @@ struct OptionComparison {
         return ([profile] + others).compactMap { $0 }
     }
 
-    /// `value` returns `nil` for a node that does not say, which differs from no other.
+    /// Compares one option; nodes for which `value` is `nil` never count as differing.
     private static func compare(
         _ option: String, among nodes: [NodeMetadata], value: (NodeMetadata) -> String?
     ) -> ClusterHealth.Finding? {

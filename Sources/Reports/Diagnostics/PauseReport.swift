@@ -6,21 +6,21 @@ package import Model
 import Scheduling
 import Table
 
-/// A paused attempt, as one node sees it; if its machine is off, nobody can tell the difference.
+/// A paused attempt, as one node sees it; a powered-off machine looks the same.
 package struct PauseStatus: Hashable, Sendable {
-    /// The name of its node.
+    /// The name of the attempt's node.
     package var node: String
-    /// When it was frozen; other nodes know that to a few seconds.
+    /// When the attempt was frozen; accurate to a few seconds on other nodes.
     package var since: WallTime
-    /// When it is given up; `nil` if it waits for as long as it takes, or if no leader counts.
+    /// When the attempt will be dropped; `nil` if it waits indefinitely, or no leader is timing it.
     package var until: WallTime?
-    /// Whether the task starts over then, rather than being lost.
+    /// Whether the task restarts after the drop, rather than being lost.
     package var startsOver: Bool
     /// Whether the node that reports this has the attempt.
     var isHere = false
     /// Whether no other member could run the task.
     var isBound = false
-    /// Whether it is given up only when another node has room.
+    /// Whether the attempt is dropped only when another node has room.
     var needsRoom = false
 }
 
@@ -41,7 +41,7 @@ struct PauseReport {
         return ([task] + table.ranks(of: task)).lazy.compactMap { status(of: $0, in: task) }.first
     }
 
-    /// The same in words; `outage` is why the lock grants nothing.
+    /// Describes a task's pause as a wait; `outage` is why the lock grants nothing.
     func wait(of task: TaskRecord, outage: WaitReason?, at now: Instant?) -> WaitReason? {
         guard let pause = status(of: task) else { return nil }
         let name = pause.node
@@ -89,7 +89,7 @@ struct PauseReport {
             node: holder.name, since: clock.time(at: since),
             startsOver: task.spec.runsAgain(after: .loss, count), isHere: own != nil)
         guard let absence else { return status }
-        // A new leader counts from its election.
+        // A new leader measures absence only from its election.
         if let silence = lock.silence(of: row.node) {
             status.since = clock.time(at: min(absence, silence + lock.leaseLength))
         }

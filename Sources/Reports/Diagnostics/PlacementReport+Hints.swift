@@ -5,7 +5,7 @@ import Scheduling
 import Table
 
 extension PlacementReport {
-    /// Adds to a wait for room the causes that waiting may not cure.
+    /// Extends a wait for room with causes that waiting may not fix.
     func addingHints(to wait: WaitReason, _ table: TaskTable) -> WaitReason {
         guard [.noRoom, .keptRoom, .ranks].contains(wait.kind) else { return wait }
         var wait = wait
@@ -23,7 +23,7 @@ extension PlacementReport {
         return wait
     }
 
-    /// The task that has submitted this one, if it is on a node that could run this one.
+    /// The task that submitted `record`, if it is on a node that could run `record`.
     private func headTask(in table: TaskTable) -> TaskID? {
         guard let head = record.spec.submittingTask else { return nil }
         return reachable.lazy.filter { obstacles(on: $0).isEmpty }

@@ -38,7 +38,7 @@ struct PlacementReport {
 
     // MARK: The whole cluster
 
-    /// Why no reachable member can run a queued task; `nil` when one may.
+    /// Why no reachable member can run a queued task; `nil` if some member may.
     var clusterWideObstacle: WaitReason? {
         guard record.state == .queued, arrayObstacle == nil else { return nil }
         var nodes: [(name: String, reasons: [Ineligibility])] = []
@@ -59,7 +59,7 @@ struct PlacementReport {
         if let wait = missingLabel { return wait }
         let summary = ObstacleSummary(nodes)
         let dead = members.filter {
-            // Only a running node looks for system files.
+            // Only a running node can check for the task's system files.
             $0.state == .dead && isConfirmed($0) && lasting(on: $0).isEmpty
                 && record.spec.hostFiles.isEmpty
         }
@@ -71,7 +71,7 @@ struct PlacementReport {
                 .joined(separator: "; or "))
     }
 
-    /// Why a task that never ran may wait for ever: only members that do not say so might run it.
+    /// Why a task that never ran may wait forever: only nodes of unknown eligibility remain.
     var doubt: WaitReason? {
         guard record.state == .queued, record.latestAttempt == nil, arrayObstacle == nil else {
             return nil
@@ -116,7 +116,7 @@ struct PlacementReport {
                 + (restart.map { "; or \($0)" } ?? ""))
     }
 
-    /// What to do about a model of GPU that no node is labelled with; `nil` if none has GPUs.
+    /// The remedy for a GPU model that no node's labels match; `nil` if no node has GPUs.
     private var modelRemedy: String? {
         let known = Set(reachable.flatMap(\.labels)).filter { $0.hasPrefix(GPULabel.prefix) }.map {
             String($0.dropFirst(GPULabel.prefix.count))
@@ -157,7 +157,7 @@ struct PlacementReport {
     private func roomOrTurn(among candidates: [NodeStatus]) -> WaitReason {
         let open = candidates.filter { shortage(on: $0) == nil }
         let local = candidates.first { $0.id == node }
-        // What peers can't see of this node's room, this node can't see of theirs.
+        // Mention shortages that only this node can see: peers may have similar hidden ones.
         let hidden = local.flatMap { reservedShortage(on: $0) == nil ? localShortage : nil }
         let detail = hidden.map { " (\(local?.name ?? "this node"): \($0))" } ?? ""
         guard !open.isEmpty else {
@@ -197,7 +197,7 @@ struct PlacementReport {
 
     // MARK: Each member
 
-    /// One reason for each member; the `sharedObstacles` keep all of them from starting the task.
+    /// One verdict per member; `sharedObstacles` apply to all members.
     func verdicts(absentHolder: String?, sharedObstacles: [String], ahead: String?) -> [NodeVerdict]
     {
         members.map { member in
@@ -275,7 +275,7 @@ struct PlacementReport {
         return "the node has no room: its tasks (\(member.runningCount)) reserve too much"
     }
 
-    /// What only this node knows about its own free resources.
+    /// A shortage on this node that its peers cannot see.
     private var localShortage: String? {
         let stealer = scheduler.stealer
         if scheduler.failures.hasBackedOff(from: record.listedID) {
@@ -312,7 +312,7 @@ struct PlacementReport {
             ?? "the node has the task"
     }
 
-    /// What the holder does before it can start the task, as a predicate.
+    /// What the holder is fetching for the task, as a phrase to follow its name.
     private func fetching(on holder: NodeID) -> String? {
         var needs: [String] = []
         if case .image(let name, _) = record.spec.rootfs { needs.append("the image \(name)") }
@@ -331,7 +331,7 @@ struct PlacementReport {
 
     private var missingInputs: String? { MissingInputs.obstacle(to: record)?.message }
 
-    /// Why a member can't get the task's image, by this node's own fetch or by the last attempt.
+    /// Why a member cannot get the task's image, judging by a local fetch or the last attempt.
     private func missingImage(on member: NodeID) -> String? {
         guard let image = record.spec.rootfs.imageDigest,
             member != node || !images.complete.contains(image)
@@ -341,7 +341,7 @@ struct PlacementReport {
 
     // MARK: Eligibility
 
-    /// All that is known to keep a reachable member from running the task, however much room it has.
+    /// All known reasons, other than lack of room, why a reachable member cannot run the task.
     func obstacles(on member: NodeStatus) -> [Ineligibility] {
         let reasons = lasting(on: member)
         guard reasons != [.noTasks] else { return reasons }
@@ -353,14 +353,14 @@ struct PlacementReport {
         return all.isEmpty && member.id == node && !takesWork ? [.stopping] : all
     }
 
-    /// What a member's settings and its drain put in the way.
+    /// The obstacles that come from a member's settings and drain.
     private func lasting(on member: NodeStatus) -> [Ineligibility] {
         let own = member.id == node ? scheduler.obstacles(to: record.spec) : []
         guard own.isEmpty, let metadata = metadata(of: member) else { return own }
         return Eligibility.reasons(against: record.spec, on: metadata)
     }
 
-    /// Whether a member without known obstacles is known to have none.
+    /// Whether a member's eligibility is confirmed, not merely assumed.
     private func isConfirmed(_ member: NodeStatus) -> Bool {
         member.id == node
             || metadata(of: member).map { Eligibility.isConfirmed(record.spec, on: $0) } ?? false

@@ -27,7 +27,7 @@ struct QueuePosition {
         of record: TaskRecord, _ table: TaskTable, _ arrays: TaskArrays, _ gate: StartGate,
         _ holders: HolderIndex, _ membership: Membership
     ) {
-        /// An array counts as its queued members, and its chunks' rows as nothing.
+        /// Counts an array's queued members; its chunks' rows count as zero.
         func waitingCount(_ record: TaskRecord) -> Int {
             guard record.state == .queued, !record.isCancelRequested, record.kind.owner == nil,
                 record.kind.hasState, !gate.holdsBack(record)

@@ -13,7 +13,7 @@ package struct ResultCensus: Sendable {
     private var lost: Set<TaskID> = []
     private var single: Set<TaskID> = []
 
-    /// Takes the tasks that wait for each tree; a kept folder is one copy, while its node is in reach.
+    /// `owners` maps each tree to its tasks; a kept folder on a reachable node is one copy.
     package init(_ table: TaskTable, _ owners: [BlobDigest: [TaskID]], _ membership: Membership) {
         self.owners = owners
         hasSeveralNodes = membership.members.count { ![.left, .evicted].contains($0.state) } > 1
@@ -27,12 +27,12 @@ package struct ResultCensus: Sendable {
     /// The trees whose copies must be counted.
     package var trees: [BlobDigest] { owners.keys.sorted() }
 
-    /// So many reachable nodes store a tree.
+    /// Records how many reachable nodes store a tree.
     package mutating func add(_ tree: BlobDigest, copies: Int) {
         add(owners[tree] ?? [], copies: copies)
     }
 
-    /// What there is to say.
+    /// The findings for lost and single-copy results.
     package var findings: [ClusterHealth.Finding] {
         let lostFinding = finding(
             .resultsLost, lost, "are damaged, or on no reachable node",

@@ -4,7 +4,7 @@ import Model
 import Scheduling
 import Table
 
-/// Explains what kept room and preemption have to do with a task's wait, from what the members announce.
+/// Explains how kept room and preemption affect a task's wait, from members' announcements.
 struct RoomReport {
     /// How many nodes a sentence names.
     private static let namesMax = 4
@@ -17,12 +17,12 @@ struct RoomReport {
     let holders: HolderIndex
     let table: TaskTable
     let membership: Membership
-    /// `nil` where no time left is wanted.
+    /// The current time; `nil` to skip estimates of the time left.
     let now: WallTime?
 
     private var owner: TaskID { record.queueID }
 
-    /// That some of these members keep room for the task.
+    /// The wait reason if any of `members` keeps room for the task.
     func wait(forRoomOn members: [NodeID]) -> WaitReason? {
         let keepers = members.filter(keepsRoom)
         guard !keepers.isEmpty else { return nil }
@@ -33,7 +33,7 @@ struct RoomReport {
         return wait
     }
 
-    /// That some of these members hold the task back, because they keep room for another.
+    /// The wait reason if any of `members` keeps room for another task that blocks this one.
     func wait(behindRoomOn members: [NodeID]) -> WaitReason? {
         guard let other = members.lazy.compactMap(rival).first else { return nil }
         let keepers = members.filter { rival(on: $0)?.id == other.id }
@@ -45,7 +45,7 @@ struct RoomReport {
             timeLeft: timeUntilRoom(for: other, on: keepers))
     }
 
-    /// Adds to a queued task's wait that it was preempted, and when one of these members will have room.
+    /// Adds to a queued task's wait that it was preempted, and when `members` will have room.
     func addingPreemption(to wait: WaitReason, members: [NodeID]) -> WaitReason {
         guard let task = record.latestAttempt?.reason.preempted?.task else { return wait }
         var wait = wait.prefixed("preempted for \(task); ")
@@ -53,7 +53,7 @@ struct RoomReport {
         return wait
     }
 
-    /// That the holder of a claimed task has yet to stop others for it: it holds more than it has.
+    /// The wait reason if the task's holder is overcommitted and must still preempt other tasks.
     var waitForVictims: WaitReason? {
         guard record.state == .claimed, let node = record.latestAttempt?.node,
             let member = membership.member(node),
@@ -95,7 +95,7 @@ struct RoomReport {
         node == membership.id ? favored?.task : membership.member(node)?.metadata.report?.keptRoom
     }
 
-    /// Only a node itself knows how far ageing has raised the task that it keeps room for.
+    /// The aged priority of the task that a node keeps room for; known only for this node.
     private func level(on node: NodeID) -> Int32 {
         favored.flatMap { node == membership.id ? Int32(clamping: $0.level) : nil } ?? .min
     }

@@ -65,12 +65,12 @@ package enum StatusReport {
         status.nodeName = status.node.flatMap { membership.member($0)?.name }
         (status.token, status.started) = (attempt?.token, attempt?.started)
         status.ended = attempt?.ended ?? record.closed
-        // A note about limits is only in the row.
+        // A note about limits is stored only in the attempt's row, not in the outcome.
         if status.reason.isEmpty, let attempt, attempt.phase != .lost {
             status.reason = attempt.reason.message
         }
         if status.state.isTerminal { status.outputs = reason.outputs }
-        // The record may know of a newer one than the attempt that ended the task.
+        // The record may have a newer checkpoint than the attempt that ended the task.
         status.outputs.checkpoint = nil
         status.checkpoint = record.checkpoints.first
         status.previousCheckpoint = record.checkpoints.dropFirst().first
@@ -108,14 +108,14 @@ package enum StatusReport {
 }
 
 extension AttemptRow {
-    /// The exit as clients see it: not before the outputs that go with it.
+    /// The exit that clients see; withheld until the attempt's outputs are stored.
     fileprivate var reportedExit: ExitStatus? { isStoringOutputs ? nil : exit }
 }
 
 extension CheckpointRegister {
-    /// A complete task has had a final try, which leaves a note of its own if it fails.
+    /// The checkpoint warning to show; for a complete task, only a failed final checkpoint.
     ///
-    /// So a periodic try's failure is over then, even if the folder was unchanged and gave no checkpoint.
+    /// The final try supersedes a periodic failure, even if the folder was unchanged.
     fileprivate func warning(of state: TaskState) -> CheckpointFailure? {
         guard state == .complete, let note, !checkpoints.isEmpty else { return warning }
         return lastSequence(of: note.token) == Checkpoint.finalSequence ? warning : nil

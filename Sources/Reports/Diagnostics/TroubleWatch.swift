@@ -8,20 +8,20 @@ package import Model
 package import Scheduling
 package import Table
 
-/// Remembers what this node's troubles depend on, and decides when peers hear of a change.
+/// Tracks this node's problems, and decides when to announce a change to peers.
 ///
-/// Each announcement is gossiped to every node and written to every disk. So a new trouble is announced
-/// at the next housekeeping, but its end only some time after the last announcement.
+/// Each announcement is gossiped to every node and written to every disk. So a new problem is
+/// announced at the next housekeeping, but cleared only some time after the last announcement.
 package struct TroubleWatch: Sendable {
-    /// How long a node may be without a lease while the lock works, as it is after each start.
+    /// How long a node may lack a lease while the lock works, which is normal after a start.
     static let leaseGrace: Duration = .seconds(10)
-    /// How long a failed creation or a refused duplicate counts as recent: two of the longest pauses.
+    /// How long a failed creation or refused duplicate is recent: twice the longest backoff.
     static let recentSpan: Duration = .seconds(120)
-    /// The least time between an announcement and one that takes a trouble back.
+    /// The minimum delay between an announcement and one that clears a problem.
     static let holdTime: Duration = .seconds(5)
 
     private var leaselessSince: Instant?
-    /// When a container last could not be created, unless one was created since.
+    /// When container creation last failed; cleared by a success.
     private var creationFailed: Instant?
     private var duplicateSeen: Instant?
     private var lastAnnouncement: Instant?
@@ -40,7 +40,7 @@ package struct TroubleWatch: Sendable {
     /// Another daemon with this node's key was told to stop.
     package mutating func duplicateRefused(at now: Instant) { duplicateSeen = now }
 
-    /// Takes the present state; call it with each housekeeping.
+    /// Samples the current state; call it at each housekeeping.
     package mutating func update(
         isDiskFull: Bool, _ membership: Membership, _ lock: LockNode, _ lease: LeaseKeeper,
         _ lifecycle: Lifecycle, at now: Instant
@@ -104,7 +104,7 @@ package struct TroubleWatch: Sendable {
                     Resources.defaultRequest.memoryBytes, configuration.capacity.memoryBytes)
                 return wantsWork && executor.supervisor.isEmpty
                     && stealer.pressure.map { $0.memoryAvailableBytes < needed } ?? false
-            // Below its budget the store makes room by itself.
+            // Below its budget, the blob store frees space by itself.
             case .blobStoreFull: return trees.room.isOverBudget
             case .resultsAtRisk: return trees.room.endangersResults
             case .voteLost: return lock.isPermanentNonVoter
@@ -114,7 +114,7 @@ package struct TroubleWatch: Sendable {
         }
     }
 
-    /// Whether the node has no lease, or one under which it may not claim: that of an earlier process.
+    /// Whether the node has no lease, or only an earlier process's, under which it may not claim.
     private static func lacksUsableLease(
         _ lock: LockNode, _ lease: LeaseKeeper, _ lifecycle: Lifecycle, at now: Instant
     ) -> Bool { !lock.holdsLease(at: now) || lifecycle.phase == .active && !lease.allowsClaims }

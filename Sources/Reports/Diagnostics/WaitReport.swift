@@ -8,10 +8,10 @@ package import Model
 package import Scheduling
 package import Table
 
-/// Says why tasks wait, as one node sees it; the only source of a `WaitReason`.
+/// Explains why tasks wait, as one node sees it; the only source of a `WaitReason`.
 ///
-/// The *standing* waits follow from a task's own record and the lock, and are cheap enough for lists.
-/// The others need a look at every member. It is a class, since a copy would retain each part of a node.
+/// *Standing* waits follow from a task's record and the lock, and are cheap enough for lists. Other
+/// waits inspect every member. This is a class, since copying a struct would retain every field.
 package final class WaitReport {
     let configuration: any ReportSettings
     let membership: Membership
@@ -21,18 +21,18 @@ package final class WaitReport {
     let dispatcher: Dispatcher
     let clock: NodeClock
     let takesWork: Bool
-    /// Whether every member keeps unfetched results longer; an older one removes them for all.
+    /// Whether all members keep unfetched results longer; one older member removes them for all.
     let isUpgraded: Bool
     let ownTroubles: [NodeTrouble]
     let stuckCount: Int
     /// Since when each of this node's containers is frozen.
     let frozen: [ContainerID: Instant]
-    /// `nil` where no time left is wanted.
+    /// The current time; `nil` to skip estimates of the time left.
     let now: Instant?
     /// Why the lock grants nothing to anybody.
     let outage: WaitReason?
 
-    /// Looks at a node's parts; without a time, the report names no time left.
+    /// Captures the node's state; without `now`, the report omits the time left.
     package init(
         _ configuration: any ReportSettings, _ membership: Membership, _ lock: LockNode,
         _ table: TaskTable, _ content: ContentService, _ dispatcher: Dispatcher, _ clock: NodeClock,
@@ -113,7 +113,7 @@ package final class WaitReport {
         if let attempt = record.roster?.token, attempt == record.latestAttempt?.token {
             placement.rankHolders = ranks.context.claims(for: attempt, of: record).map { $0?.node }
         }
-        // Missing files are the cause of their backoff, and each verdict names them.
+        // Missing files cause the backoff, and each verdict already names them.
         let delay = placement.missingFiles == nil ? delay(of: placement.record) : nil
         let limit = lowLimit(for: placement) ?? limitWait(of: placement)
         let shared = [dependencies(of: record).wait, limit, outage ?? delay]
@@ -122,7 +122,7 @@ package final class WaitReport {
             sharedObstacles: shared.compactMap { $0?.reason }, ahead: position?.text)
     }
 
-    /// Why no reachable member is known to be able to run a queued task; `nil` when one is.
+    /// Why no reachable member is known to be able to run a queued task; `nil` if some member is.
     package func obstacleEverywhere(to id: TaskID) -> WaitReason? {
         guard let record = table.record(id), record.state == .queued else { return nil }
         let placement = placement(of: record)
@@ -160,7 +160,7 @@ package final class WaitReport {
             ?? outlook.reservation(of: record)
     }
 
-    /// An array waits for the node of its lowest open chunk, or else for its running members.
+    /// An array's wait: for the node of its lowest open chunk, or else for its running members.
     private func arrayWait(of record: TaskRecord) -> WaitReason? {
         guard record.spec.array != nil, let array = dispatcher.arrays.report(record.id) else {
             return nil
@@ -224,7 +224,7 @@ package final class WaitReport {
 
     // MARK: Other waits
 
-    /// A task that runs on this node, and will be stopped unless the quorum returns.
+    /// The wait of a task on this node that will be stopped or paused unless quorum returns.
     private func cutOffHolder(of record: TaskRecord) -> WaitReason? {
         guard var wait = outage, wait.kind == .noQuorum,
             record.latestAttempt?.node == membership.id,
@@ -256,17 +256,17 @@ package final class WaitReport {
             at: now.map(clock.wall.time))
     }
 
-    /// An array that has begun shows that some node can run it.
+    /// The wait for unknown eligibility; `nil` for a started array, which some node can run.
     private func doubt(about record: TaskRecord, _ placement: PlacementReport) -> WaitReason? {
         dispatcher.arrays.state(of: record) == .queued ? placement.doubt : nil
     }
 
-    /// The pause before a queued task's next attempt.
+    /// The backoff before a queued task's next attempt.
     private func delay(of record: TaskRecord) -> WaitReason? {
         guard let now, record.state == .queued, let attempt = record.latestAttempt else {
             return nil
         }
-        // Members of the lock's log know the time. Others derive it from the holder's clock.
+        // Nodes with the lock's log know the delay. Others derive it from the holder's clock.
         let length =
             attempt.started == nil
             ? RestartBackoff.delay(afterFailedCreation: attempt.token, of: record)

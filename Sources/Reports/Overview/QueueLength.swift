@@ -2,7 +2,7 @@
 package struct QueueLength: Hashable, Sendable {
     /// The tasks and members that wait.
     package var queued: Int
-    /// Those that are claimed or running.
+    /// The tasks and members that are claimed or running.
     package var running: Int
 
     /// Makes a length.

@@ -5,9 +5,9 @@ import Table
 package struct SubmitterShares: Sendable {
     /// One submitter's unfinished work.
     package struct Share: Sendable {
-        /// Its tasks and array members that wait, and that are claimed or running.
+        /// The submitter's queued and running tasks and array members.
         package var length = QueueLength(queued: 0, running: 0)
-        /// What the latter reserve.
+        /// The resources that its claimed and running tasks reserve.
         package var reserved = Resources.zero
     }
 
@@ -17,12 +17,12 @@ package struct SubmitterShares: Sendable {
     /// How many members of each open array wait.
     let queuedMembers: [TaskID: Int]
 
-    /// Takes what the shares are counted from.
+    /// Captures the inputs for computing the shares.
     package init(capacity: Resources, table: TableSnapshot, queuedMembers: [TaskID: Int]) {
         (self.capacity, self.table, self.queuedMembers) = (capacity, table, queuedMembers)
     }
 
-    /// Scans the table; the key `nil` has the tasks that an older version took in.
+    /// Scans the table; the key `nil` holds tasks submitted through an older version.
     package func bySubmitter() -> [String?: Share] {
         var shares: [String?: Share] = [:]
         table.forEach { record in

@@ -9,12 +9,12 @@ package import Table
 package struct TableSnapshot: Sendable {
     let tasks: TaskTable.Tasks
     let runningArrays: Set<TaskID>
-    /// The ended tasks whose owners may still come for a result.
+    /// The ended tasks with unfetched results.
     let awaited: Set<TaskID>
     /// The members' names.
     let names: [NodeID: String]
 
-    /// Takes the records, and what is not in them.
+    /// Captures the records and the state that they do not hold.
     package init(
         tasks: TaskTable.Tasks, runningArrays: Set<TaskID>, awaited: Set<TaskID> = [],
         names: [NodeID: String]
@@ -33,7 +33,7 @@ package struct TableSnapshot: Sendable {
         }
     }
 
-    /// A task's visible state; the table takes an open array for queued.
+    /// A task's visible state; the table itself stores a running array as queued.
     func state(of record: TaskRecord) -> TaskState {
         let state = record.state
         return state == .queued && runningArrays.contains(record.id) ? .running : state

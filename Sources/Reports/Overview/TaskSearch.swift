@@ -5,20 +5,20 @@ package import Table
 ///
 /// It reads only what every role may see of every task, so a match reveals nothing that the list hides.
 package struct TaskSearch: Hashable, Sendable {
-    /// Any of these states.
+    /// The states to match.
     package var states = Set(TaskState.allCases)
-    /// Names and labels.
+    /// The names and labels to match.
     package var filter = TaskFilter()
-    /// Any of these submitters; with none, any task.
+    /// The submitters to match; empty matches all.
     package var submitters: Set<String> = []
     /// The name or ID of the node that has the task's newest attempt, or one of its chunks or ranks.
     package var node: String?
-    /// Only arrays, or only other tasks.
+    /// `true` matches only arrays, `false` only other tasks.
     package var isArray: Bool?
-    /// Only tasks whose owners may still come for a result.
+    /// Whether to match only tasks with unfetched results.
     package var isUnfetched = false
-    /// Each must occur in the name, command, labels, submitter or node, begin the state, or begin or
-    /// end the ID; ASCII case is ignored.
+    /// Search words; each must occur in the name, command, labels, submitter or node, or be a
+    /// prefix of the state, or a prefix or suffix of the ID (ignoring ASCII case).
     package var words: [String] = []
 
     /// A task that was found.
@@ -73,7 +73,7 @@ package struct TaskSearch: Hashable, Sendable {
         return found
     }
 
-    /// The arrays that have a chunk running on some nodes, and the tasks that have a rank there.
+    /// The arrays with a running chunk on `nodes`, and the tasks with a rank there.
     private static func owners(on nodes: Set<NodeID>, in table: TableSnapshot) -> Set<TaskID> {
         var owners: Set<TaskID> = []
         table.forEach { record in

@@ -4,15 +4,15 @@ package import Table
 
 /// The attempts of tasks and array chunks that overlap a period, up to a limit.
 package struct Timeline: Sendable {
-    /// What is wanted.
+    /// The period and filters of a timeline.
     package struct Query: Sendable {
-        /// The period, with both ends.
+        /// The period, inclusive.
         package var period: ClosedRange<WallTime>
         /// The most attempts; those that ended last are kept.
         var limit: Int
         /// Only attempts on the node with this name or ID.
         package var node: String?
-        /// Only this submitter's.
+        /// Only attempts of this submitter's tasks.
         package var submitter: String?
 
         /// Asks for all nodes and submitters.
@@ -26,13 +26,13 @@ package struct Timeline: Sendable {
     package struct Attempt: Sendable {
         /// The task, or the chunk's array.
         let record: TaskRecord
-        /// The chunk's number, if this is one.
+        /// The chunk's number; `nil` for other tasks.
         package let chunk: Int?
         /// The node that claimed it.
         package let node: NodeID
-        /// Counts the task's or chunk's attempts from 1.
+        /// The attempt's number within its task or chunk, from 1.
         package let number: Int
-        /// How far it came.
+        /// The attempt's state.
         package let state: TaskState
         /// When its program started, or else when it was claimed.
         package let start: WallTime
@@ -44,20 +44,20 @@ package struct Timeline: Sendable {
         package var isPreempted = false
         /// Its rank, if the task runs on several nodes.
         package var rank: Int?
-        /// Whether it only holds its node, or was canceled before its program started.
+        /// Whether the attempt is only claimed, or was canceled before its program started.
         package var isUnstarted = false
 
         /// The task, or the chunk's array.
         package var task: TaskID { record.id }
-        /// What that task or array asked for.
+        /// The task's or array's spec.
         package var spec: TaskSpec { record.spec }
-        /// The greater, the longer the attempt is kept.
+        /// The sort key for trimming; attempts with the lowest values are omitted first.
         fileprivate var recency: Int64 { end?.milliseconds ?? .max }
     }
 
     /// The attempts in order of their starts.
     package private(set) var attempts: [Attempt] = []
-    /// How many more overlap the period.
+    /// How many attempts in the period were omitted.
     package private(set) var omittedCount = 0
     /// Whether result pages were left unread, so that chunks may be missing and not even counted.
     package private(set) var isIncomplete = false
@@ -133,7 +133,7 @@ package struct Timeline: Sendable {
             if !record.kind.standsForItself {
                 number = row.reason.rankZero.flatMap(owner.row(_:)).map(owner.number) ?? 0
             }
-            // A node that was given back before the ranks started is no loss.
+            // A claim released before the ranks started counts as canceled, not lost.
             if rank != nil, state == .lost, row.started == nil, row.ended != nil {
                 state = .canceled
             }

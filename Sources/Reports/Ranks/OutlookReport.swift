@@ -11,10 +11,10 @@ struct OutlookReport {
 
     let plan: RankPlan
     let membership: Membership
-    /// `nil` where no time left is wanted.
+    /// The current time; `nil` to skip estimates of the time left.
     let now: WallTime?
 
-    /// `nil` for a task on one node.
+    /// Why a multi-node task waits; `nil` for a single-node task.
     func wait(of task: TaskRecord) -> WaitReason? {
         let count = task.spec.rankCount
         guard count > 1 else { return nil }
@@ -74,7 +74,7 @@ struct OutlookReport {
         "the task has room on \(outlook.roomCount) of \(task.spec.rankCount) nodes"
     }
 
-    /// As in `2026-03-01 14:20 UTC`, rounded up.
+    /// Formats a time like `2026-03-01 14:20 UTC`, rounded up.
     private static func minute(of time: WallTime) -> String {
         String((time + .seconds(60)).description.dropLast(8).map { $0 == "T" ? " " : $0 }) + " UTC"
     }

@@ -9,7 +9,7 @@ package import Table
 package struct RankReport {
     let context: RankContext
 
-    /// Looks at a node's parts.
+    /// Captures the node's state.
     package init(_ dispatcher: Dispatcher, _ table: TaskTable, _ membership: Membership) {
         context = dispatcher.rankContext(table, membership)
     }
@@ -21,7 +21,7 @@ package struct RankReport {
         return statuses(of: task, attempt: task.outcome?.reason.rankZero ?? newest)
     }
 
-    /// The ranks of one attempt; without one, all wait.
+    /// The ranks of one attempt; with no attempt, all ranks are waiting.
     package func statuses(of task: TaskRecord, attempt: FencingToken?) -> [RankStatus] {
         guard task.spec.leadsRanks else { return [] }
         let isOver = attempt.map { context.isOver($0, of: task) } ?? task.state.isTerminal
@@ -42,7 +42,7 @@ package struct RankReport {
         }
     }
 
-    /// Says that an ended task's checkpoint is rank 0's alone, which release 0.3.0 did not record.
+    /// Flags an ended task whose checkpoint covers only rank 0, which 0.3.0 did not record.
     func remark(on task: TaskStatus) -> CheckpointRemark? {
         guard task.state.isTerminal, task.checkpoint != nil, task.checkpointWarning == nil
         else { return nil }
@@ -85,7 +85,7 @@ package struct RankReport {
         }
     }
 
-    /// That a task which has started has a rank on an unreachable node.
+    /// The wait reason if a started task has a rank on an unreachable node.
     func absentRank(of task: TaskRecord) -> WaitReason? {
         guard let roster = task.roster, roster.token == task.latestAttempt?.token,
             roster.stage == .started || roster.stage == .stopping
@@ -115,7 +115,7 @@ package struct RankReport {
 }
 
 extension TaskRecord {
-    /// Rank 0's outputs by the outcome, which may arrive before the row of the attempt that it ended.
+    /// Rank 0's outputs from the task's outcome, which may arrive before the attempt's row.
     fileprivate func outputs(ofClosing attempt: FencingToken?) -> AttemptOutputs {
         guard let reason = outcome?.reason, reason.rankZero == attempt else { return .init() }
         return reason.outputs

@@ -24,16 +24,16 @@ package struct RankStatus: Hashable, Sendable {
 
     /// The rank, from 0.
     package var number: Int
-    /// Its record, by which logs, exec, stats and snapshots find it; the task itself for rank 0.
+    /// The ID that logs, exec, stats and snapshots use for the rank; the task's ID for rank 0.
     package var id: TaskID
-    /// How far it has come.
+    /// The rank's state.
     package var state: State
     /// Its claim, node, times and exit; `nil` until a node has claimed it.
     ///
     /// Once rank 0 has ended, its exit and reason are those of the whole attempt.
     package var attempt: AttemptStatus?
-    /// What it has left in the blob store.
+    /// The rank's outputs in the blob store.
     package var outputs = AttemptOutputs()
-    /// What its processes have used up, once they have ended.
+    /// The resources that the rank's processes used, once they have ended.
     package var usage: ResourceUsage?
 }

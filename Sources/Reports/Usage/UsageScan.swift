@@ -7,7 +7,7 @@ package import Table
 /// The table may change between steps. An attempt still counts only once, because a chunk's row and
 /// its entry on a result page are read in the same step.
 package struct UsageScan: Sendable {
-    /// The totals so far; the key `nil` has the tasks that an older version took in.
+    /// The totals so far; the key `nil` holds tasks submitted through an older version.
     package private(set) var totals: [String?: UsageTotals] = [:]
     /// When the oldest kept task was submitted, by any submitter.
     package private(set) var oldestSubmission: WallTime?
@@ -19,7 +19,7 @@ package struct UsageScan: Sendable {
     private let now: WallTime
     /// The record at which the next step begins; `nil` for the first.
     private var next: TaskID?
-    /// How far that record has been read, if it is an array.
+    /// The position within `next`, if that record is an array.
     private var array: ArrayCursor?
 
     private struct ArrayCursor: Sendable {
@@ -111,7 +111,7 @@ package struct UsageScan: Sendable {
                 entries.first?.position == number - first ? entries.popFirst()?.result : nil
             let row = table.chunkRow(ChunkID(array: record.id, number: number))
             let attempts = UsageScan.attempts(row, result)
-            // A page has no time of the close: a lost end counts for no time there.
+            // A page has no close time, so an attempt without an end counts as zero seconds.
             let closed = row?.closed ?? result?.started
             sum.add(attempts, of: spec, closed: closed, in: period, now: now)
             guard period.isAfter(attempts.last?.ended ?? closed),
@@ -123,7 +123,7 @@ package struct UsageScan: Sendable {
         return numbers.count
     }
 
-    /// A row has a chunk's earlier attempts too, but its page may know more of the last one.
+    /// Merges a chunk's attempts from its row with its page entry, which may be more up to date.
     private static func attempts(_ row: TaskRecord?, _ result: ChunkResult?) -> [UsedAttempt] {
         let kept = row?.attempts.map(UsedAttempt.init) ?? []
         guard let result, let token = result.token, result.node != nil,

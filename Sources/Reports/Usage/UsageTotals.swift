@@ -33,7 +33,7 @@ package struct UsagePeriod: Hashable, Sendable {
     }
 }
 
-/// What the tasks of one submitter have taken of the cluster.
+/// The cluster resources that one submitter's tasks have used.
 package struct UsageTotals: Hashable, Sendable {
     /// How many tasks and members of arrays are in each state.
     package var counts: [TaskState: Int] = [:]

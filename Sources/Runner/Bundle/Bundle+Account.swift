@@ -1,15 +1,15 @@
 import Model
 
-/// Keeps a task that must run as its submitter to what that user could reach on the node.
+/// Confines a task that runs as its submitter to the paths that user can access on the node.
 ///
-/// The runtime mounts and changes directory as root, which would skip the permissions on the way.
+/// The runtime mounts and changes directory as root, which bypasses directory permissions.
 extension BundleWriter {
-    /// Marks such a container's configuration, so that exec sessions keep its user.
+    /// Marks a container that runs as its submitter, so that exec sessions keep that user.
     static let accountAnnotation = "magpie.account"
 
-    /// The spec without capabilities, once the user is known to have access to its paths.
+    /// Checks that the user can access the spec's paths, and drops all capabilities.
     ///
-    /// Call it before an image has become a directory.
+    /// Call it before an image is resolved to a directory.
     func confined(_ spec: TaskSpec) throws(ContainerFailure) -> TaskSpec {
         guard let account = spec.account else { return spec }
         guard configuration.rootlessUser == nil, !spec.options.hasUserNamespace else {
@@ -28,12 +28,12 @@ extension BundleWriter {
         return spec
     }
 
-    /// Checks the volumes as they were resolved, and a working directory among the node's files.
+    /// Checks the user's access to the resolved volumes, and to a working directory on the host.
     func checkAccount(of plan: ContainerPlan, isRootOnHost: Bool) throws(ContainerFailure) {
         guard let account = plan.spec.account else { return }
         try checkVolumes(plan.volumeSources, for: account)
         let directory = plan.spec.workingDirectory ?? "/"
-        // What the root file system lacks is made in the task's own layer.
+        // A directory missing from the root file system is created in the task's layer.
         let isInRoot = isRootOnHost && RootTree(plan.lower).entry(directory) != nil
         do {
             try plan.tree.checkAccountReaches(
@@ -60,7 +60,7 @@ extension BundleWriter {
 }
 
 extension RootTree {
-    /// Refuses a path in one of these host directories that root would have to create or enter.
+    /// Rejects a path under `bases` that is missing or that the user cannot access.
     func checkAccountReaches(_ path: String, ifIn bases: [String]) throws(RunnerError) {
         guard let account, base(of: path).map(bases.contains) == true, entry(path) == nil else {
             return

@@ -1,7 +1,7 @@
 import Model
 
-/// What is wrong with a spec is said before anything is made for it, and told apart: 127 what is
-/// missing, 126 what can't be executed, 125 what this node does not give.
+/// Validates a spec before anything is created; exit codes are 127 for a missing program, 126 for
+/// one that cannot be executed, and 125 for something this node does not provide.
 extension BundleWriter {
     /// Checks all but the program, which may be among files that are not unpacked yet.
     func checkSettings(_ plan: ContainerPlan) throws(ContainerFailure) {
@@ -47,7 +47,7 @@ extension BundleWriter {
         return try checkDevices(plan) + later + (hidden.isEmpty ? [] : [work])
     }
 
-    /// Checks that the container has what the task's software needs of it.
+    /// Checks that the container has the system files that the task's software needs.
     func checkSystemFiles(_ plan: ContainerPlan) throws(ContainerFailure) {
         let needed = plan.spec.software?.systemFiles ?? []
         guard let missing = needed.first(where: { plan.tree.entry($0) == nil }) else { return }
@@ -61,7 +61,7 @@ extension BundleWriter {
     func checkProgram(_ plan: ContainerPlan) throws(ContainerFailure) {
         guard !plan.hasEntryAsProgram, Rank(plan.spec)?.isIdle != true else { return }
         let spec = plan.spec
-        // The program may be the client, so the check waits for that.
+        // The program may be `client`, so skip the check until the client is mounted.
         guard
             !spec.needsClientProgram
                 || plan.ownFiles.contains(where: { $0.target == TaskClient.program })
@@ -113,7 +113,7 @@ extension BundleWriter {
         }
     }
 
-    /// Makes sure that a user and his groups are somebody on this node.
+    /// Checks that a user and its groups are mapped on a rootless node.
     static func checkUser(
         _ user: ProcessUser, _ node: RootlessUser?
     ) throws(RunnerError) {
@@ -124,7 +124,7 @@ extension BundleWriter {
                 + "tasks; run `daemon doctor` to see how to add subordinate IDs")
     }
 
-    /// What the operator allows holds here too: a spec may come from a peer that thinks otherwise.
+    /// Checks the options against this node's policy, since the spec may come from a laxer peer.
     private func checkOptions(_ options: ContainerOptions) throws(RunnerError) {
         let forbidden = Capabilities.forbidden(
             options, allowed: configuration.capabilitiesAllowed)
@@ -156,7 +156,7 @@ extension BundleWriter {
         for limit in options.ulimits { try ProcessLimits.check(limit) }
     }
 
-    /// How many users and groups a task has that has some of its own; the guard makes as many.
+    /// The number of UIDs and GIDs in a task's user namespace; the guard maps the same number.
     static let usersCount: UInt32 = 65_536
 
     /// A volume's real source, below one of the allowed directories once links are resolved.
@@ -179,10 +179,10 @@ extension BundleWriter {
         return real
     }
 
-    /// A task with the real path of the root file system that it names itself, if it may have that.
+    /// Resolves a task's root directory to its real path, and checks that it is allowed.
     ///
-    /// Root in a task reads whatever is in there. For the task as it came: an image is a directory
-    /// later, which no task may name.
+    /// Root in a task can read everything in it. Pass the spec as submitted: an image later becomes
+    /// a directory that no task may name.
     func settleRoot(of wanted: TaskSpec) throws(ContainerFailure) -> TaskSpec {
         guard case .directory(let path) = wanted.rootfs else { return wanted }
         let real = Files.realPath(path)
@@ -203,7 +203,7 @@ extension BundleWriter {
         func holds(_ root: String) -> Bool {
             Files.components(real).starts(with: Files.components(root))
         }
-        // Only a directory that is named through a link is looked up, since another one's server may hang.
+        // Resolve allowed directories only if no plain match exists: a file server may hang.
         return configuration.volumesAllowed.contains(where: holds)
             && !Files.components(real).contains("..")
             || configuration.volumesAllowed.contains {

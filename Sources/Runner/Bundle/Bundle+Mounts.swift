@@ -1,7 +1,6 @@
 import Foundation
 import Model
 
-/// What a container finds mounted.
 extension BundleWriter {
     func mounts(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [OCIConfiguration.Mount] {
         let spec = plan.spec
@@ -27,7 +26,7 @@ extension BundleWriter {
                 mount(target.target, "tmpfs", "tmpfs", ["nosuid", "nodev", "mode=1777"] + size))
         }
         for (index, volume) in spec.volumes.enumerated() {
-            // The launcher has made what lies below read-only: on NFS, root may not open the folder for `rro`.
+            // The launcher made submounts read-only: `rro` can fail for root on NFS.
             let options =
                 volume.isReadOnly ? ["rbind", "ro", "rprivate"] : ["rbind", "rw", "rslave"]
             mounts.append(
@@ -74,7 +73,7 @@ extension BundleWriter {
         mount(Cgroups.root, "cgroup", "cgroup", ["nosuid", "noexec", "nodev", "relatime", "ro"])
     }
 
-    /// Who is not root may not mount the kernel's view of a network that is not his own.
+    /// The `/sys` mount; a user namespace can mount sysfs only for its own network namespace.
     private func systemMount(_ spec: TaskSpec) -> OCIConfiguration.Mount {
         let options = ["nosuid", "noexec", "nodev"]
         return spec.options.network == .host && hasUserNamespace(spec)
@@ -88,7 +87,7 @@ extension BundleWriter {
         .init(destination: target, type: type, source: source, options: options)
     }
 
-    /// What is mounted below a directory must be read-only too; crun takes that for directories only.
+    /// Options for a read-only bind that covers submounts; crun accepts `rro` only for directories.
     private func readOnlyBind(_ source: String) -> [String] {
         Files.isDirectory(source) ? ["rbind", "rro", "rprivate"] : ["bind", "ro"]
     }

@@ -1,7 +1,7 @@
 import Foundation
 import Model
 
-/// Writes OCI bundles: what podman's defaults give, hardened as `Docs` says, for one spec.
+/// Writes the OCI bundle for a spec: podman's defaults, hardened as described in `Docs`.
 struct BundleWriter {
     let configuration: RunnerConfiguration
     let cgroups: Cgroups
@@ -21,7 +21,7 @@ struct BundleWriter {
     /// Looks up what a spec names on this node.
     ///
     /// - Parameters:
-    ///   - spec: A spec whose image is a directory by now.
+    ///   - spec: A spec whose image is already unpacked.
     ///   - skeleton: The host's skeleton, for a task that runs on it.
     ///   - devices: What the task's devices add.
     /// - Returns: The plan from which the container is checked and made.
@@ -60,7 +60,7 @@ struct BundleWriter {
             throw RunnerError(
                 "the path of the root file system \(wanted) must not contain ',' or ':'")
         }
-        // What a task asked for was resolved when it was checked: a link on it now is a new one.
+        // A task's path was resolved when checked; a symlink added since must not be followed.
         return spec.rootfs == .host ? Files.realPath(wanted) : wanted
     }
 
@@ -112,13 +112,13 @@ struct BundleWriter {
                 "/proc/sysrq-trigger",
             ],
             seccomp: rights.rules)
-        // Without a group there is nothing that could hold a limit, and runtimes say nothing of it.
+        // Limits need a cgroup; without one, runtimes silently ignore them.
         if cgroups.isUsable {
             linux.cgroupsPath =
                 spec.unnamedLimits.contains(.memory) ? paths.sharedGroup : paths.ownGroup
             linux.resources = resources(spec)
         }
-        // runc 1.1 joins no user namespace without being told what is mapped in it.
+        // runc 1.1 needs the ID mappings to join a user namespace.
         if spec.options.hasUserNamespace, configuration.isRunc {
             linux.uidMappings = sandbox.mappings("uid_map")
             linux.gidMappings = sandbox.mappings("gid_map")
@@ -135,7 +135,7 @@ struct BundleWriter {
         if configuration.rootlessUser != nil {
             // Only root may attach a device filter.
             document.linux.resources?.devices = []
-            // The groups of the node's user have no IDs here, so they can only be kept as a whole.
+            // The daemon user's groups are unmapped here, so they can only be kept all together.
             if plan.account.user.user == 0
                 || plan.devices.nodes.contains(where: { $0.openingGroup != nil })
             {
@@ -148,7 +148,7 @@ struct BundleWriter {
     private func process(_ plan: ContainerPlan, _ id: ContainerID) -> OCIConfiguration.Process {
         let (spec, user) = (plan.spec, plan.account.user)
         let bounding = Capabilities.effective(spec.options)
-        // As with podman: who is not root has the capabilities that were asked for by name alone.
+        // As in podman, a non-root user gets only the capabilities added explicitly.
         let added = spec.options.capabilitiesAdded
         let own =
             user.user == 0
@@ -177,7 +177,7 @@ struct BundleWriter {
     }
 
     private func rlimits(_ spec: TaskSpec) -> [OCIConfiguration.Rlimit] {
-        // Not the daemon's own number of files, which is as high as it goes.
+        // Use the open-file limit from startup: the daemon has raised its own to the maximum.
         var limits = [
             Ulimit(kind: .core, soft: 0, hard: 0),
             Ulimit(kind: .nofile, soft: OpenFiles.atStart.soft, hard: OpenFiles.atStart.hard),
@@ -208,7 +208,7 @@ struct BundleWriter {
         return BundleWriter.merge(settings, spec.environment)
     }
 
-    /// Settings with others put in their places, or added.
+    /// Merges `NAME=value` settings; `others` override those with the same name.
     static func merge(_ settings: [String], _ others: [String]) -> [String] {
         var settings = settings
         for setting in others {
@@ -249,7 +249,7 @@ struct BundleWriter {
         return resources
     }
 
-    /// How much of a period a task may run; the kernel takes no less than a millisecond.
+    /// A task's CPU quota per period; the kernel's minimum is one millisecond.
     static func quota(of resources: Resources, period: Int) -> Int {
         max(1_000, Int(resources.cpuMillis) * period / 1_000)
     }

@@ -1,20 +1,20 @@
 import Model
 
-/// What `mpirun` and `torchrun` need in any container, where they take the node for their own.
+/// Environment defaults for `mpirun` and `torchrun`, which assume they have the whole node.
 enum LauncherDefaults {
     /// The options with which each launcher is told how many processes to start.
     private static let mpiOptions = ["-np", "--np", "-n", "--n", "-c"]
     private static let torchOptions = ["--nproc-per-node", "--nproc_per_node"]
 
-    /// The settings that go below a task's own.
+    /// Default environment variables, which the task's own override.
     static func settings(for spec: TaskSpec) -> [String] {
         let always = [
             "OMPI_ALLOW_RUN_AS_ROOT=1", "OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1",
-            // Every task would bind to its node's first cores.
+            // Disable pinning, or every task would bind to its node's first cores.
             "OMPI_MCA_hwloc_base_binding_policy=none", "PRTE_MCA_hwloc_default_binding_policy=none",
             "I_MPI_PIN=0",
         ]
-        // With `--launcher`, a host file has the slots.
+        // With `--launcher`, the host file sets the slots.
         guard let cores = spec.namedCoreCount, spec.ranks?.hasLauncher != true else {
             return always
         }
@@ -26,7 +26,7 @@ enum LauncherDefaults {
         ]
     }
 
-    /// Among how many processes a launcher in the command shares out these cores.
+    /// How many processes a launcher in the command starts on `cores`; 1 without a launcher.
     static func processCount(of spec: TaskSpec, cores: Int) -> Int {
         for (index, word) in spec.command.enumerated() {
             let rest = spec.command[index...]

@@ -4,8 +4,8 @@ import Model
 package enum ProcessLimits {
     /// Lifts the hard limit on locked memory if the daemon may; tasks inherit it.
     ///
-    /// Locked pages count towards a task's memory, so this takes nothing from its neighbours. Other
-    /// limits, such as those on priorities, would; they are the operator's to raise.
+    /// Locked pages count towards a task's memory, so other tasks lose nothing. Raising other
+    /// limits, such as priorities, would affect them, and is left to the operator.
     package static func allowLockedMemory() { Ulimit.Kind.memlock.own.hard = .max }
 
     /// - Throws: `RunnerError` that names the highest value, and how the operator raises it.
@@ -16,7 +16,7 @@ package enum ProcessLimits {
         }
         let highest = limit.kind.own.hard
         guard limit.hard > highest else { return }
-        // The kernel has no unlimited number of files.
+        // The kernel does not allow an unlimited `nofile`.
         let isPossible = limit.kind != .nofile || limit.hard != .max
         let remedy =
             ", or raise the daemon's hard limit (systemd: Limit\(name.uppercased())=) and restart it"

@@ -1,7 +1,6 @@
-/// Tells from a program's first bytes whether the kernel could run it.
+/// Checks from a program's first bytes whether the kernel could run it.
 ///
-/// The runtime finds out only when it has replaced itself, and then nobody hears of it but the
-/// task's own output.
+/// The runtime finds out only at `exec`, and the error then appears only in the task's output.
 struct ProgramFile {
     let tree: RootTree
 
@@ -35,7 +34,7 @@ struct ProgramFile {
             guard let word = words.first else {
                 return "\(program): no interpreter after #! (exec format error)"
             }
-            // So it is of the name that env looks up; other interpreters may ignore it in an option.
+            // env also keeps a CR in the name; other interpreters may ignore one in an option.
             let isEnv = words.count == 2 && word.suffix(4).elementsEqual("/env".utf8)
             let name = isEnv && words[1].first != UInt8(ascii: "-") ? words[1] : word
             guard name.last != UInt8(ascii: "\r") else {
@@ -53,7 +52,7 @@ struct ProgramFile {
         return "\(path): too many levels of #! interpreters; check them for a loop"
     }
 
-    /// Other formats may be known to the kernel by way of `binfmt_misc`.
+    /// Whether `binfmt_misc` registers other executable formats.
     private static var kernelKnowsMore: Bool {
         !Files.names(in: "/proc/sys/fs/binfmt_misc").filter {
             !["register", "status"].contains($0)
@@ -62,7 +61,7 @@ struct ProgramFile {
     }
 }
 
-/// The first bytes of a program in the format of Linux.
+/// The first bytes of an ELF executable.
 struct ElfHead {
     let bytes: [UInt8]
 
@@ -78,7 +77,7 @@ struct ElfHead {
 
     /// The program that the kernel starts in place of this one, if it is dynamically linked.
     private var loader: String? {
-        // The lowest byte first: the others are left to the runtime.
+        // Only little-endian files are parsed; others are left to the runtime.
         guard bytes.count > 64, bytes[5] == 1 else { return nil }
         // Where the fields are depends on the size of an address. Source: elf(5).
         let word = bytes[4] == 2 ? 8 : 4

@@ -1,15 +1,14 @@
 import Glibc
 import Seccomp
 
-/// A filter of system calls as the kernel takes it: made once for all tasks that may do the same.
+/// A compiled seccomp filter, shared by all tasks with the same capabilities.
 ///
-/// crun takes it in an annotation, ready for the kernel; compiling the same rules anew takes it 2 to
-/// 3 ms for each container.
+/// crun accepts it in an annotation, which saves 2 to 3 ms of compiling per container.
 struct SeccompFilter {
     /// The instructions, as the kernel reads them.
     let program: [UInt8]
 
-    /// Where crun looks for it; other runtimes pass over it, and compile the rules.
+    /// The annotation that passes the filter to crun; other runtimes compile the rules themselves.
     ///
     /// Source: crun(1), "run.oci.seccomp_bpf_data".
     static let annotation = "run.oci.seccomp_bpf_data"
@@ -17,11 +16,11 @@ struct SeccompFilter {
     /// How long a program may be, in bytes: the kernel takes 4,096 instructions.
     private static let sizeBytesMax = 4_096 * 8
 
-    /// Compiles the `linux.seccomp` object of an OCI configuration for the architectures that it names.
+    /// Compiles an OCI configuration's `linux.seccomp` object for the architectures it names.
     ///
-    /// System calls that the library does not know are left out, as runtimes do.
+    /// System calls unknown to libseccomp are left out, as runtimes do.
     ///
-    /// - Returns: `nil` when a rule can't be expressed; the runtime has to say what it makes of it.
+    /// - Returns: `nil` if a rule can't be expressed; the runtime then handles the rules itself.
     init?(_ rules: OCIConfiguration.Seccomp) {
         guard let action = SeccompFilter.action(rules.defaultAction, errno: rules.defaultErrnoRet),
             let context = seccomp_init(action)
@@ -74,7 +73,7 @@ struct SeccompFilter {
         }
     }
 
-    /// All must hold; the library takes one for each argument.
+    /// Converts a rule's conditions, which must all hold; libseccomp allows one per argument.
     private static func conditions(_ arguments: [OCIConfiguration.ArgumentCondition])
         -> [scmp_arg_cmp]?
     {

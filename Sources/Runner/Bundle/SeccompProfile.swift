@@ -6,15 +6,15 @@ final class SeccompProfile: @unchecked Sendable {
     private let lock = NSLock()
     private var rights: [Set<String>: Rights] = [:]
 
-    /// What tasks with the same capabilities may ask of the kernel.
+    /// The system calls allowed to tasks with the same capabilities.
     struct Rights {
         /// The `linux.seccomp` object of an OCI configuration.
         let rules: OCIConfiguration.Seccomp
-        /// The same, compiled, in Base64; `nil` when that could not be done.
+        /// The compiled rules in Base64; `nil` if compiling failed.
         let compiled: String?
     }
 
-    /// How many filters are kept; tasks with yet other capabilities get theirs made anew.
+    /// How many filters are cached; a full cache is cleared.
     private static let rightsMax = 64
 
     init(path: String) throws(RunnerError) {
@@ -28,7 +28,7 @@ final class SeccompProfile: @unchecked Sendable {
         self.document = document
     }
 
-    /// What a task with these capabilities may ask of the kernel.
+    /// The system calls allowed to a task with these capabilities.
     func rights(for capabilities: Set<String>) -> Rights {
         lock.withLock {
             if let known = rights[capabilities] { return known }
@@ -42,7 +42,7 @@ final class SeccompProfile: @unchecked Sendable {
         }
     }
 
-    /// What podman allows and no task gets: root in a container has the keyrings of the host's root.
+    /// System calls denied although podman allows them: root would share the host root's keyrings.
     private static let refused: Set<String> = ["keyctl"]
 
     private func make(_ capabilities: Set<String>) -> OCIConfiguration.Seccomp {

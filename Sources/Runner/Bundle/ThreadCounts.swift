@@ -6,7 +6,7 @@ enum ThreadCounts {
     static let annotation = "magpie.threads"
 
     private static let openMP = "OMP_NUM_THREADS"
-    /// Of libraries that read OpenMP's variable when they lack their own.
+    /// The variables of libraries that fall back to `OMP_NUM_THREADS`.
     private static let followers = [
         "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS", "BLIS_NUM_THREADS", "NUMEXPR_NUM_THREADS",
     ]
@@ -14,25 +14,25 @@ enum ThreadCounts {
         "NUMBA_NUM_THREADS", "RAYON_NUM_THREADS", "POLARS_MAX_THREADS", "GOMAXPROCS",
         coreCount,
     ]
-    /// By this one, torchrun counts the cores.
+    /// The variable from which torchrun gets the core count.
     private static let coreCount = "PYTHON_CPU_COUNT"
 
-    /// The settings that go below a task's own; none if it has no CPU limit.
+    /// Default thread variables, which the task's own override; none without a CPU limit.
     static func settings(for spec: TaskSpec) -> [String] {
         guard let cores = spec.namedCoreCount else { return [] }
         let share = max(1, cores / max(1, LauncherDefaults.processCount(of: spec, cores: cores)))
         return names(for: spec).map { "\($0)=\($0 == coreCount ? cores : share)" }
     }
 
-    /// The names of those settings.
+    /// The names of the variables that `settings(for:)` sets.
     static func names(for spec: TaskSpec) -> [String] {
         guard !spec.unnamedLimits.contains(.cpu) else { return [] }
-        // Otherwise a follower would override the count that the user has chosen.
+        // If the user set `OMP_NUM_THREADS`, setting `followers` would override it.
         let names = has(openMP, spec.environment) ? others : [openMP] + followers + others
         return names.filter { !has($0, spec.environment) }
     }
 
-    /// A container's settings without those of `annotated` that would override a session's count.
+    /// Drops the `annotated` defaults that would override an exec session's `OMP_NUM_THREADS`.
     static func yielding(_ settings: [String], to session: [String], annotated: String) -> [String]
     {
         guard has(openMP, session) else { return settings }

@@ -1,9 +1,9 @@
 import FileTrees
 import Model
 
-/// The checkpoint folders in a task's `/work`, with the records that a later daemon needs about them.
+/// A task's checkpoint folders in `/work`, and the records that a restarted daemon needs.
 ///
-/// With an overlay at `/work`, every change shows in the upper folder, so that is what is watched.
+/// If `/work` is an overlay, its upper folder is watched, since every change appears there.
 struct CheckpointFolder: Sendable {
     let work: WorkFolder
     private var scope: CheckpointScope
@@ -15,20 +15,20 @@ struct CheckpointFolder: Sendable {
     /// Whether release 0.3.0 made the container, and recorded only its settings.
     let isFromRelease3: Bool
 
-    /// Holds the records, out of the task's reach.
+    /// The directory of the records, which the task cannot access.
     var records: String { Self.records(of: work) }
-    /// The files that were open for writing at the last look, as `OpenFileRecord`.
+    /// The file that holds the last scan's `OpenFileRecord`.
     private var openFile: String { "\(records)/open" }
     /// The version of the folder that was last stored or restored, and its tree.
     private var storedFile: String { "\(records)/stored" }
-    /// Made when the node first asks the program to end.
+    /// A marker file, created when the node first asks the program to stop.
     private var stopMark: String { "\(records)/stop" }
     /// Names the tree that is to replace the folder before the outputs are stored.
     private var rollbackFile: String { "\(records)/rollback" }
     private var cache: UploadCache { UploadCache(path: "\(records)/cache") }
 
     private static let liveSyncMarker = "desk"
-    /// Follows the tree in `rollbackFile`, unless the folder was refused.
+    /// Written after the tree in `rollbackFile` if it is the ranks' merged checkpoint.
     private static let mergedWord = "merged"
 
     private static func records(of work: WorkFolder) -> String { "\(work.directory)/checkpoint" }
@@ -53,16 +53,16 @@ struct CheckpointFolder: Sendable {
         (startTree, isFromRelease3) = (BlobDigest(words[1]), recorded == nil)
     }
 
-    /// All folders that are stored, of which none lies in another; the root stands for all of `/work`.
+    /// The stored folders, none nested in another; the root means all of `/work`.
     var paths: [TreePath] { scope.paths }
 
     /// The folders that the user named, which may include the root.
     var namedPaths: [TreePath] { scope.namedPaths }
 
-    /// Whether the rest of `/work` is stored beside those.
+    /// Whether live sync also stores the rest of `/work`.
     var hasLiveSync: Bool { scope.hasLiveSync }
 
-    /// Those of a desk's folders that are judged as a whole; `nil` if it has none.
+    /// The named folders of a live-sync task, which must be consistent as a whole; `nil` if none.
     var namedPart: CheckpointFolder? {
         scope.refusedPart.map { named in
             var part = self
@@ -96,7 +96,7 @@ struct CheckpointFolder: Sendable {
 
     // MARK: While and after it runs
 
-    /// Looks at all that the task has changed in the folders.
+    /// Scans everything that the task has changed in the folders.
     func survey(settingAside aside: Set<TreePath> = []) throws -> FolderSurvey {
         guard scope.coversWork else {
             return try FolderSurvey(of: paths, in: work.root, settingAside: aside)
@@ -128,7 +128,7 @@ struct CheckpointFolder: Sendable {
         }
     }
 
-    /// Has the options pack the changes that the ignore rules keep, with marks for the rest.
+    /// Sets `options` to pack the changes that are not ignored, and mark deleted and ignored paths.
     private func select(_ changes: PackSelection, in top: String, _ options: inout PackOptions)
         throws
     {
@@ -157,7 +157,7 @@ struct CheckpointFolder: Sendable {
         try WorkRules(in: work.root, changes: changes, wholePaths: scope.wholePaths)
     }
 
-    /// Whether the folder was in this version when it gave that tree.
+    /// Whether this version of the folder was last stored as `tree`.
     func isStored(_ version: BlobDigest, as tree: BlobDigest?) -> Bool {
         tree.map { Files.text(storedFile) == "\(version) \($0)" } ?? false
     }
@@ -167,7 +167,7 @@ struct CheckpointFolder: Sendable {
         Files.text(storedFile)?.split(separator: " ").last.flatMap { BlobDigest(String($0)) }
     }
 
-    /// Notes which tree a version of the folder has given; `nil` if the version does not tell.
+    /// Records the tree stored for a folder version; a `nil` version clears the record.
     func remember(_ tree: BlobDigest, as version: BlobDigest?) {
         Files.remove(storedFile)
         if let version { try? Files.write(text: "\(version) \(tree)", to: storedFile) }
@@ -183,11 +183,11 @@ struct CheckpointFolder: Sendable {
 
     func recordStop() { try? Files.write([], to: stopMark) }
 
-    /// Has `rollBack` put a checkpoint in the place of the folders.
+    /// Records the checkpoint with which `rollBack` will replace the folders.
     ///
     /// - Parameters:
     ///   - tree: The checkpoint.
-    ///   - isRefusal: Whether the folders may be half-written; otherwise the tree is that of all ranks.
+    ///   - isRefusal: Whether the folders may be half-written; otherwise the tree merges all ranks.
     ///     A refusal replaces only named folders, and with `.` nothing, since that would undo all outputs.
     func planRollback(to tree: BlobDigest, isRefusal: Bool = true) {
         try? Files.write(text: "\(tree)\(isRefusal ? "" : " \(Self.mergedWord)")", to: rollbackFile)

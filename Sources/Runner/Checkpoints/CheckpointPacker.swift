@@ -11,17 +11,17 @@ struct CheckpointPacker: Sendable {
     /// The shortest time without a change that counts as a pause between two saves.
     static let quietTimeMin: Duration = .milliseconds(500)
 
-    /// Stores the folder, unless it is in the version that gave the previous tree; blocks.
+    /// Stores the folder, unless it is unchanged since the previous tree; blocks.
     ///
     /// - Parameters:
-    ///   - folder: What is stored.
-    ///   - version: What a survey has just found; `nil` to pack in any case.
+    ///   - folder: The folder to store.
+    ///   - version: The folder's surveyed version; `nil` to always pack.
     ///   - previous: The tree that the core knows.
-    ///   - mapped: The files that may change while their times stay.
-    ///   - isCanceled: Ends the reading.
-    ///   - pack: Packs the folder in another way.
-    ///   - isWhole: Is asked when all is read.
-    /// - Returns: `nil` if what was read is discarded, because `isWhole` denied it.
+    ///   - mapped: Files that may change without a new timestamp.
+    ///   - isCanceled: Aborts the read.
+    ///   - pack: Overrides how the folder is packed.
+    ///   - isWhole: Checks afterwards that the read is consistent.
+    /// - Returns: `nil` if `isWhole` rejected the read.
     /// - Throws: An error for `CheckpointFailure.init(_:in:)`.
     func store(
         _ folder: CheckpointFolder, version: BlobDigest?, previous: BlobDigest?,
@@ -44,7 +44,7 @@ struct CheckpointPacker: Sendable {
         }
     }
 
-    /// Stores the folder of a container that has ended, and judges it; blocks.
+    /// Stores an ended container's folder, or sets it aside if possibly half-written; blocks.
     func storeFinal(
         _ folder: CheckpointFolder, _ request: CheckpointRequest, _ paths: ContainerPaths
     ) throws -> CheckpointResult {
@@ -79,12 +79,12 @@ struct CheckpointPacker: Sendable {
 }
 
 extension CheckpointFailure {
-    /// Names the file for which a folder is not quiet.
+    /// The failure for a folder that is not quiet because of `file`.
     static func busy(_ file: TreePath, _ what: String) -> CheckpointFailure {
         CheckpointFailure(.busy, detail: "\(FileTreeError.quoted("\(file)")) \(what)")
     }
 
-    /// Names the cause of an error from reading or storing a folder.
+    /// Classifies an error from reading or storing a folder.
     init(_ error: any Error, in work: WorkFolder) {
         if let failure = error as? CheckpointFailure {
             self = failure

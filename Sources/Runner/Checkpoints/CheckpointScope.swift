@@ -5,7 +5,7 @@ import Model
 struct CheckpointScope: Sendable {
     /// The folders that the user named, which may include the root.
     let namedPaths: [TreePath]
-    /// Whether the rest of `/work` is stored beside those.
+    /// Whether live sync also stores the rest of `/work`.
     let hasLiveSync: Bool
     /// The topmost named folders below the root, in order: each is stored and replaced as a whole.
     let wholePaths: [TreePath]
@@ -31,10 +31,10 @@ struct CheckpointScope: Sendable {
     /// The topmost folders that are covered.
     var paths: [TreePath] { coversWork ? [.root] : wholePaths }
 
-    /// Everything in those.
+    /// Selects everything under `paths`.
     var selection: PackSelection { coversWork ? .all : .matching(DownloadGlobs(paths: wholePaths)) }
 
-    /// What is put back among the outputs when a final checkpoint is refused; `nil` for nothing.
+    /// The part of the outputs rolled back when a final checkpoint is refused; `nil` for none.
     var refusedPart: CheckpointScope? {
         guard !wholePaths.isEmpty, !namedPaths.contains(.root) else { return nil }
         return CheckpointScope(namedPaths: namedPaths, hasLiveSync: false)

@@ -15,7 +15,7 @@ struct CheckpointUnpacker {
         (self.scope, self.work, self.options) = (scope, work, options)
     }
 
-    /// Unpacks the checkpoint that an attempt starts from; returns what the user must be told.
+    /// Unpacks the checkpoint that an attempt starts from; returns notes for the user.
     func restore(_ tree: BlobDigest, from blobs: BlobStore, admit: (TreeProgress) throws -> Void)
         throws -> [String]
     {
@@ -27,7 +27,7 @@ struct CheckpointUnpacker {
         return clauses
     }
 
-    /// Unpacks a checkpoint; returns the clauses that say what it has replaced, and what it lacks.
+    /// Unpacks a checkpoint; returns notes on replaced inputs and missing ignored files.
     @discardableResult
     func unpack(_ tree: BlobDigest, from blobs: BlobStore) throws -> [String] {
         let reader = try blobs.reader(of: tree)
@@ -70,7 +70,7 @@ struct CheckpointUnpacker {
         try Tree.remove(Self.end(of: path, in: top).place)
     }
 
-    /// Entries come in order, so no link is left on the way to this one.
+    /// Removes what blocks an entry; entries are sorted, so no symlink remains among its parents.
     private func makeRoom(for entry: TreeEntry, in top: String, _ replaced: inout PathTally) throws
     {
         guard !CheckpointMarks.folder.contains(entry.path) else { return }
@@ -84,7 +84,7 @@ struct CheckpointUnpacker {
         else { throw Files.failure("set the mode of", "\(entry.path)") }
     }
 
-    /// Where a path ends, or the first thing on the way that is no folder.
+    /// The full path under `top`, or its first parent that is not a directory.
     private static func end(of path: TreePath, in top: String) -> (place: [UInt8], isReached: Bool)
     {
         let whole = place(of: path, in: top)
@@ -97,7 +97,7 @@ struct CheckpointUnpacker {
 
     private static let slash = UInt8(ascii: "/")
 
-    /// As bytes, since a name need not be valid UTF-8.
+    /// The path under `top`, as bytes, since a name need not be valid UTF-8.
     private static func place(of path: TreePath, in top: String) -> [UInt8] {
         Array(top.utf8) + [slash] + path.bytes
     }

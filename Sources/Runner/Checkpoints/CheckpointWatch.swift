@@ -6,7 +6,7 @@ import Synchronization
 
 /// Takes the periodic checkpoints of one running container, each at a quiet moment.
 ///
-/// The program is not paused for that. Instead, what was read is discarded if the folder changed meanwhile.
+/// The program is not paused. Instead, a read is discarded if the folder changed meanwhile.
 final class CheckpointWatch: @unchecked Sendable {
     typealias Answer = @Sendable (CheckpointResult) -> Void
 
@@ -19,35 +19,35 @@ final class CheckpointWatch: @unchecked Sendable {
 
     private enum Step {
         case answer(CheckpointResult)
-        /// Look again; the failure is the answer once the time is up.
+        /// Retry later; the failure becomes the reply if the request times out.
         case wait(CheckpointFailure, atLeast: Duration)
     }
 
-    /// The answer to a request that the container's end has overtaken.
+    /// The reply to a request interrupted by the container's end.
     static let abandoned = CheckpointResult.notStored(CheckpointFailure(.interrupted))
 
-    /// The time without a change that is awaited at first, if the interval is long enough.
+    /// The initial quiet time required, unless the interval is too short for it.
     private static let quietTimeMax: Duration = .seconds(2)
-    /// The shortest and the longest time between two looks.
+    /// The shortest and longest delay between two scans.
     private static let pauses: ClosedRange<Duration> = .milliseconds(100) ... .seconds(10)
-    /// Looking takes at most one part in this many of a core.
+    /// The delay is at least this multiple of the scan time, to limit CPU use.
     private static let pausePerLookTime = 10
-    /// How long a signal waits for the look at the open files.
+    /// The longest that a signal is delayed for the scan of open files.
     private static let signalDelayMax = DispatchTimeInterval.milliseconds(250)
 
     private let folder: CheckpointFolder
     private let paths: ContainerPaths
     private let packer: CheckpointPacker
     private let activity: FolderActivity
-    /// Only for a rank.
+    /// The journal of moves in the folder; only for a rank.
     private let journal: FolderJournal?
-    /// Takes the place of `activity` for a desk.
+    /// Replaces `activity` for a live-sync task.
     private let liveSync: LiveSyncWatch?
     private let isEnded = Atomic(false)
     private let queue = DispatchQueue(label: "magpie.checkpoint")
-    /// Guarded by `queue`, like the rest.
+    /// The pending request; `queue` guards this and the fields below.
     private var request: Request?
-    /// The part that was last read, and the look before that.
+    /// The rank's part that was last read, and the scan that preceded the read.
     private var reading: (part: BlobDigest, look: FolderActivity.Look)?
     private var isClosed = false
     private var quietTime: Duration
@@ -71,14 +71,14 @@ final class CheckpointWatch: @unchecked Sendable {
     func store(previous: BlobDigest?, isPart: Bool = false, _ answer: @escaping Answer) {
         queue.async { [self] in
             guard !isClosed, request == nil else { return answer(Self.abandoned) }
-            // A log that was opened just now needs the whole interval to show that it is one.
+            // A file opened just now counts as a log only after a whole interval.
             let due = ContinuousClock.now + folder.interval + Self.quietTimeMax
             request = Request(previous: previous, isPart: isPart, due: due, answer: answer)
             tick()
         }
     }
 
-    /// Answers `unchanged` if nothing but logs has changed since that part was read; returns at once.
+    /// Replies `unchanged` if only logs changed since `part` was read; returns at once.
     func confirm(_ part: BlobDigest?, _ answer: @escaping Answer) {
         queue.async { [self] in
             let isSame = reading.map { $0.part == part && (try? isAsAt($0.look)) == true } ?? false
@@ -105,9 +105,9 @@ final class CheckpointWatch: @unchecked Sendable {
         queue.async { [self] in tick() }
     }
 
-    /// Ends, blocks until the folder is no longer read, and answers an open request.
+    /// Stops watching, blocks until reading has ended, and answers a pending request.
     ///
-    /// The core knows of the container's end by now, so it makes no warning of that answer.
+    /// The core already knows that the container ended, so that answer causes no warning.
     func close() {
         end()
         queue.sync {
@@ -117,13 +117,13 @@ final class CheckpointWatch: @unchecked Sendable {
         }
     }
 
-    /// Once a stop has begun, a closed file proves nothing; the final checkpoint takes over.
+    /// Whether a stop has begun; a closed file may then be unfinished, so periodic saves end.
     private var isStopping: Bool {
         isEnded.load(ordering: .relaxed) || Files.exists(paths.endCauseFile)
             || paths.program == nil
     }
 
-    /// A frozen program is quiet even in the middle of a save.
+    /// Whether the container is or was just frozen, and so looks quiet even in mid-save.
     private var isPaused: Bool {
         let now = WallTime(milliseconds: Int64(time(nil)) * 1_000)
         return paths.wasPaused(within: Self.quietTimeMax, of: now)
@@ -142,7 +142,7 @@ final class CheckpointWatch: @unchecked Sendable {
             case .wait where isStopping: break
             case .wait(_, let time) where start < request.due: pause = time
             case .wait(let failure, _):
-                // A program that saves more often than that has shorter pauses.
+                // The program may save too often for the quiet time, so use the minimum.
                 if failure.cause == .busy { quietTime = CheckpointPacker.quietTimeMin }
                 self.request.take()?.answer(.notStored(failure))
             case .answer(let result): self.request.take()?.answer(result)
@@ -182,7 +182,7 @@ final class CheckpointWatch: @unchecked Sendable {
             guard look.quietTime >= quietTime else {
                 return .wait(changing, atLeast: quietTime - look.quietTime)
             }
-            // Without its folder a part would say that all is removed, before the new one is in place.
+            // The folder may be being replaced; a part read now would mark everything deleted.
             if request.isPart, look.survey.finding == .missing {
                 return .wait(CheckpointFailure(.empty), atLeast: .seconds(1))
             }
@@ -192,14 +192,14 @@ final class CheckpointWatch: @unchecked Sendable {
         } catch {
             let failure = CheckpointFailure(error, in: folder.work)
             guard !isStopping else { return .wait(failure, atLeast: .zero) }
-            // A program that replaces the whole folder leaves none for a moment.
+            // The folder is briefly missing while a program replaces it.
             let isGap = failure.cause == .empty && (try? folder.survey().finding) == .missing
             guard isGap, request.previous != nil else { return .answer(.notStored(failure)) }
             return .wait(failure, atLeast: .seconds(1))
         }
     }
 
-    /// Returns `nil` if the folder has changed since the look.
+    /// Stores the folder; returns `nil` if it has changed since `look`.
     private func read(_ request: Request, after look: FolderActivity.Look) throws
         -> CheckpointResult?
     {

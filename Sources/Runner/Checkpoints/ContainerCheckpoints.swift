@@ -16,7 +16,7 @@ final class ContainerCheckpoints: Sendable {
         (self.packer, self.processes) = (packer, processes)
     }
 
-    /// A container runs, or may do so soon; one without checkpoints is ignored.
+    /// Starts watching a running or starting container, if it has checkpoints.
     func begin(_ paths: ContainerPaths) {
         guard let folder = CheckpointFolder(in: paths.work) else { return }
         let watch = CheckpointWatch(folder, paths, packer: packer) { [processes] in
@@ -25,7 +25,7 @@ final class ContainerCheckpoints: Sendable {
         watches.withLock { $0.updateValue(watch, forKey: paths.id) }?.end()
     }
 
-    /// A command is about to be performed; a container that has lost its claim is not held up.
+    /// Prepares checkpoints for a container command; never delays a container that lost its claim.
     func willPerform(_ command: ContainerCommand, on paths: ContainerPaths) {
         switch command {
         case .create(let spec, _) where spec.ranks != nil && spec.checkpoint != nil:
@@ -42,7 +42,6 @@ final class ContainerCheckpoints: Sendable {
         }
     }
 
-    /// A container has ended; returns at once.
     func end(_ id: ContainerID) { watch(id)?.end() }
 
     /// Blocks until a container's folder is no longer watched or read.
@@ -57,9 +56,9 @@ final class ContainerCheckpoints: Sendable {
     ///
     /// - Parameters:
     ///   - paths: The container.
-    ///   - request: What is asked.
+    ///   - request: The checkpoint request.
     ///   - queue: Where an ended container is read, so that its removal waits.
-    ///   - answer: Is called in every case.
+    ///   - answer: Always called.
     func store(
         _ paths: ContainerPaths, _ request: CheckpointRequest, on queue: DispatchQueue,
         _ answer: @escaping CheckpointWatch.Answer
@@ -83,7 +82,7 @@ final class ContainerCheckpoints: Sendable {
         watch.store(previous: request.previous, isPart: request.step != .whole, answer)
     }
 
-    /// Carries out what waits for no quiet moment; blocks.
+    /// Performs a request that needs no quiet moment; blocks.
     private func storeAtOnce(_ paths: ContainerPaths, _ request: CheckpointRequest)
         -> CheckpointResult
     {
@@ -94,7 +93,7 @@ final class ContainerCheckpoints: Sendable {
                 throw CheckpointFailure(.noSpace, detail: "the node has removed the task's files")
             }
             guard let folder = CheckpointFolder(in: paths.work) else {
-                // Release 0.3.0 recorded no folder for a rank other than 0. Its part says so.
+                // Release 0.3.0 recorded no folder for ranks other than 0; store an empty part.
                 let writer = packer.blobs.writer(for: .outputs)
                 guard request.step != .whole else { throw CheckpointFailure(.failed) }
                 let tree = try RankPart(FileListing(), RankPart.Notes()).write(into: writer)

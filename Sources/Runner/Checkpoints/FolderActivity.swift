@@ -3,13 +3,12 @@ import Glibc
 import Model
 import Synchronization
 
-/// Looks at a running task's checkpoint folder, and tells from successive looks what it is doing there.
+/// Scans a running task's checkpoint folder repeatedly to detect writes in progress.
 final class FolderActivity: Sendable {
-    /// What one look has found.
     struct Look {
-        /// With the open files and the logs set aside.
+        /// The folder's survey, with open files and logs set aside.
         let survey: FolderSurvey
-        /// A file that a launcher's worker may have been writing when it died is unfinished, too.
+        /// The open files; a file that a launcher's dead worker may have been writing counts too.
         let open: OpenFileRecord
         let mapped: Set<TreePath>
         /// For how long nothing but logs has changed.
@@ -27,7 +26,7 @@ final class FolderActivity: Sendable {
         var growing: GrowingFiles
         /// The last fingerprint, and since when it was seen.
         var unchanged: (fingerprint: BlobDigest, since: ContinuousClock.Instant)?
-        /// When a file that was no log was last found to have been closed.
+        /// When a scan last found that a non-log file had been closed.
         var closed: ContinuousClock.Instant?
     }
 
@@ -40,12 +39,12 @@ final class FolderActivity: Sendable {
         history = Mutex(History(record: folder.openFiles, growing: GrowingFiles(of: folder)))
     }
 
-    /// Follows the open files and the growing ones; blocks.
+    /// Updates the history of open and growing files; blocks.
     func glance() { _ = try? look() }
 
-    /// Blocks.
+    /// Scans the folder; blocks.
     func look() throws -> Look {
-        // Not under the lock: a signal that is about to close them does not wait for another walk.
+        // Find open files outside the lock, so a pending signal does not wait for another scan.
         let writers = OpenWriters(among: processes(), in: folder)
         let seenNanoseconds = FolderSurvey.nowNanoseconds
         return try history.withLock { history in
@@ -70,7 +69,7 @@ final class FolderActivity: Sendable {
             if history.unchanged?.fingerprint != survey.fingerprint {
                 history.unchanged = (survey.fingerprint, now)
             }
-            // The second measure holds when the wall clock was set back.
+            // The monotonic measure covers a wall clock that was set back.
             let quietTime = max(
                 .nanoseconds(seenNanoseconds - (survey.latestChange?.nanoseconds ?? 0)),
                 now - (history.unchanged?.since ?? now))
@@ -89,7 +88,7 @@ final class FolderActivity: Sendable {
             && workers?.firstLoss(affecting: seen, includingAccepted: false) != nil
     }
 
-    /// The last change, if the folder was not quiet when a worker died.
+    /// The last changed file, if the folder was not quiet when a worker died.
     private static func interruptedFile(_ survey: FolderSurvey, _ workers: WorkerRecord?)
         -> TreePath?
     {
@@ -100,7 +99,7 @@ final class FolderActivity: Sendable {
         return survey.latestChange?.path
     }
 
-    /// A file that was replaced, or has shrunk, was reopened.
+    /// Tracks how long each file has been open; a replaced or shrunk file counts as reopened.
     private func follow(
         _ open: [TreePath: FileStatus], at now: ContinuousClock.Instant, _ history: inout History
     ) -> OpenFileRecord {
@@ -113,7 +112,7 @@ final class FolderActivity: Sendable {
                     since = known.since
                 }
             } else if history.record.logs.contains(path) {
-                // An earlier daemon has seen it.
+                // An earlier daemon already classified the file as a log.
                 since = now - folder.interval
             }
             files[path] = Descriptor(status: status, since: since)

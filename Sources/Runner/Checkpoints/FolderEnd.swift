@@ -1,19 +1,19 @@
 import FileTrees
 import Model
 
-/// Judges whether a program that has ended has left its checkpoint folder whole.
+/// Decides whether an ended program left its checkpoint folder consistent.
 struct FolderEnd {
     /// The folder as it was left, with its logs set aside.
     let survey: FolderSurvey
-    /// Whether the program, or its launcher's workers, chose their own end and so vouch for the folder.
+    /// Whether the program or its launcher's workers exited voluntarily, so the folder is trusted.
     ///
-    /// A rank in which a launcher only starts workers knows their exit codes only if it stopped them.
+    /// A rank where a launcher only starts workers knows their exit codes only if it stopped them.
     let isTrusted: Bool
-    /// When its work was cut short: by the stop, a worker's death or its end; `nil` if unknown.
+    /// When the program was cut short by a stop, a worker's death or its exit; `nil` if unknown.
     let cut: WallTime?
-    /// Whether the node had asked it to end.
+    /// Whether the node had asked the program to stop.
     let wasStopped: Bool
-    /// What it may have been writing then; `nil` when the folder is whole.
+    /// A file that may be half-written; `nil` if the folder is consistent.
     let doubtfulFile: TreePath?
 
     init(
@@ -32,7 +32,7 @@ struct FolderEnd {
             case .failed: workers == nil && (stop == nil || open.unfinished == nil)
             case .killed: false
             }
-        // A script that exits on the stop signal cannot vouch for a child that was still writing.
+        // A script that exits on the stop signal may leave a child that was still writing.
         let top = "\(folder.mountPoint)/".utf8
         let abandoned = (stop == nil ? [] : LeftoverNotes(of: paths).openFiles)
             .compactMap {

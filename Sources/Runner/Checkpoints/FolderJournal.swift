@@ -3,31 +3,31 @@ import FileTrees
 import Glibc
 import Model
 
-/// Notes which folders a rank renames or removes in its checkpoint.
+/// Records, with inotify, which folders a rank renames or removes in its checkpoint.
 ///
-/// Two readings can't tell that: `tmp` is usually made, filled and renamed between them. Of a rename
-/// while no daemon ran, only the new name is known. A move in folders beyond `watchesMax` is missed, and
-/// takes only the rank's own files along.
+/// Comparing two scans is not enough: `tmp` is usually created, filled and renamed between them. If
+/// no daemon ran during a rename, only the new name is known. A move in folders beyond `watchesMax`
+/// is missed, and moves only the rank's own files.
 final class FolderJournal: @unchecked Sendable {
     /// How many folders are watched, those nearest to the top first.
     static let watchesMax = 4_096
 
     private static let events = UInt32(IN_CREATE | IN_DELETE | IN_MOVED_FROM | IN_MOVED_TO)
-    /// How long a move waits to be written to disk, for a later daemon.
+    /// The delay before a move is saved to disk for a restarted daemon.
     private static let saveDelay = DispatchTimeInterval.milliseconds(200)
 
     private let folder: CheckpointFolder
     private let inotify: Int32
     private let source: any DispatchSourceRead
     private let queue = DispatchQueue(label: "magpie.checkpoint-journal")
-    /// Guarded by `queue`, like the rest.
+    /// The folder of each inotify watch; `queue` guards this and the fields below.
     private var watches: [Int32: TreePath] = [:]
     private var moves: [FolderMove]
-    /// The folder that has just left its place, which the next event may put somewhere.
+    /// A pending `IN_MOVED_FROM`, which the next event may pair with a destination.
     private var leaving: (cookie: UInt32, move: FolderMove)?
     private var isSaved = true
 
-    /// Goes on with the moves that are on disk; `nil` if the kernel has no inotify instance left.
+    /// Resumes from the saved moves; `nil` if the kernel has no inotify instance left.
     init?(of folder: CheckpointFolder, started: WallTime) {
         let inotify = inotify_init1(Int32(IN_CLOEXEC | IN_NONBLOCK))
         guard inotify >= 0 else { return nil }
@@ -65,7 +65,7 @@ final class FolderJournal: @unchecked Sendable {
         isSaved = (try? Files.replace(Self.file(of: folder), with: notes.encoded)) != nil
     }
 
-    /// Finds the folders that were renamed while nobody watched: that sets their ctime, and not their mtime.
+    /// Finds folders renamed while unwatched: a rename sets their ctime, but not their mtime.
     private func noteUnseenRenames(since start: WallTime) {
         let known = Set(moves.compactMap(\.destination))
         for path in watches.values.sorted() where !path.isRoot && !known.contains(path) {
@@ -79,12 +79,12 @@ final class FolderJournal: @unchecked Sendable {
         }
     }
 
-    /// Whether a folder is in the checkpoint, or on the way to it.
+    /// Whether a folder is in the checkpoint, or is one of its ancestors.
     private func matters(_ path: TreePath) -> Bool {
         folder.contains(path) || folder.paths.contains(where: path.contains)
     }
 
-    /// Watches a folder and those below it; the task's links lead nowhere outside `/work`.
+    /// Watches a folder recursively, without following symlinks out of `/work`.
     private func watch(_ top: TreePath) {
         guard let root = Descriptor(path: folder.work.root, O_DIRECTORY) else { return }
         var pending = [top][...]
@@ -108,7 +108,7 @@ final class FolderJournal: @unchecked Sendable {
         TreePath(valid: parent.isRoot ? name : parent.bytes + "/".utf8 + name)
     }
 
-    /// Reads a bounded number of events, so that a busy program can't hold up a reading.
+    /// Reads a bounded number of events, so that a busy program cannot stall a checkpoint.
     private func readEvents() {
         let headSizeBytes = MemoryLayout<inotify_event>.size
         withUnsafeTemporaryAllocation(byteCount: 1 << 20, alignment: 8) { buffer in
@@ -138,7 +138,7 @@ final class FolderJournal: @unchecked Sendable {
         if event.mask & UInt32(IN_DELETE) != 0 { finishLeaving() }
     }
 
-    /// Records the pending move; a folder that has arrived nowhere in sight counts as removed.
+    /// Records the pending move; a folder moved out of the watched tree counts as removed.
     private func finishLeaving() {
         guard let move = leaving.take()?.move else { return }
         for (number, path) in watches where move.source.contains(path) {
@@ -152,7 +152,7 @@ final class FolderJournal: @unchecked Sendable {
     private func append(_ move: FolderMove) {
         var move = move
         move.number = (moves.last?.number ?? 0) + 1
-        // Removing a folder begins with those inside it.
+        // A folder's removal replaces the preceding removals of its subfolders.
         while move.destination == nil, let last = moves.last, last.destination == nil,
             last.source != move.source, move.source.contains(last.source)
         {

@@ -3,9 +3,9 @@ import Foundation
 import Glibc
 import Model
 
-/// Finds the logs that are reopened for each entry: files that have only grown for a whole interval.
+/// Detects logs that are reopened for each entry: files only appended to for a whole interval.
 ///
-/// A file has only grown if its start, and what was its end, are as they were.
+/// A file counts as appended to if its first bytes and its former last bytes are unchanged.
 struct GrowingFiles {
     /// A file as it was last seen.
     private struct Mark: Codable, Equatable {
@@ -22,12 +22,12 @@ struct GrowingFiles {
         var isLog = false
     }
 
-    /// How many files can be such logs.
+    /// The most files that are treated as logs.
     static let logsMax = 1_024
     private static let sampleSizeBytes: UInt64 = 16 << 10
 
     private let folder: CheckpointFolder
-    /// Has the logs' marks, for the final checkpoint and for a later daemon.
+    /// The file that saves the logs' marks, for the final checkpoint and a restarted daemon.
     private let recordFile: String
     private var files: [TreePath: File] = [:]
 
@@ -87,10 +87,10 @@ struct GrowingFiles {
         return file
     }
 
-    /// The samples that the file gives if it is taken to end at each of two sizes.
+    /// Digests of the file's first and last bytes, taking its size as `old` and as `new`.
     private func samples(of path: TreePath, _ old: UInt64, _ new: UInt64) -> (String, String)? {
         let root = Descriptor(path: folder.work.root, O_DIRECTORY)
-        // The task may have put a link or a pipe in its place.
+        // The task may have replaced the file with a symlink or a pipe.
         let file = root?.openInside(FileName(path.bytes), O_NONBLOCK | O_NOFOLLOW)
         guard let file else { return nil }
         func sample(upTo end: UInt64) -> String {

@@ -1,27 +1,27 @@
 import FileTrees
 import Model
 
-/// Stores all changes to the `/work` of a task in which somebody works, whatever ignore rules say.
+/// Stores all changes to a live-sync task's `/work`, regardless of ignore rules.
 ///
-/// Nothing holds back the whole: a file that may be half-written keeps its version of the tree before,
-/// and so do the named folders together.
+/// A busy file does not block the rest: a possibly half-written file keeps its version from the
+/// previous tree, and so do the named folders, as a unit.
 struct LiveSyncPacker: Sendable {
-    /// What may be half-written.
+    /// The files that may be half-written.
     struct Doubts {
         var paths: Set<TreePath>
-        /// Whether the named folders are among it.
+        /// Whether the named folders may be half-written.
         var hasNamed = false
-        /// Whether no later tree will have those paths' changes, so that the user must be told.
+        /// Whether this is the last tree, so the user must be told of the skipped changes.
         var isFinal = false
     }
 
     let folder: CheckpointFolder
     private let packer: CheckpointPacker
 
-    /// A file that changed this shortly before a kill may have been opened after the last look.
+    /// A file changed this shortly before a kill may have been opened after the last scan.
     private static let unseenTime = LiveSyncWatch.pause + CheckpointPacker.quietTimeMin
 
-    /// `nil` unless the folder is a desk; one whose user has named all of `/work` is stored as a whole.
+    /// `nil` without live sync, or if the user named all of `/work`, which is then stored whole.
     init?(_ folder: CheckpointFolder, _ packer: CheckpointPacker) {
         guard folder.hasLiveSync, !folder.namedPaths.contains(.root) else { return nil }
         (self.folder, self.packer) = (folder, packer)
@@ -43,15 +43,15 @@ struct LiveSyncPacker: Sendable {
         return survey.hasFiles ? nil : CheckpointFailure(.empty)
     }
 
-    /// Stores the desk; blocks.
+    /// Stores the live-sync files; blocks.
     ///
     /// - Parameters:
-    ///   - look: What a walk has found; its open files are not read.
+    ///   - look: A prior scan; its open files are not read.
     ///   - mapped: The mapped files of the named folders; `nil` if those folders are not read.
     ///   - previous: The tree that the core knows.
-    ///   - isCanceled: Ends the reading.
-    ///   - judge: Is asked when all is read.
-    /// - Returns: `nil` if `judge` has returned that.
+    ///   - isCanceled: Aborts the read.
+    ///   - judge: Called after the read; returns the possibly half-written files.
+    /// - Returns: `nil` if `judge` returned `nil`.
     /// - Throws: An error for `CheckpointFailure.init(_:in:)`.
     func store(
         after look: LiveSyncScan, named mapped: Set<TreePath>?, previous: BlobDigest?,
@@ -72,17 +72,17 @@ struct LiveSyncPacker: Sendable {
             files.take(doubts.paths, from: old)
             files.take(Set(namedPaths), from: doubts.hasNamed ? old : named ?? old)
             files.markUnfinished(doubts.isFinal ? doubts.paths.filter(look.hasFile) : [])
-            // An empty tree is needed only to say that earlier changes are undone.
+            // An empty tree is needed only to record that earlier changes were undone.
             if files.items.isEmpty, previous == nil, folder.lastTree == nil { return .unchanged }
             let tree = try files.write(into: writer)
             try writer.commit(tree)
-            // No look has the second as its version.
+            // The tree's digest serves as a version that no scan matches.
             folder.remember(tree.digest, as: doubts.paths == look.open ? look.version : tree.digest)
             return tree.digest == previous ? .unchanged : .stored(tree)
         }
     }
 
-    /// Stores the desk of a container that has ended; blocks.
+    /// Stores the files of a live-sync container that has ended; blocks.
     func storeFinal(_ request: CheckpointRequest, _ paths: ContainerPaths) throws
         -> CheckpointResult
     {
@@ -105,7 +105,7 @@ struct LiveSyncPacker: Sendable {
         return .storedWithRemark(tree, CheckpointRemark(.folderKept, detail: obstacle.message))
     }
 
-    /// Why the named folders of an ended container are not taken; if half-written, nor as outputs.
+    /// Why an ended container's named folders are not stored; plans a rollback if half-written.
     private func judgeNamed(_ request: CheckpointRequest, _ paths: ContainerPaths) throws
         -> CheckpointFailure?
     {
@@ -121,7 +121,7 @@ struct LiveSyncPacker: Sendable {
         return CheckpointFailure(.interrupted, detail: FileTreeError.quoted("\(file)"))
     }
 
-    /// The core names no tree while the latest one waits for its copy.
+    /// The newest readable tree; `previous` is `nil` while the newest awaits replication.
     private func latestTree(_ previous: BlobDigest?) -> (tree: BlobDigest, reader: TreeReader)? {
         for case let tree? in [folder.lastTree, previous, folder.startTree] {
             if let reader = try? packer.blobs.reader(of: tree) { return (tree, reader) }
@@ -147,7 +147,7 @@ struct LiveSyncPacker: Sendable {
         }
     }
 
-    /// `nil` if there are no named folders, or they have just gone.
+    /// Packs the named folders; `nil` if there are none, or they have just vanished.
     private func packNamed(mapped: Set<TreePath>, into writer: TreeWriter, _ options: PackOptions)
         throws -> FileListing?
     {

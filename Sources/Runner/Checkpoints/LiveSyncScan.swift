@@ -1,13 +1,13 @@
 import FileTrees
 import Model
 
-/// What one walk finds in the part of a desk that is stored file by file; it reads no file.
+/// One metadata-only scan of the files that live sync stores individually.
 struct LiveSyncScan {
-    /// The task's own entries; a folder's size and times are left out, since its entries tell.
+    /// The task's own entries; folders omit size and times, since their entries show changes.
     private var entries: [TreePath: FileStatus] = [:]
     /// The files that are open for writing.
     let open: Set<TreePath>
-    /// Changes with all but the content of those.
+    /// A digest that reflects every change, except to the content of `open` files.
     let version: BlobDigest
 
     /// Walks the task's own files, without the folders that are stored as a whole.
@@ -37,7 +37,7 @@ struct LiveSyncScan {
         (self.entries, self.open, version) = (entries, open, hasher.digest())
     }
 
-    /// The paths that were open at either look, or have come, gone or changed between them.
+    /// The paths open in either scan, or added, removed or changed between the two.
     func busyPaths(until later: LiveSyncScan) -> Set<TreePath> {
         let changed = entries.filter { later.entries[$0.key] != $0.value }.keys
         let new = later.entries.keys.filter { entries[$0] == nil }

@@ -2,11 +2,11 @@ import FileTrees
 import Glibc
 import Model
 
-/// Finds out which files of a running desk are closed and quiet, and has those stored.
+/// Finds the closed, quiet files of a running live-sync task, and stores them.
 ///
-/// Its named folders are stored at their own interval, and only if all of them are quiet.
+/// The named folders are stored at their own interval, and only if all of them are quiet.
 final class LiveSyncWatch: @unchecked Sendable {
-    /// The time between two looks at the open files.
+    /// The delay between two scans of the open files.
     static let pause: Duration = .seconds(1)
 
     private let packer: LiveSyncPacker
@@ -28,13 +28,13 @@ final class LiveSyncWatch: @unchecked Sendable {
         if !isStopping { named?.glance() }
     }
 
-    /// Stores the desk; blocks for a quiet moment and the reading.
+    /// Stores the live-sync files; blocks for a quiet moment and the read.
     ///
     /// - Parameters:
     ///   - previous: The tree that the core knows.
     ///   - quietTime: How long the named folders must have been quiet, until they are overdue.
-    ///   - isCanceled: Ends the reading.
-    ///   - isStopping: Whether a stop has begun, which makes a closed file prove nothing.
+    ///   - isCanceled: Aborts the read.
+    ///   - isStopping: Whether a stop has begun, so that a closed file may be unfinished.
     /// - Returns: `nil` if a stop has begun.
     /// - Throws: An error for `CheckpointFailure.init(_:in:)`.
     func store(
@@ -73,7 +73,7 @@ final class LiveSyncWatch: @unchecked Sendable {
             due = .now + packer.folder.interval
             return result
         }
-        // New files come first; the warning waits for a round that has none.
+        // Report new files first; the warning waits for a round without changes.
         let isTold = result == .unchanged && (isOverdue || obstacle.cause != .busy)
         return isTold ? .notStored(obstacle) : result
     }

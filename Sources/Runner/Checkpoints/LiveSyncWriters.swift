@@ -2,12 +2,12 @@ import FileTrees
 import Glibc
 import Synchronization
 
-/// Follows which files of a desk are open for writing, and records those that a kill would cut short.
+/// Tracks a live-sync task's files open for writing, and records those a kill would cut short.
 final class LiveSyncWriters: Sendable {
     private struct History {
         var latest: Set<TreePath>
         var recorded: Set<TreePath>
-        /// What was recorded when the stop began, which may have closed them unfinished.
+        /// The files recorded as open when the stop began; it may have closed them unfinished.
         var atStop: Set<TreePath>?
     }
 
@@ -21,9 +21,9 @@ final class LiveSyncWriters: Sendable {
         history = Mutex(History(latest: recorded, recorded: recorded))
     }
 
-    /// The files that were open at the stop, or at one of the last two looks.
+    /// The files that were open at the stop, or in either of the last two scans.
     ///
-    /// The very last look may have come after their process was killed.
+    /// The last scan may have run after their process was killed.
     static func recorded(in folder: CheckpointFolder) -> Set<TreePath> {
         let bytes = Files.read(file(in: folder)) ?? []
         return Set(bytes.split(separator: 0).compactMap { TreePath(valid: Array($0)) })

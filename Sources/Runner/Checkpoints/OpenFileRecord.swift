@@ -1,12 +1,12 @@
 import FileTrees
 
-/// What a look has found open for writing, kept for the final checkpoint and for a later daemon.
+/// The files a scan found open for writing, saved for the final checkpoint and a restarted daemon.
 struct OpenFileRecord: Equatable {
     /// The files that have been open for a whole interval.
     var logs: Set<TreePath> = []
-    /// One of the other open files, if there were any.
+    /// Any one open file that is not a log.
     var unfinished: TreePath?
-    /// When `unfinished` was seen, on the clock of files.
+    /// When `unfinished` was seen, by the clock that timestamps files.
     var seenNanoseconds: Int64 = 0
 
     /// The time, `unfinished` and the logs, with NUL bytes between them.
@@ -17,7 +17,7 @@ struct OpenFileRecord: Equatable {
 }
 
 extension OpenFileRecord {
-    /// Reads `bytes`; no bytes say that nothing was open.
+    /// Decodes `bytes`; empty input means that nothing was open.
     init(_ bytes: [UInt8]) {
         let fields = bytes.split(separator: 0, omittingEmptySubsequences: false).map(Array.init)
         guard fields.count >= 2 else {

@@ -3,9 +3,9 @@ import Glibc
 
 /// The files of a folder that a container's processes can write without opening them again.
 struct OpenWriters {
-    /// Those that have a writable descriptor or a writable shared mapping.
+    /// The files with a writable descriptor or a writable shared mapping.
     private(set) var paths: Set<TreePath> = []
-    /// Those with such a mapping, whose content can change while their times stay.
+    /// The files with a writable shared mapping, which can change without a new timestamp.
     private(set) var mapped: Set<TreePath> = []
 
     /// Asks `/proc`, which names files as the container sees them.
@@ -35,7 +35,7 @@ struct OpenWriters {
 
     private static let newline = UInt8(ascii: "\n")
 
-    /// As bytes, since a name need not be valid UTF-8.
+    /// A symlink's target, as bytes, since a name need not be valid UTF-8.
     private static func target(of link: String) -> [UInt8] {
         Descriptor.workingDirectory.linkTarget(of: FileName(link)) ?? []
     }

@@ -1,12 +1,12 @@
 import FileTrees
 import Model
 
-/// Makes one checkpoint of the parts of all ranks, on rank 0's node.
+/// Merges the parts of all ranks into one checkpoint, on rank 0's node.
 struct PartMerger {
     let folder: CheckpointFolder
     let blobs: BlobStore
 
-    /// Has a `SharedFolder.Memory` under the digest of each tree that the next round may build on.
+    /// The directory with a `SharedFolder.Memory` for each tree that the next round may build on.
     private var rounds: String { "\(folder.records)/rounds" }
 
     /// Merges the parts into the request's previous tree; blocks.
@@ -33,7 +33,7 @@ struct PartMerger {
                     let remark = CheckpointRemark(.rankZeroOnly, detail: "the node of rank \(rank)")
                     return merge(alone, request, remark: remark)
                 }
-                // Without its start, only rank 0's whole folder tells what it has removed.
+                // Without an initial listing, removals show only in rank 0's whole folder.
                 if part.notes.initial == nil { shared = SharedFolder(after: nil) }
                 try shared.add(part, of: rank, from: reader)
                 ends.add(part.notes.end, of: rank, hasWritten: shared.writers.contains(rank))

@@ -7,15 +7,15 @@ struct PartPacker: Sendable {
     let folder: CheckpointFolder
     let blobs: BlobStore
 
-    /// How many folders beside the checkpoint are looked at.
+    /// How many entries per directory are checked for folders outside the checkpoint.
     private static let outsideCountMax = 1_024
 
-    /// The `RankPart.Notes` of the start.
+    /// The file with the `RankPart.Notes` recorded before the program started.
     private var startFile: String { "\(folder.records)/part-start" }
-    /// Exists for rank 0, whose part also has the files that all ranks began with.
+    /// A marker file for rank 0, whose part also has the files that all ranks began with.
     private var leaderMark: String { "\(folder.records)/part-leader" }
 
-    /// When the start was noted, if the folder is a rank's and this release has started its container.
+    /// When `prepare` ran; `nil` unless this is a rank that this release started.
     var prepared: WallTime? { Files.written(startFile) }
 
     /// Notes what the folder holds before the program starts; reads no file.
@@ -26,7 +26,7 @@ struct PartPacker: Sendable {
             if folder.contains(path) { initial[path] = EntryVersion(status) }
             return .descend
         }
-        // A folder that is empty, or can't be read, begins with nothing.
+        // An empty or unreadable folder has no initial entries.
         _ = try? folder.pack(into: blobs.writer(for: .outputs), options: options)
         var notes = RankPart.Notes()
         notes.initial = initial
@@ -64,7 +64,7 @@ struct PartPacker: Sendable {
         return try RankPart(listing, notes).write(into: writer)
     }
 
-    /// The folders beside the checkpoint's that have entries, and have changed since the start.
+    /// Non-empty siblings of the checkpoint folders or their parents, changed since the start.
     private var outside: Set<TreePath> {
         guard let start = prepared else { return [] }
         var found: Set<TreePath> = []

@@ -2,16 +2,16 @@ import FileTrees
 import Glibc
 import Model
 
-/// The files of rank 0's checkpoint as another rank got them.
+/// The files restored from rank 0's checkpoint on another rank.
 ///
-/// Unless that rank changes them they are not its outputs, where they would clash with rank 0's newer ones.
+/// Unless that rank changes them, they stay out of its outputs, to not clash with rank 0's.
 struct RestoredFiles {
     private let stamps: Set<[UInt8]>
 
     /// Longer than a tick of the clock that stamps files.
     private static let tickMicrosecondsMax: UInt32 = 11_000
 
-    /// Reads what `record` has noted; `nil` if it has not.
+    /// Reads the stamps that `record` wrote; `nil` if there are none.
     init?(in work: WorkFolder) {
         guard let bytes = Files.read(Self.file(in: work)) else { return nil }
         stamps = Set(bytes.split(separator: 0).map(Array.init))
@@ -31,7 +31,7 @@ struct RestoredFiles {
         usleep(tickMicrosecondsMax)
     }
 
-    /// Leaves out what is unchanged.
+    /// Excludes restored files that are unchanged.
     func decide(_ path: TreePath, _ status: FileStatus) -> PackDecision {
         stamps.contains(Self.stamp(path, status)) ? .descend : .include
     }

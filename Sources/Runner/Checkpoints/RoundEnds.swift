@@ -1,10 +1,10 @@
 import FileTrees
 import Model
 
-/// Judges whether the ranks that have ended have left one whole save between them.
+/// Decides whether the ended ranks' folders together hold one complete save.
 ///
-/// Each folder may be whole by itself: one rank is killed just before a save, and another writes its
-/// shard all the same.
+/// Checking each folder is not enough: one rank may be killed just before a save, while another
+/// still writes its shard.
 struct RoundEnds {
     private struct Rank {
         let number: Int
@@ -12,7 +12,7 @@ struct RoundEnds {
         let hasWritten: Bool
     }
 
-    /// Whether rank 0's exit speaks for the processes of all ranks.
+    /// Whether rank 0's exit status covers the processes of all ranks.
     private let hasLauncher: Bool
     private var ranks: [Rank] = []
     private var lost: Int?
@@ -21,12 +21,11 @@ struct RoundEnds {
         self.hasLauncher = hasLauncher
     }
 
-    /// Takes the next rank; one that still runs has no end.
+    /// Adds the next rank; `end` is `nil` while it still runs.
     mutating func add(_ end: RankPart.End?, of number: Int, hasWritten: Bool) {
         if let end { ranks.append(Rank(number: number, end: end, hasWritten: hasWritten)) }
     }
 
-    /// A rank has left no folder.
     mutating func add(lost number: Int) { lost = lost ?? number }
 
     /// Why the folders may hold half a save; `nil` when they are whole.
@@ -38,9 +37,9 @@ struct RoundEnds {
             return Self.interrupted("\(FileTreeError.quoted("\(file)")) on rank \(rank.number)")
         }
         let killed = ranks.filter { $0.end.trust == .none }
-        // Where one rank saves for all, the others may die meanwhile.
+        // Killed ranks that never wrote are harmless: one rank may save for all.
         let areBystanders = !killed.contains(where: \.hasWritten)
-        // Otherwise a save that one rank began on its stop signal lacks the share of one that died later.
+        // If a killed rank wrote, a save begun on a stop signal may lack its shard.
         let cutShort = killed + (areBystanders ? [] : ranks.filter(\.end.wasStopped))
         guard let first = cutShort.min(by: { $0.end.cut < $1.end.cut }) else { return nil }
         let late = ranks.first { rank in

@@ -32,7 +32,7 @@ struct ChunkResults {
         return files.text
     }
 
-    /// What the end of its log says about a container that ran several members.
+    /// Parses the end of a container's log, if it ran several members.
     private func endOfLog() -> ChunkLog? {
         guard let count = paths.memberCount else { return nil }
         let reader = LogReader(directory: paths.log)

@@ -48,7 +48,7 @@ struct ChunkStager: Sendable {
         try entries.read(chunk.indices, in: tree, from: blobs.reader(of: tree)) { try body($0, $1) }
     }
 
-    /// The program's path without links; if it is unusable, the task is left to other nodes.
+    /// The real path of `magpie-chunk`; if it is unusable, the task is left to other nodes.
     func usableProgram(for plan: ContainerPlan) throws(WorkInputs.Failure) -> String {
         guard let program, let status = Files.target(program) else {
             throw .declined(

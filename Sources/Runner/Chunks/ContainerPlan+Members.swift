@@ -2,9 +2,9 @@ import Model
 
 /// How the members of a chunk change its container's command, environment and mounts.
 extension ContainerPlan {
-    /// Where the container has `magpie-chunk`: in `/dev`, which hides no file of an image.
+    /// Where `magpie-chunk` is mounted: in `/dev`, so that it hides no file of the image.
     static let chunkProgramTarget = "/dev/.magpie-chunk"
-    /// Where it has the list of members.
+    /// Where the list of members is mounted.
     static let memberFileTarget = "/dev/.magpie-members"
 
     /// Whether each member's entry names its program, so that there is none to check in advance.
@@ -13,7 +13,7 @@ extension ContainerPlan {
             || MemberTemplate(spec)?.variesProgram == true
     }
 
-    /// The container whose program is the chunk's only member.
+    /// The plan for running a chunk's only member directly.
     func runningMember(of chunk: ChunkSpec, entry: String?) throws -> ContainerPlan {
         var plan = self
         var settings = ["MAGPIE_ARRAY_ID=\(chunk.array)", "MAGPIE_ARRAY_INDEX=\(chunk.indices[0])"]
@@ -33,7 +33,7 @@ extension ContainerPlan {
         return plan
     }
 
-    /// The container in which `magpie-chunk` runs the members; both paths are the host's, without links.
+    /// The plan in which `magpie-chunk` runs the members; both paths are real host paths.
     func runningMembers(of chunk: ChunkSpec, program: String, memberFile: String) -> ContainerPlan {
         var plan = self
         plan.spec.command = [Self.chunkProgramTarget, Self.memberFileTarget] + spec.command
@@ -45,11 +45,11 @@ extension ContainerPlan {
         return plan
     }
 
-    /// The limit on processes is the program's or each member's, and `magpie-chunk` runs beside it.
+    /// Raises the process limit by one for `magpie-chunk`, which runs beside the program.
     mutating func allowOwnProcess() {
         if spec.pidsMax < Self.pidsMaxOfKernel { spec.pidsMax += 1 }
     }
 
-    /// `PID_MAX_LIMIT`, above which a cgroup takes no limit.
+    /// `PID_MAX_LIMIT`, the highest process limit that a cgroup accepts.
     private static let pidsMaxOfKernel: UInt32 = 4 << 20
 }

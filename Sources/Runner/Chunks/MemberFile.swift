@@ -19,7 +19,7 @@ struct MemberFile {
 
     private static let bufferSizeBytes = 256 << 10
 
-    /// Writes the file, which every user of the container can read; holds few entries at a time.
+    /// Writes the file in batches, readable by every user of the container.
     func write(to path: String, members: Members) throws {
         let file = try Files.open(path, O_WRONLY | O_CREAT | O_TRUNC, to: "write")
         guard fchmod(file.number, 0o444) == 0 else { throw Files.failure("set the mode of", path) }
@@ -45,7 +45,7 @@ struct MemberFile {
         guard file.write(buffer) else { throw Files.failure("write", path) }
     }
 
-    /// A pattern that matches at least as much, with `*` for any bytes as its only wildcard.
+    /// Widens a glob to one whose only wildcard is `*`, matching any bytes.
     private static func widened(_ pattern: String) -> String {
         guard let path = try? TreePath(pattern), !path.isRoot else { return "*" }
         let text = path.description.replacing("**/", with: "*").replacing("?", with: "*")

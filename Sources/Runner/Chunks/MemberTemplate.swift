@@ -2,7 +2,7 @@ import Model
 
 /// Puts a member's entry, index or grid values into the words and variables of an array's command.
 struct MemberTemplate {
-    /// What one member gets.
+    /// One member's substituted words and variables.
     struct Edits {
         /// The words that have a placeholder, by their positions.
         var words: [(position: Int, text: [UInt8])] = []
@@ -16,7 +16,7 @@ struct MemberTemplate {
     /// The variables that may have a placeholder.
     private let settings: [String]
 
-    /// How much text a member's values may add; Linux passes no longer argument to a program.
+    /// How much text a member's values may add; Linux's limit for a single argument.
     static let sizeBytesMax = 128 << 10
     private static let braces = Array(ArrayEntries.placeholder.utf8)
 
@@ -32,7 +32,7 @@ struct MemberTemplate {
     /// Whether members may have different programs.
     var variesProgram: Bool { spec.command.first?.utf8.contains(Self.braces[0]) == true }
 
-    /// A value is never searched for placeholders itself.
+    /// Fills in one member's placeholders; inserted values are not expanded again.
     func edits(of index: UInt32, entry: [UInt8]?) throws(WorkInputs.Failure) -> Edits {
         let pairs = Array(zip(grid?.names ?? [], grid?.values(of: index) ?? []))
         let named: [Value] = pairs.map { (Array("{\($0)}".utf8), Array($1.utf8)) }
@@ -53,7 +53,7 @@ struct MemberTemplate {
         return edits
     }
 
-    /// `nil` if the word has no placeholder; `${NAME}` is left to a shell.
+    /// Fills a word's placeholders, but not `${NAME}`; `nil` if it has none.
     private static func fill(_ word: String, _ values: [Value], _ roomBytes: inout Int)
         throws(WorkInputs.Failure) -> [UInt8]?
     {

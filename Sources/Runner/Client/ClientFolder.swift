@@ -1,16 +1,16 @@
 import Glibc
 package import Model
 
-/// What the container of a task with `--with-client` has mounted: links to the client, and a socket.
+/// The folder mounted into a `--with-client` container: links to the client, and a socket.
 ///
-/// The folder is mounted and not the socket, so that a later daemon can listen there again.
+/// The folder is mounted rather than the socket, so that a restarted daemon can listen there again.
 package struct ClientFolder: Sendable {
     /// The container that has the folder.
     package let container: ContainerID
-    /// Closed to the node's other users, since any user in the container may open the socket.
+    /// The host directory; private, since the socket must be open to any user in the container.
     private let directory: String
 
-    /// Login shells set `PATH` anew, and then read the files in here.
+    /// The directory of scripts that login shells read after resetting `PATH`.
     private static let profiles = "/etc/profile.d"
 
     init(_ paths: ContainerPaths) {
@@ -20,12 +20,12 @@ package struct ClientFolder: Sendable {
     /// Whether the task may use the API.
     package var hasSocket: Bool { Files.exists(source(of: TaskClient.socketFolder)) }
 
-    /// Listens in place of any earlier daemon; the socket is the caller's to close.
+    /// Listens on the socket, replacing an earlier daemon's; the caller closes it.
     package func listen() throws(RunnerError) -> Int32 {
         try Files.listenForAll(at: source(of: TaskClient.socket), draft: "\(directory)/socket")
     }
 
-    /// Fills the folder, and returns the plan that has it and `program`, which is the node's client.
+    /// Fills the folder, and returns a plan that mounts it and `program`, the node's client.
     ///
     /// - Throws: `ContainerFailure` if the task's root file system cannot run the client.
     func stage(_ plan: ContainerPlan, program: String?) throws -> ContainerPlan {
@@ -68,7 +68,7 @@ package struct ClientFolder: Sendable {
         let own =
             (plan.spec.isSupervisedJob ? "\(TaskClient.slurmCommands):" : "") + TaskClient.commands
         let given = plan.spec.environment.last { $0.hasPrefix("PATH=") }?.dropFirst("PATH=".count)
-        // A job that submits itself passes its own on.
+        // A job submitted from a job inherits this prefix; do not add it twice.
         let rest = (given ?? Programs.usualPath[...]).trimmingPrefix("\(own):")
         plan.spec.environment = BundleWriter.merge(plan.spec.environment, ["PATH=\(own):\(rest)"])
         guard plan.tree.entry("/etc/profile") != nil,
@@ -80,7 +80,7 @@ package struct ClientFolder: Sendable {
         plan.mountOwn(Files.realPath(profile), at: "\(Self.profiles)/magpie-client.sh")
     }
 
-    /// The node's path for one in the container's folder.
+    /// Maps a path in the container's client folder to its host path.
     private func source(of target: String) -> String {
         "\(directory)/mounted\(target.dropFirst(TaskClient.folder.count))"
     }

@@ -1,15 +1,15 @@
 import Foundation
 
-/// The libraries and versions of glibc that the node's client needs of an image.
+/// The libraries and glibc versions that the node's client needs from an image.
 ///
-/// The loader would name what is missing only at the first call, and not say whose need that is.
+/// The loader would report a missing one only at first use, without naming the client.
 struct ClientLibraries {
     private let names: [String]
     private let versions: [String]
 
     /// How much is read of a library, of the loader's cache, and of a part of the client.
     private static let readSizeBytesMax = 4 << 20
-    /// Where loaders look that have no cache.
+    /// The directories that a loader without a cache searches.
     private static let folders = ["/lib", "/usr/lib"].flatMap {
         [$0, "\($0)64", "\($0)/x86_64-linux-gnu", "\($0)/aarch64-linux-gnu"]
     }
@@ -42,7 +42,7 @@ struct ClientLibraries {
         versions = Self.strings(in: text).filter { $0.hasPrefix("GLIBC_") }
     }
 
-    /// What a container lacks, in words; `nil` when nothing, as far as can be seen.
+    /// Describes the library or glibc version that a container lacks; `nil` if none is found.
     func problem(in tree: RootTree, environment: [String]) -> String? {
         let setting = "LD_LIBRARY_PATH="
         let given = environment.last { $0.hasPrefix(setting) }?.dropFirst(setting.count) ?? ""

@@ -1,9 +1,9 @@
 import Glibc
 import Model
 
-/// Finds out how a container that was made has ended.
+/// Determines how a created container ended.
 ///
-/// Its functions run on the container's queue. They tell what comes before the end, and return the end.
+/// Its functions run on the container's queue. They emit preceding events, and return the last one.
 struct ContainerExits {
     let runtime: ContainerRuntime
     let guards: Guards
@@ -12,7 +12,7 @@ struct ContainerExits {
     let work: ContainerWork
     let tell: AsyncStream<(ContainerID, ContainerEvent)>.Continuation
 
-    /// How much is left of a log that has filled the disk, in bytes.
+    /// How much is kept of a log that filled the disk, in bytes.
     private static let logEndSizeBytes: UInt64 = 4 << 20
 
     private var processes: ContainerProcesses { runtime.processes }
@@ -20,7 +20,7 @@ struct ContainerExits {
     /// Reads the exit file; `nil` when there is none.
     func collect(_ paths: ContainerPaths, _ made: ContainerStateMachine.Made) -> ContainerEvent? {
         guard let noted = paths.exitCode else { return nil }
-        // What is still left of the processes that the program started ends now.
+        // Kill the program's leftover processes.
         processes.endAll(paths)
         let code = paths.exitCode ?? noted
         closeLog(paths)
@@ -31,7 +31,7 @@ struct ContainerExits {
         let isOutOfMemory =
             verdict?.cause.isLackOfMemory ?? processes.ranOutOfMemory(paths, code: code)
         if var usage = processes.usage(of: paths) {
-            // A task that gave way waits for this much.
+            // A displaced task will wait until this much memory is free.
             if let bytes = verdict?.memoryBytes {
                 usage.memoryPeakBytes =
                     verdict?.cause == .displaced ? bytes : max(bytes, usage.memoryPeakBytes)
@@ -49,15 +49,15 @@ struct ContainerExits {
         return .exited(ExitStatus(code: code, wasOutOfMemory: isOutOfMemory))
     }
 
-    /// The monitor is gone.
+    /// Determines a container's end after its monitor has died.
     ///
-    /// With an exit file it did its work; without, the status is lost. Where a full disk is to blame, the task
-    /// has failed: it may have filled the disk itself, and would do so again and again.
+    /// Without an exit file, the status is lost. If a full disk is the cause, the task fails: it
+    /// may have filled the disk itself, and would do so on every retry.
     func investigateMonitor(
         _ paths: ContainerPaths, _ made: ContainerStateMachine.Made, wasStarted: Bool
     ) -> ContainerEvent? {
         if Files.exists(paths.exitFile) { return collect(paths, made) }
-        // Asked first: what the runtime then removes makes room for that much.
+        // Check the disk first: destroying the container frees enough space for an exit file.
         let isUnwritten =
             wasStarted && !guards.haveKilled(paths, made.guardInstance)
             && DiskSpace.isMissing(beside: paths.exitFile)
@@ -75,15 +75,15 @@ struct ContainerExits {
         tell.yield((paths.id, .noted("some of its output is missing: the node's disk was full")))
     }
 
-    /// Once a container's processes are gone: frees what it has filled the disk with.
+    /// Gets the resource verdict on an ended container, and frees its files if it filled the disk.
     ///
-    /// - Returns: Why it was killed; `nil` if its exit is its own.
+    /// - Returns: Why the container was killed; `nil` if it exited by itself.
     private func settleVerdict(on paths: ContainerPaths, code: Int32) -> ResourceWatch.Verdict? {
         let wasKilledByKernel = processes.ranOutOfMemory(paths, code: code)
         guard let verdict = watch?.verdict(on: paths, wasKilledByKernel: wasKilledByKernel)
         else { return nil }
         if verdict.cause == .filledDisk {
-            // The results of a program that succeeded go only if the node cannot work otherwise.
+            // A successful program's results are removed only if the disk is still full.
             let mustGo =
                 code != 0 || DiskSpace(of: runtime.configuration.dataDirectory)?.isFull == true
             Files.remove("\(paths.layer)/upper")

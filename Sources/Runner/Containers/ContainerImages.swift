@@ -2,21 +2,21 @@ import Dispatch
 import Model
 import Synchronization
 
-/// Turns tasks with images into plain ones, and keeps each image for as long as a container needs it.
+/// Resolves tasks' images to directories, and pins each image while a container needs it.
 final class ContainerImages: Sendable {
     private let images: ImageStore
-    /// The image that stays for each container, whoever wants room.
+    /// The image pinned against eviction for each container.
     private let held = Mutex<[ContainerID: ImageDigest]>([:])
 
     init(_ images: ImageStore) { self.images = images }
 
-    /// What a task is once its image has spoken: a plain spec on a plain directory.
+    /// Returns the spec with its image's settings applied and a plain directory as root.
     ///
-    /// Holds the image until the container is forgotten, unpacks it if that was not done before, and
-    /// waits for it. Leaves the stop signal that the image names where `stop` finds it.
+    /// Pins the image until the container is forgotten, and blocks until it is unpacked. Saves the
+    /// image's stop signal for `stop`.
     ///
-    /// - Throws: `ContainerFailure` when image and task do not go together, `RunnerError` when another
-    ///   node may do better, or this one once it has the image again.
+    /// - Throws: `ContainerFailure` if image and task are incompatible; `RunnerError` if another
+    ///   node may succeed, or this one once it has the image again.
     func resolve(
         _ spec: TaskSpec, _ paths: ContainerPaths, _ notes: inout [String]
     ) throws -> TaskSpec {
@@ -27,7 +27,7 @@ final class ContainerImages: Sendable {
         let root: String
         let image: ImageConfiguration
         do {
-            // Before it is known to be whole: from here on nobody removes it to make room.
+            // Pin the image before verifying it, so that it cannot be evicted.
             try wait { images throws(ImageError) in try await images.hold(digest) }
             held.withLock { $0[paths.id] = digest }
             root = try wait { images throws(ImageError) in try await images.unpack(digest) }
@@ -59,12 +59,11 @@ final class ContainerImages: Sendable {
         }
     }
 
-    /// Lets go of a container's image.
     func release(_ id: ContainerID) {
         if let image = held.withLock({ $0.removeValue(forKey: id) }) { images.letGo(image) }
     }
 
-    /// Waits for the store, on a thread that may.
+    /// Runs an async call on the image store, blocking the current thread.
     private func wait<Value: Sendable>(
         _ body: @escaping @Sendable (ImageStore) async throws(ImageError) -> Value
     ) throws(ImageError) -> Value {
@@ -86,7 +85,6 @@ final class ContainerImages: Sendable {
 }
 
 extension ProcessOverrides {
-    /// What a spec says about its process.
     init(_ spec: TaskSpec) {
         self.init(command: spec.command)
         entrypoint = spec.options.entrypoint
@@ -98,7 +96,7 @@ extension ProcessOverrides {
 }
 
 extension ProcessDefaults {
-    /// The spec that needs no image any more.
+    /// Returns the spec with these settings, and `root` in place of its image.
     func applied(to spec: TaskSpec, root: String) -> TaskSpec {
         var spec = spec
         spec.rootfs = .directory(root)

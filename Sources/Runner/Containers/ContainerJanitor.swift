@@ -1,16 +1,15 @@
 import Glibc
 import Model
 
-/// Makes the runner's directories, and removes what containers and earlier daemons have left in them.
+/// Creates the runner's directories, and removes what containers and earlier daemons left there.
 ///
-/// A container's bundle is made first and removed last but for its exit file, so that whatever has
-/// no bundle belongs to no container: the machine was restarted (`/run` is empty then), or a removal
-/// was cut short.
+/// A container's bundle is created first and removed last, except for its exit file. So anything
+/// without a bundle is an orphan, from a reboot (which empties `/run`) or an interrupted removal.
 struct ContainerJanitor {
     let runtime: ContainerRuntime
     let quota: DiskQuota
     let work: ContainerWork
-    /// Removes what is large, while the node goes on.
+    /// Removes large directories in the background.
     let sweep = BlockingQueue(width: 1)
 
     /// How long killed processes may take to leave their control group.
@@ -38,10 +37,10 @@ struct ContainerJanitor {
 
     /// Removes all of a container but its log, and hands its `/work` over.
     func remove(_ paths: ContainerPaths) {
-        // Without a bundle, this is a repetition, or nobody knows.
+        // Without a bundle (as on a repeated removal), assume that the program ran.
         let mayHaveRun = paths.wasStarted || !Files.exists(paths.bundle)
-        // Of a container whose namespace is dead the runtime has its groups and its notes, no more:
-        // that takes no program. Otherwise it is asked to see to the rest.
+        // If the namespace is dead, only the cgroup and the runtime's state files remain, and are
+        // removed directly. Otherwise the runtime deletes the container.
         let isGone = paths.sandbox == nil && removeGroup(of: paths)
         if !isGone, Files.isDirectory(paths.bundle) {
             runtime.delete(paths)
@@ -49,20 +48,20 @@ struct ContainerJanitor {
         }
         Files.remove(paths.runtime)
         quota.lift(of: paths)
-        // In one step: half a bundle would tell a later daemon of another end.
+        // Rename atomically: a restarted daemon would misread a half-removed bundle.
         let isAway = rename(paths.bundle, paths.removedBundle) == 0
         Files.remove(isAway ? paths.removedBundle : paths.bundle)
         work.removeLayer(paths, mayHaveRun: mayHaveRun)
         Files.remove(paths.exitFile)
     }
 
-    /// Removes what belongs to no container; only for a runner that has not made containers yet.
+    /// Removes files and cgroups that belong to no container; call it before creating any.
     ///
-    /// The node does not live before that is done, and its lease may end meanwhile: layers, which may
-    /// be large, are moved away here and removed later.
+    /// It blocks startup, while the lease may expire, so layers, which may be large, are only moved
+    /// aside here and deleted later.
     func removeOrphans() {
         let names = Files.names(in: "\(configuration.runDirectory)/bundles")
-        // Their removal was cut short.
+        // Finish interrupted removals of bundles.
         for name in names where ContainerID(name) == nil {
             Files.remove("\(configuration.runDirectory)/bundles/\(name)")
         }
@@ -80,7 +79,7 @@ struct ContainerJanitor {
         if !trash.isEmpty { sweep.add { [trash] in trash.empty() } }
     }
 
-    /// Removes the run directory when no container is in it; a runner that starts makes it anew.
+    /// Removes the run directory if it has no container; the next runner recreates it.
     func removeIfUnused() {
         let directory = configuration.runDirectory
         guard rmdir("\(directory)/bundles") == 0 else { return }
@@ -93,12 +92,12 @@ struct ContainerJanitor {
     ///
     /// With `keepsFiles`, the kept folders stay, and so do the unpacked inputs if one of them needs any.
     func purge(keepsFiles: Bool) {
-        // Monitors that were just killed may keep it, and write into the directories, until they are gone.
+        // Just-killed monitors may hold the cgroup and write to the directories until they exit.
         let end = ContinuousClock.now + Self.lastBreathMax
         while !cgroups.remove(configuration.nodeGroup), ContinuousClock.now < end {
             usleep(10_000)
         }
-        // What was put off ends with this process.
+        // Finish background work, which would die with this process.
         sweep.waitUntilEmpty()
         work.kept.waitUntilIdle()
         let data = configuration.dataDirectory
@@ -110,10 +109,10 @@ struct ContainerJanitor {
         Files.remove(configuration.runDirectory)
     }
 
-    /// Makes the directory in which an ordinary user's node keeps what a reboot wipes out for root, and
-    /// removes those of earlier boots of the machine.
+    /// Creates a rootless node's run directory, and removes those of earlier boots, as a reboot
+    /// does for root's.
     ///
-    /// - Throws: `RunnerError` for root where an ordinary user has containers: they would be nobody's.
+    /// - Throws: `RunnerError` if root would orphan a rootless daemon's containers.
     private static func claim(_ configuration: RunnerConfiguration) throws(RunnerError) {
         let runDirectory = RunnerConfiguration.rootlessRunDirectory(
             for: configuration.dataDirectory)
@@ -136,7 +135,7 @@ struct ContainerJanitor {
     }
 
     private func removeOrphan(_ paths: ContainerPaths) {
-        // After a start of the machine the layer is all there is: no runtime need be asked about it.
+        // After a reboot only the layer remains, so the runtime need not be called.
         if Files.exists(paths.runtime) || !runtime.processes.all(of: paths).isEmpty {
             runtime.destroy(paths)
         }
@@ -147,7 +146,7 @@ struct ContainerJanitor {
         do {
             try trash.take(paths.layer)
         } catch {
-            // The disk is full, perhaps of this. Nobody else gets its place: it can go from there.
+            // The disk may be full; delete in place, since this path is never reused.
             sweep.add { Files.remove(paths.layer) }
         }
         Files.remove(paths.exitFile)

@@ -10,9 +10,9 @@ struct ContainerLauncher {
 
     private var configuration: RunnerConfiguration { runtime.configuration }
 
-    /// The runtime has not made a container in time.
+    /// The runtime timed out creating a container.
     ///
-    /// Whatever the container asked for, that is its node's fault: a disk that does not answer, say.
+    /// This always counts as the node's fault, such as a hung disk.
     private struct Overdue: Error, CustomStringConvertible {
         let limit: Duration
         var description: String { "the container runtime timed out after \(limit)" }
@@ -24,9 +24,9 @@ struct ContainerLauncher {
         var description: String { "no outbound network: \(cause)" }
     }
 
-    /// The namespace is made by the guard, and known to a later daemon by a file.
+    /// Has the guard create the namespace, and records it in a file for a restarted daemon.
     ///
-    /// - Returns: It, the guard that it ends with, if any, and how often a guard was lost before.
+    /// - Returns: The namespace, the guard instance it dies with, if any, and the loss count.
     func openSandbox(
         _ spec: TaskSpec, root: UnixAccount? = nil, _ paths: ContainerPaths
     ) throws(RunnerError) -> (sandbox: Sandbox, instance: Guard.Instance?, lossCount: Int) {
@@ -49,10 +49,11 @@ struct ContainerLauncher {
         return (sandbox, isLeaseBound ? instance : nil, lossCount)
     }
 
-    /// Writes the bundle, starts the monitor, which makes the container, and reads its one line of report.
+    /// Writes the bundle, starts the monitor that creates the container, and reads its report line.
     ///
-    /// - Returns: The program's process.
-    /// - Throws: `ContainerFailure`; `Overdue` or `NoNetwork` when the node is at fault. Nothing of the container runs then.
+    /// - Returns: The program's process ID.
+    /// - Throws: `ContainerFailure`; `Overdue` or `NoNetwork` when the node is at fault. No process
+    ///   of the container is left then.
     func launch(_ plan: ContainerPlan, _ paths: ContainerPaths, _ sandbox: Sandbox) throws -> pid_t?
     {
         try bundles.write(plan, in: sandbox, to: paths)
@@ -87,13 +88,13 @@ struct ContainerLauncher {
         }
     }
 
-    /// Reads the monitor's line; one that does not come in time takes its writers with it.
+    /// Reads the monitor's report line; on timeout, kills the launcher, monitor and runtime.
     private func report(
         of launcher: Child, _ reader: Descriptor, _ paths: ContainerPaths
     ) throws(Overdue) -> [UInt8] {
         if let line = reader.readLine(within: configuration.makeTimeMax) { return line }
         launcher.stop()
-        // The monitor leads a group of its own, in which the runtime is, too.
+        // The monitor leads its own process group, which includes the runtime.
         if let monitor = paths.monitor { kill(-monitor, SIGKILL) }
         throw Overdue(limit: configuration.makeTimeMax)
     }
@@ -132,8 +133,8 @@ struct ContainerLauncher {
 
     /// Lets every user of the container open `/dev/stdout` and the like.
     ///
-    /// They are the monitor's pipes, which only the host's root may open again. A pipe has no name,
-    /// so nobody outside the container gains a way to it.
+    /// They are the monitor's pipes, which only the host's root may reopen. Pipes have no path, so
+    /// this gives no access to anyone outside the container.
     private func openStreams(of process: Int) {
         for path in (0...2).map({ "/proc/\(process)/fd/\($0)" })
         where Files.linkTarget(path)?.hasPrefix("pipe:") == true {
@@ -171,7 +172,7 @@ struct ContainerLauncher {
             "--no-sync-log",
         ]
         if spec.options.terminal != nil {
-            // Whoever types may come back.
+            // Keep stdin open: the user may reattach.
             arguments += ["-t", "-i", "--leave-stdin-open"]
         } else if spec.options.hasInput {
             arguments += ["-i"]
@@ -180,7 +181,7 @@ struct ContainerLauncher {
         return arguments + options.flatMap { ["--runtime-arg", $0] }
     }
 
-    /// What the launcher mounts: what was checked, whoever puts a link in its place meanwhile.
+    /// The launcher's mount arguments; sources are pinned against symlink swaps after the check.
     private func mountArguments(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [String] {
         var arguments: [String] = []
         if let account = plan.spec.account {

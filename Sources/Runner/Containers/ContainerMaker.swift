@@ -2,13 +2,13 @@ import Dispatch
 import Glibc
 import Model
 
-/// How a container ends that could not be made.
+/// The final event of a container that could not be created.
 struct EarlyEnd: Error {
     let event: ContainerEvent
 
     init(_ event: ContainerEvent) { self.event = event }
 
-    /// Any error but a `ContainerFailure` is the node's: the task may run elsewhere.
+    /// Any error but a `ContainerFailure` is the node's fault, so the task may run elsewhere.
     init(after error: any Error) {
         event =
             (error as? EarlyEnd)?.event ?? (error as? ContainerFailure).map { .failed($0) }
@@ -16,7 +16,7 @@ struct EarlyEnd: Error {
     }
 }
 
-/// Makes a container, up to the point where its program can start, and decides whose fault a failure is.
+/// Creates a container, ready to start, and attributes failures to the task or the node.
 struct ContainerMaker {
     let planner: ContainerPlanner
     let work: ContainerWork
@@ -27,13 +27,13 @@ struct ContainerMaker {
     /// Bounds how many containers are launched at a time.
     let turns = DispatchSemaphore(value: RunnerConfiguration.createsMax)
 
-    /// Blocks, on the container's queue; `EarlyEnd(after:)` says what an error means.
+    /// Creates a container, blocking its queue; `EarlyEnd(after:)` interprets the errors.
     func make(
         _ spec: TaskSpec, _ devices: [Device], _ paths: ContainerPaths, _ notes: inout [String]
     ) throws -> ContainerStateMachine.Made {
         var plan = try planner.plan(spec, devices, paths, &notes)
         do {
-            // Large inputs take their time, too.
+            // Staging large inputs is slow, so do it before taking a launch slot.
             plan = try work.stage(plan, chunk: spec.chunk, paths, &notes)
         } catch let failure as ContainerFailure where failure.code == 125 {
             throw machineFault(behind: failure, paths) ?? failure
@@ -58,7 +58,7 @@ struct ContainerMaker {
         } catch let failure as ContainerFailure {
             try planner.devices.checkHooks(after: failure, paths)
             if let end = machineFault(behind: failure, paths) { throw end }
-            // A guard that is lost has ended what was being made: it may be made elsewhere.
+            // A lost guard kills containers in creation, so the task may run elsewhere.
             let guards = launcher.guards
             guard guards.haveKilled(paths, instance) || lossCount != guards[paths].lossCount else {
                 throw failure
@@ -67,10 +67,10 @@ struct ContainerMaker {
         }
     }
 
-    /// The writable layer.
+    /// Creates the writable layer.
     ///
-    /// - Throws: `ContainerFailure` when it may be the task's limit that is in the way, `RunnerError` when
-    ///   the node's disk takes nothing in.
+    /// - Throws: `ContainerFailure` if the task's disk limit may be the cause; `RunnerError` if the
+    ///   node's disk refuses writes.
     private func makeLayer(_ plan: ContainerPlan, _ paths: ContainerPaths) throws {
         let spec = plan.spec
         do {
@@ -88,42 +88,41 @@ struct ContainerMaker {
         do {
             try LayerFiles(plan, paths).write()
         } catch {
-            // The image has a say in these paths, so it may be to blame.
+            // These paths depend on the image, so the task may be at fault.
             throw ContainerFailure("\(error)")
         }
     }
 
-    /// Nobody can tell whose fault it is that a container was not made on a disk that is full; and it
-    /// is not the task's where none can be made.
+    /// Returns an error that blames the node if its disk is full or it cannot create any container;
+    /// otherwise `nil`.
     private func machineFault(behind failure: ContainerFailure, _ paths: ContainerPaths) -> (
         any Error
     )? {
-        // Of a layer with a limit the file system tells what is left of that.
+        // Check the quota directory: a limited layer reports only its remaining quota.
         let isDiskFull =
             failure.code == 125 && DiskSpace(of: resources.quota.directory)?.isFull == true
-        // Whoever misses a program has looked for it: the runtime works.
+        // If the runtime reports a missing program, the runtime works.
         let isProgramMissing = failure.code == 127
         guard isDiskFull || !isProgramMissing && !canMakeAny() else { return nil }
         launcher.runtime.processes.endAll(paths)
         return RunnerError(failure.message)
     }
 
-    /// Whether this node makes a container that asks for nothing; it is removed at once, and its program
-    /// never runs.
+    /// Whether this node can create a minimal container, which is removed without being started.
     ///
-    /// It makes none while the runtime or the monitor is gone or lacks a library, or while mounts or control
-    /// groups give errors. Then no task is to blame for its container.
+    /// This fails if the runtime or monitor is missing or lacks a library, or if mounts or cgroups
+    /// give errors. No task is to blame then.
     private func canMakeAny() -> Bool {
         var generator = SystemRandomNumberGenerator()
         let task = TaskID(at: WallTime(milliseconds: 0), using: &generator)
         let id = ContainerID(task: task, token: .zero)
         var paths = ContainerPaths(id, launcher.runtime.configuration)
-        // What its monitor writes goes with the bundle, and nobody is told.
+        // Keep the monitor's files in the bundle, where they trigger no events.
         paths.log = paths.bundle
         paths.exits = paths.bundle
         defer {
             launcher.runtime.processes.endAll(paths)
-            // It would write into what is removed.
+            // Kill the monitor, or it would write into the directories being removed.
             if let monitor = paths.monitor, let ending = Descriptor(process: monitor) {
                 if kill(monitor, SIGKILL) == 0 { ending.awaitInput(until: .now + .seconds(5)) }
             }
@@ -138,7 +137,7 @@ struct ContainerMaker {
             _ = try launcher.launch(plan, paths, launcher.openSandbox(spec, paths).sandbox)
             return true
         } catch let failure as ContainerFailure {
-            // An operator's root file system need not have that program; a runtime that looks for it works.
+            // A custom root file system may lack `true`; the runtime still works.
             return failure.code == 127
         } catch {
             return false

@@ -1,7 +1,6 @@
 import Glibc
 import Model
 
-/// Where one container keeps its things.
 struct ContainerPaths: Sendable {
     let id: ContainerID
     /// Bundle, sockets and marks; below the run directory.
@@ -11,11 +10,11 @@ struct ContainerPaths: Sendable {
     /// The log's segments.
     var log: String
     var exits: String
-    /// What the runtime notes of it.
+    /// The OCI runtime's state directory for the container.
     let runtime: String
-    /// Its cgroup if it named its memory.
+    /// The container's cgroup if its task set a memory limit.
     let ownGroup: String
-    /// Its cgroup otherwise.
+    /// The container's cgroup if its task set no memory limit.
     let sharedGroup: String
 
     init(_ id: ContainerID, _ configuration: RunnerConfiguration) {
@@ -30,7 +29,7 @@ struct ContainerPaths: Sendable {
         sharedGroup = "\(configuration.sharedGroup)/\(name)"
     }
 
-    /// Its cgroup once it is made; the kernel is asked, so this also holds without a bundle.
+    /// The created container's cgroup; looked up in the kernel, so it works without a bundle.
     var group: String { Cgroups.exists(sharedGroup) ? sharedGroup : ownGroup }
     var exitFile: String { "\(exits)/\(id)" }
     /// Where the bundle is while it is removed.
@@ -39,9 +38,9 @@ struct ContainerPaths: Sendable {
     var rootfs: String { "\(bundle)/rootfs" }
     /// Where the launcher pins the root file system that a task asked for, below the writable layer.
     var lower: String { "\(bundle)/lower" }
-    /// Where it pins a volume, counted from 0.
+    /// Where the launcher pins a volume, counted from 0.
     func volume(_ index: Int) -> String { "\(bundle)/volume-\(index)" }
-    /// Where it pins one of the node's own files, counted from 0.
+    /// Where the launcher pins one of the node's own files, counted from 0.
     func ownFile(_ index: Int) -> String { "\(bundle)/file-\(index)" }
     /// The list of a chunk's members; in the layer, since it may be too large for the run directory.
     var memberFile: String { "\(layer)/members" }
@@ -49,13 +48,13 @@ struct ContainerPaths: Sendable {
     var memberCountMark: String { "\(log)/members" }
     /// The task's `/work`; in the layer, so that the layer's disk limit and ID mapping apply.
     var work: WorkFolder { WorkFolder(directory: "\(layer)/files", container: self) }
-    /// Where the launcher pins that folder; it exists only for a container that has one.
+    /// Where the launcher pins `/work`; exists only if the container has one.
     var workPin: String { "\(bundle)/work" }
     /// Made before the runtime is asked to start the program.
     var startedMark: String { "\(bundle)/started" }
-    /// The pipe at which a container that was made waits for its start; the runtime removes it then.
+    /// The FIFO on which a created container waits to start; the runtime removes it at the start.
     var startGate: String { "\(runtime)/exec.fifo" }
-    /// Where a later daemon puts that pipe, so that nobody lets the program go any more.
+    /// Where a restarted daemon moves `startGate`, so that the program can no longer start.
     var closedGate: String { "\(runtime)/exec.closed" }
     /// Exists if the program runs under `magpie-chunk --parent`.
     var parentMark: String { "\(bundle)/parent" }
@@ -63,14 +62,14 @@ struct ContainerPaths: Sendable {
     var hereMark: String { "\(bundle)/here" }
     /// Exists if the task has `--delete`.
     var deleteMark: String { "\(bundle)/delete" }
-    /// Names the submitter's locale, if the container has another in its place.
+    /// The file that names the submitter's locale, if the container had to use a fallback.
     var missingLocaleFile: String { "\(bundle)/missing-locale" }
-    /// The exit code of a program whose exit a stop holds back.
+    /// The file with the program's exit code, while a stop delays the container's exit.
     var heldExitFile: String { "\(bundle)/held-exit" }
     /// The container's `MemoryPeak` so far.
     var memoryPeakFile: String { "\(bundle)/memory-peak" }
     var failureMark: String { "\(bundle)/failure" }
-    /// Says why the node was about to end the container, if it was: an `EndCause`.
+    /// The file with the `EndCause`, written before the node ends the container.
     var endCauseFile: String { "\(bundle)/end-cause" }
     var endedMark: String { "\(log)/ended" }
     /// The digest of the tree that holds the log, once there is one.
@@ -84,11 +83,11 @@ struct ContainerPaths: Sendable {
     var hookLog: String { "\(bundle)/hooks.err" }
     /// Where the runtime writes its own warnings and errors, apart from the program's output.
     var runtimeLog: String { "\(bundle)/runtime.log" }
-    /// The number of the project that limits the writable layer, if one does.
+    /// The file with the quota project ID that limits the writable layer, if any.
     var projectFile: String { "\(layer)/project" }
-    /// Says what the program reads, when it reads something: a `AttachSession.Kind`.
+    /// The file with the `AttachSession.Kind` of the program's input, if it has any.
     var inputMark: String { "\(bundle)/input" }
-    /// The number of the signal with which the image asks its program to end, if it names one.
+    /// The file with the image's stop signal number, if the image sets one.
     var stopSignalFile: String { "\(bundle)/stop-signal" }
 
     /// Why the node was about to end the container, if it was.
@@ -99,14 +98,14 @@ struct ContainerPaths: Sendable {
         return cause != .forfeited && hasExitedBeforeStop ? nil : cause
     }
 
-    /// Whether a stop has ended only the wait for the processes that the program had left behind.
+    /// Whether the program had exited before the stop, which ended only its leftover processes.
     var hasExitedBeforeStop: Bool {
         Files.exists(endCauseFile) && LeftoverNotes(of: self).hasExitedBeforeStop
     }
 
-    /// Keeps why the node ends the container; a program that has ended did so by itself.
+    /// Records why the node is ending the container, unless the program has already exited.
     func note(_ cause: EndCause) {
-        // In one step: an earlier cause is better than half of this one.
+        // Replace atomically, so that a failed write keeps the earlier cause.
         if !Files.exists(exitFile) { try? Files.replace(endCauseFile, with: cause.text.utf8) }
     }
 
@@ -120,16 +119,16 @@ struct ContainerPaths: Sendable {
         chosen ?? Files.text(stopSignalFile).flatMap { SignalName.number($0) } ?? SIGTERM
     }
 
-    /// The code that the monitor has noted, once the program has exited.
+    /// The exit code that the monitor recorded, once the program has exited.
     ///
-    /// A kill during a held exit ends the program's `parent` before that can pass the code on.
+    /// If a kill ended `parent` during a held exit, the code comes from `heldExitFile` instead.
     var exitCode: Int32? {
         Files.number(exitFile).map { $0 == 128 + SIGKILL ? Files.number(heldExitFile) ?? $0 : $0 }
     }
 
-    /// Whether the program was let go, which it waits for in a container that is made.
+    /// Whether the program was started, not just its container created.
     ///
-    /// A daemon that died between its mark and the runtime's start has started nothing.
+    /// This is false if a daemon died between writing `startedMark` and the runtime's start.
     var wasStarted: Bool {
         Files.exists(startedMark) && !Files.exists(startGate)
             && !Files.exists(closedGate)
@@ -139,23 +138,23 @@ struct ContainerPaths: Sendable {
         for directory in [rootfs, layer, log] { try Files.makeDirectory(directory, mode: 0o755) }
     }
 
-    /// Tells whoever reads the log, if there is one, that nobody writes into it any more.
+    /// Marks the log as complete, for its readers.
     func markLogEnded() { try? Files.write([], to: endedMark) }
 
-    // MARK: Processes, whose IDs are used again: none is trusted alone
+    // MARK: Processes (PIDs are reused, so each is verified)
 
     /// The container's namespace, if it has not ended.
     var sandbox: Sandbox? { recordedSandbox.flatMap { $0.isAlive ? $0 : nil } }
 
-    /// The namespace that was made for the container, whatever has become of it.
+    /// The namespace created for the container, even if it has ended.
     var recordedSandbox: Sandbox? {
         guard let words = Files.text(sandboxFile)?.split(separator: " "), words.count == 3
         else { return nil }
         return Sandbox(words[..<2].joined(separator: " "))
     }
 
-    /// The container's program, if it still runs in the container's namespace; before its start and
-    /// after its exit, its `parent`.
+    /// The program's PID while it runs in the container's namespace; before its start and after its
+    /// exit, the PID of its `parent`.
     var program: pid_t? {
         guard let parent else { return firstProcess }
         let child = Files.text("/proc/\(parent)/task/\(parent)/children").flatMap {
@@ -172,7 +171,7 @@ struct ContainerPaths: Sendable {
         Files.number(pidFile).flatMap { sandbox?.contains($0) == true ? $0 : nil }
     }
 
-    /// The monitor, if the process with its ID is really it.
+    /// The monitor's PID, verified against its command line.
     var monitor: pid_t? {
         guard let pid: pid_t = Files.number(monitorPidFile),
             let line = Files.read("/proc/\(pid)/cmdline")

@@ -2,10 +2,10 @@ import Dispatch
 import Glibc
 import Model
 
-/// Has the guard freeze and thaw the containers that pause, and tells the core which it has frozen.
+/// Has the guard freeze and thaw pausing containers, and reports frozen ones to the core.
 ///
-/// Only the guard thaws a container that is to live, so that this cannot cross its deadline. Functions
-/// about one container run on its queue.
+/// Only the guard thaws a container that will keep running, so a thaw cannot race its deadline.
+/// Functions about one container run on its queue.
 struct ContainerPauses: Sendable {
     let guardian: Guard
     let runtime: ContainerRuntime
@@ -13,9 +13,9 @@ struct ContainerPauses: Sendable {
     let sessions: ExecSessions
     let tell: AsyncStream<(ContainerID, ContainerEvent)>.Continuation
 
-    /// A program has started, so the guard freezes it from now on instead of killing it.
+    /// Makes the guard freeze a started container at the deadline instead of killing it.
     ///
-    /// The runtime's start would hang on a frozen container.
+    /// This must follow the start, since the runtime would hang starting a frozen container.
     func begin(_ paths: ContainerPaths) {
         guard paths.binding == .pauses, let sandbox = paths.sandbox,
             let freezer = runtime.processes.cgroups.freezer(ofOccupied: paths.group)
@@ -41,7 +41,7 @@ struct ContainerPauses: Sendable {
         }
     }
 
-    /// Thaws a container; a guard that has not answered may still do so.
+    /// Thaws a container; a guard that did not reply may still thaw it later.
     func resume(_ paths: ContainerPaths) {
         guard !sessions.isInputCut(of: paths) else {
             try? Files.write([], to: paths.inputCutMark)
@@ -57,7 +57,7 @@ struct ContainerPauses: Sendable {
         tell.yield((paths.id, .pause(.frozen(since: time))))
     }
 
-    /// Sends the guard a request, and returns since when the container is frozen, if it says that it is.
+    /// Sends the guard a request; returns when the container was frozen, if it is frozen.
     private func freezing(after verb: String, _ paths: ContainerPaths) -> Instant? {
         guard let made = table.lifecycle(of: paths.id).made, paths.binding == .pauses,
             let sandbox = paths.recordedSandbox
@@ -74,21 +74,21 @@ struct ContainerPauses: Sendable {
 }
 
 extension ContainerPaths {
-    /// Written before each thaw, whether the container is to go on or to die.
+    /// Written before each thaw, whether the container is resumed or killed.
     var thawMark: String { "\(bundle)/thawed" }
-    /// Exists if the guard has killed it at a deadline, instead of freezing it.
+    /// Exists if the guard killed the container at a deadline instead of freezing it.
     var killedMark: String { "\(bundle)/killed" }
-    /// Exists if it was killed while it was paused, because its input had ended early.
+    /// Exists if the container was killed while paused, because its input had ended early.
     var inputCutMark: String { "\(bundle)/input-cut" }
 
-    /// What it has to do with the lease.
+    /// What happens to the container when the lease ends.
     var binding: Guards.Binding {
         Files.text(sandboxFile)?.last.flatMap(Guards.Binding.init) ?? .none
     }
 
     func markThaw() { try? Files.write(text: "\n", to: thawMark) }
 
-    /// Whether it is frozen, or was until this long before a time: its silence then proves nothing.
+    /// Whether the container is frozen, or was within `span` of `time`, so only looks quiet.
     func wasPaused(within span: Duration, of time: WallTime) -> Bool {
         Cgroups.isFrozen(group) || Files.written(thawMark).map { time - $0 < span } ?? false
     }

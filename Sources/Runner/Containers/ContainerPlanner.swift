@@ -1,10 +1,10 @@
 import Glibc
 import Model
 
-/// Looks up and checks what a task asks for, and takes hold of its root file system and devices.
+/// Resolves and checks what a task asks for, and acquires its root file system and devices.
 ///
-/// Large images take their time, and a volume whose network is dead may hang for ever, so this is done
-/// before a container waits for its turn.
+/// Large images are slow, and a volume on a dead network may hang forever, so this runs before a
+/// container waits for a launch slot.
 struct ContainerPlanner {
     let bundles: BundleWriter
     let images: ContainerImages
@@ -51,9 +51,9 @@ struct ContainerPlanner {
         return try bundles.plan(spec, skeleton: skeleton, devices: devices)
     }
 
-    /// Lets users of the task's own pass through the directories above its root file system.
+    /// Lets users in the task's user namespace traverse the directories above its root.
     ///
-    /// What lies beside it there is for the node's user alone.
+    /// The other files there remain accessible only to the node's user.
     private func letThrough(to paths: ContainerPaths) {
         var directory = paths.bundle
         while directory.count > "/run".count, let slash = directory.lastIndex(of: "/") {

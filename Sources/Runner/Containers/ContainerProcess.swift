@@ -5,9 +5,8 @@ struct ContainerProcess {
     let id: pid_t
     let parent: pid_t
     let session: pid_t
-    /// The start of its program's name.
+    /// The program's name, truncated by the kernel.
     let name: String
-    /// Whether it can still do something.
     let isAlive: Bool
 
     init?(_ id: pid_t) {
@@ -27,18 +26,18 @@ struct ContainerProcess {
         Files.read("/proc/\(id)/environ")?.split(separator: 0) ?? []
     }
 
-    /// Whether its environment began with this setting somewhere in it.
+    /// Whether the process's initial environment has this `NAME=value` setting.
     func hasSetting(_ setting: String) -> Bool {
         settings.contains { $0.elementsEqual(setting.utf8) }
     }
 
-    /// Whether it shows no environment: as one does that has none, or is just being replaced.
+    /// Whether the process's environment reads as empty, as it also does during `exec`.
     var isNameless: Bool { Files.read("/proc/\(id)/environ")?.isEmpty == true }
 
     /// Whether it belongs to any exec session.
     var isOfExecSession: Bool { !variables(among: [ExecSession.mark]).isEmpty }
 
-    /// Those of some variables that its environment began with.
+    /// Which of `names` are set in the process's initial environment.
     func variables(among names: [String]) -> [String] {
         let settings = settings
         return names.filter { name in

@@ -14,11 +14,11 @@ struct LimitEvents {
 struct ContainerProcesses {
     let cgroups: Cgroups
 
-    /// How often a container is searched for processes that are to end.
+    /// The most scans for processes to kill.
     private static let endRoundsMax = 200
-    /// How often it is looked whether a process without an environment has one now.
+    /// The most rescans for a process whose environment still reads as empty.
     private static let namelessRoundsMax = 25
-    /// How many milliseconds a kill leaves the program's parent to pass the exit code on.
+    /// How many milliseconds a kill waits for the program's parent to forward the exit code.
     private static let parentRoundsMax = 1_000
 
     /// The processes of a container, without the first one of its namespace.
@@ -30,12 +30,12 @@ struct ContainerProcesses {
         }
     }
 
-    /// The namespace of a container that has lost its bundle, by what the runtime knows of it.
+    /// Finds the namespace of a container without a bundle from the runtime's status file.
     private func stray(_ paths: ContainerPaths) -> Sandbox? {
         let note = Files.read("\(paths.runtime)/status") ?? []
         let status = (try? JSONSerialization.jsonObject(with: Data(note))) as? [String: Any]
         guard let program = status?["pid"] as? Int, program > 0 else { return nil }
-        // A process ID may be used again: only one of this node's users, in a namespace below, is it.
+        // PIDs are reused: require our user namespace and a different PID namespace.
         guard let namespace = Sandbox.namespace(of: program),
             namespace != Sandbox.namespace(of: "self"),
             let users = Sandbox.namespace("user", of: program),
@@ -63,7 +63,7 @@ struct ContainerProcesses {
             usage: usage, memoryBytes: memory, processCount: UInt32(clamping: found.count))
     }
 
-    /// What an ended container has used; `nil` when nobody has counted.
+    /// The resources that an ended container used; `nil` without cgroup accounting.
     func usage(of paths: ContainerPaths) -> ResourceUsage? {
         cgroups.isUsable ? sampleOfGroup(paths, hasEnded: true)?.usage : nil
     }
@@ -73,10 +73,10 @@ struct ContainerProcesses {
         guard var usage = cgroups.usage(of: group) else { return nil }
         var peak = MemoryPeak(of: paths)
         let reading = cgroups.memoryReading(of: group)
-        // What an ended container has left tells nothing of its peak.
+        // An ended container's remaining memory says nothing about its peak.
         if let reading, !hasEnded || reading.chargedPeakBytes != nil { peak.add(reading) }
         usage.memoryPeakBytes = peak.bytes
-        // The kernel kills only when there is no cache left to drop, which may be between two readings.
+        // An OOM kill means that the limit was reached, possibly between two readings.
         if group == paths.ownGroup, cgroups.outOfMemoryKills(in: group) > 0,
             let limit = cgroups.memoryLimit(of: group)
         {
@@ -89,12 +89,12 @@ struct ContainerProcesses {
             processCount: UInt32(clamping: cgroups.processCount(of: group) ?? 0))
     }
 
-    /// Whether a failure goes with a kill for lack of memory.
+    /// Whether a failed container had an OOM kill.
     ///
-    /// Only the container's own count is evidence. On cgroup v1 the kernel notifies every task in
-    /// the shared cgroup, so the monitor also marks those that were spared.
+    /// Only the container's own counter is evidence. On cgroup v1 the kernel notifies every task in
+    /// the shared cgroup, so the monitor also marks containers that were not killed.
     func ranOutOfMemory(_ paths: ContainerPaths, code: Int32) -> Bool {
-        // Without a group of its own the monitor sees what befalls others.
+        // Without its own cgroup, a container would be blamed for others' OOM kills.
         guard code != 0, cgroups.isUsable else { return false }
         // Members have their own verdicts in the log, unless `magpie-chunk` itself was killed.
         guard code == 128 + SIGKILL || paths.memberCount == nil else { return false }
@@ -115,19 +115,19 @@ struct ContainerProcesses {
         guard paths.sandbox != nil, let process = paths.program else { return }
         if [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGKILL].contains(signal) { endWait(paths) }
         kill(process, signal)
-        // Who was killed is not to stay frozen: in a v1 group the kill would wait for the thaw.
+        // Thaw after SIGKILL: on cgroup v1 a frozen process does not die until thawed.
         if signal == SIGKILL { cgroups.endFrozen(paths.group, before: paths.markThaw) }
     }
 
-    /// Has the container end with its program, without a wait for the processes that are left.
+    /// Makes the container end with its program, without waiting for leftover processes.
     func endWait(_ paths: ContainerPaths) {
-        // `magpie-chunk` takes this signal for the order, if it is queued.
+        // `magpie-chunk` treats SIGURG as this command only if sent with `sigqueue`.
         if let parent = paths.parent { sigqueue(parent, SIGURG, sigval(sival_int: 0)) }
     }
 
-    /// Kills the program, and then the rest once its parent has passed the exit code on.
+    /// Kills the program, and then the other processes once its parent has forwarded the exit code.
     ///
-    /// The stop signal may have ended the program a moment before, and that code stands.
+    /// If the stop signal ended the program just before, that exit code is kept.
     func endProgramFirst(_ paths: ContainerPaths) {
         if paths.wasStarted, !Cgroups.isFrozen(paths.group), let parent = paths.parent {
             if paths.program == parent { endWait(paths) } else { signal(paths, SIGKILL) }
@@ -141,8 +141,8 @@ struct ContainerProcesses {
         endAll(paths)
     }
 
-    /// Ends all processes of a container, those too that are stopped or frozen: the first
-    /// process of a PID namespace takes all others with it.
+    /// Kills all of a container's processes, even stopped or frozen ones, by killing the init
+    /// process of its PID namespace.
     func endAll(_ paths: ContainerPaths) {
         guard let sandbox = paths.recordedSandbox else { return }
         sandbox.kill()
@@ -153,19 +153,19 @@ struct ContainerProcesses {
     /// Kills a container without waiting for its queue or its end; keeps the cause for a later daemon.
     func killAtOnce(_ paths: ContainerPaths, because cause: EndCause) {
         guard !Files.exists(paths.exitFile), let sandbox = paths.sandbox else { return }
-        // The program first, which must not see its children die and exit in its own way. The rest
-        // need not wait until the first process of the namespace gets a core.
+        // Kill the program first, so that it cannot react to its children's deaths. Kill the rest
+        // directly, without waiting for the namespace's init to be scheduled.
         if let program = paths.program { kill(program, SIGKILL) }
         sandbox.kill()
         for process in all(of: paths) where sandbox.contains(process) {
             kill(process, SIGKILL)
         }
-        // A cause of the core's, such as a cancel, stands.
+        // Keep a cause that the core already set, such as a cancel.
         guard !Files.exists(paths.endCauseFile) else { return }
         try? Files.write(text: cause.text, to: paths.endCauseFile)
     }
 
-    /// Ends those processes of a container of which this is true, until there are none.
+    /// Kills the container's processes that match `isMeant`, until none is left.
     func end(of paths: ContainerPaths, where isMeant: (ContainerProcess) -> Bool) {
         for round in 0..<Self.endRoundsMax {
             let living = all(of: paths).compactMap { ContainerProcess($0) }.filter(\.isAlive)

@@ -7,7 +7,7 @@ struct ContainerRecovery {
     let guards: Guards
     let rotator: LogRotator
 
-    /// What the core is told, what the container's life is told, and the monitor to watch, if it lives.
+    /// The report for the core, the state machine's event, and the monitor's PID if alive.
     typealias Finding = (AdoptedContainer, ContainerStateMachine.Event, monitor: pid_t?)
 
     func find(_ paths: ContainerPaths) -> Finding {
@@ -23,16 +23,16 @@ struct ContainerRecovery {
         }
         if let ended = findExit(paths) { return ended }
         guard let monitor = paths.monitor else {
-            // It may have gone since, and left its note.
+            // The monitor may have just exited and written the exit file.
             if let ended = findExit(paths) { return ended }
-            // Made half, or its monitor was killed: nothing of it may live on.
+            // Half-created, or the monitor was killed: destroy what is left.
             runtime.destroy(paths)
             paths.markLogEnded()
             return aborted(.monitorDied)
         }
         let wasStarted = paths.wasStarted
         if !wasStarted, runtime.configuration.isRunc, Files.exists(paths.startedMark) {
-            // runc may be about to let the program go, or have done so: nobody can tell.
+            // With runc, there is no way to know whether the program has started or is about to.
             runtime.destroy(paths)
             return aborted(.vanished("the daemon stopped while the program was starting"))
         }
@@ -45,23 +45,23 @@ struct ContainerRecovery {
         return (found, .adopted(made, wasStarted: wasStarted), monitor)
     }
 
-    /// Keeps a runtime that an earlier daemon has called from starting the program from now on.
+    /// Prevents a runtime called by an earlier daemon from still starting the program.
     ///
-    /// Else the program could do its work after it was found not to have begun, and again elsewhere.
+    /// Otherwise the program could run here after being reported as unstarted, and again elsewhere.
     private func closeStartGate(of paths: ContainerPaths) {
-        // crun removes the pipe before it writes to it. runc lets the program go by opening it, and removes
-        // it last.
+        // crun removes the FIFO before writing to it. runc starts the program by opening the FIFO,
+        // and removes it last, so renaming works only for crun.
         guard !runtime.configuration.isRunc, Files.exists(paths.startedMark),
             rename(paths.startGate, paths.closedGate) == 0
         else { return }
-        // One that waits there for a container that is dead goes on, and fails.
+        // Unblock a runtime that waits on the FIFO for a dead container; it then fails.
         Descriptor(path: paths.closedGate, O_RDWR | O_NONBLOCK)?.close()
     }
 
-    /// The program has ended, if its monitor has noted that.
+    /// The finding for a program whose exit the monitor has recorded; otherwise `nil`.
     private func findExit(_ paths: ContainerPaths) -> Finding? {
         guard let code = paths.exitCode else { return nil }
-        // The guard would have done it, but may have died before the program.
+        // The guard normally kills leftovers, but may have died before the program.
         runtime.processes.endAll(paths)
         if !Files.exists(paths.endedMark) { _ = rotator.finish(paths) }
         paths.markLogEnded()
@@ -80,7 +80,7 @@ struct ContainerRecovery {
             } else if code != 137 || paths.wasStarted {
                 .exited(status)
             } else {
-                // The guard kills what a daemon that dies has not finished making: no failure of the program's.
+                // The guard kills a dead daemon's half-made containers; the program did not fail.
                 .vanished("the daemon stopped before the program was started")
             }
         let found = AdoptedContainer(

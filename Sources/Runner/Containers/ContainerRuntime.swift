@@ -22,19 +22,17 @@ struct ContainerRuntime {
             : [root, "--cgroup-manager=\(processes.cgroups.isUsable ? "cgroupfs" : "disabled")"]
     }
 
-    /// The variables of every call.
     var environment: [String] { PortableBuild.environment(for: configuration.runtime) }
 
-    /// Lets the program of a container go; returns the runtime's objection, if it has one.
+    /// Starts a container's program; returns the runtime's error, if any.
     func start(_ paths: ContainerPaths) throws(RunnerError) -> ContainerFailure? {
-        // A container that dies in this moment leaves the runtime waiting for it.
-        // runc sees that by itself.
+        // crun hangs if the container dies now, so watch for that; runc notices by itself.
         let sandbox = configuration.isRunc ? nil : paths.recordedSandbox
         let witness = sandbox.flatMap { Descriptor(process: $0.process) }
         let result = try Programs.run(
             sealed.path, options + ["start", "\(paths.id)"], witness: witness,
             environment: environment)
-        // A short program, and its namespace, may be gone before the runtime has come to its own end.
+        // A short program and its namespace may be gone before the runtime exits.
         return result.code == 0 || paths.wasStarted ? nil : Self.failure(result.output, "start")
     }
 
@@ -45,14 +43,14 @@ struct ContainerRuntime {
         delete(paths)
     }
 
-    /// Has the runtime remove what it has of a container, and run its `poststop` hooks.
+    /// Has the runtime delete its state for a container, and run the `poststop` hooks.
     func delete(_ paths: ContainerPaths) {
         _ = try? Programs.run(
             configuration.runtime, options + ["delete", "--force", "\(paths.id)"],
             environment: environment)
     }
 
-    /// Tells a command that can't be run from a runtime that can't run it.
+    /// Maps the runtime's error output to code 127 or 126 (bad command), or 125 (runtime).
     static func failure(_ output: String, _ operation: String) -> ContainerFailure {
         let line = output.split(separator: "\n").last.map(String.init) ?? "no reason given"
         // Inside the container's namespaces crun writes its log entries to standard error.
@@ -70,6 +68,6 @@ struct ContainerRuntime {
 }
 
 extension ContainerFailure {
-    /// A failure with the code 125: the container's, not its program's.
+    /// A failure with code 125, meaning that the container failed rather than its program.
     init(_ message: String) { self.init(code: 125, message: message) }
 }

@@ -1,35 +1,35 @@
 import Glibc
 import Model
 
-/// One container's life on this node: which commands and notices count in which state.
+/// One container's lifecycle on this node: which commands and events apply in which state.
 ///
-/// What comes late or twice has no action, so a container is made, started and ended at most once.
+/// Late or repeated events are ignored, so a container is created, started and ended at most once.
 struct ContainerStateMachine {
     /// What is known of a container that was made.
     struct Made: Equatable {
         /// The program's process; it may have ended before its monitor says so.
         var program: pid_t?
-        /// Which guard it hangs on; `nil` when it does not end with one.
+        /// The guard instance that the container dies with; `nil` if it is not lease-bound.
         var guardInstance: Guard.Instance?
     }
 
     enum Event {
-        /// A `create` is queued: a missing log folder is yet to be made, rather than removed.
+        /// A `create` is queued, so a missing log folder means not yet created, not removed.
         case createQueued
-        /// It is a command's turn.
+        /// A queued command is due to run.
         case command(ContainerCommand)
         case created(Made)
-        /// The runtime is about to let the program go.
+        /// The runtime is about to start the program.
         case starting
         case exitFileAppeared
         case monitorDied
         case ended
         case removed
-        /// Its log was deleted, on request or for its age.
+        /// The container's log was deleted, on request or by expiry.
         case logDeleted
-        /// An earlier daemon made it, and its monitor lives.
+        /// An earlier daemon created the container, and its monitor is alive.
         case adopted(Made, wasStarted: Bool)
-        /// An earlier daemon made it, and its program has exited.
+        /// An earlier daemon created the container, and its program has exited.
         case adoptedExit
     }
 
@@ -37,25 +37,23 @@ struct ContainerStateMachine {
         case perform(ContainerCommand)
         case collectExit(Made)
         case investigateMonitor(Made, wasStarted: Bool)
-        /// Let go of its image and devices.
         case release
     }
 
     private enum State {
-        /// A command or an exit file has named it.
+        /// Known only by its ID, from a command or an exit file.
         case named
         case creating
         case created(Made)
         case started(Made)
         case ended
-        /// It ended before it was made, or was found without a monitor.
+        /// The container ended before it was created, or was found without a monitor.
         case aborted
         case forgotten
     }
 
-    /// The life of a container that is not in the table.
+    /// The state of a container that is not in the table.
     static let forgotten = ContainerStateMachine(state: .forgotten)
-    /// The life of a container that has just been named.
     static let named = ContainerStateMachine(state: .named)
 
     private var state: State
@@ -80,7 +78,7 @@ struct ContainerStateMachine {
         case (_, .monitorDied): return made.map { .investigateMonitor($0, wasStarted: isRunning) }
         case (.named, .ended), (.creating, .ended): state = .aborted
         case (.created, .ended), (.started, .ended): state = .ended
-        // A late command may have named it again, and no `remove` would follow.
+        // A late command may have re-added the container, and no `remove` would follow.
         case (_, .removed), (.named, .logDeleted), (.aborted, .logDeleted):
             self = .forgotten
             return .release
@@ -89,7 +87,7 @@ struct ContainerStateMachine {
         return nil
     }
 
-    /// What is known of it, from its creation to its end.
+    /// The container's program and guard, from its creation to its end.
     var made: Made? {
         switch state {
         case .created(let made), .started(let made): made
@@ -99,10 +97,9 @@ struct ContainerStateMachine {
 
     var isRunning: Bool { if case .started = state { true } else { false } }
     var isForgotten: Bool { if case .forgotten = state { true } else { false } }
-    /// Whether it has ended, or is forgotten.
     var isOver: Bool { isForgotten || isPastCreation && made == nil }
 
-    /// Whether it was made, or never will be.
+    /// Whether creation has finished, successfully or not.
     var isPastCreation: Bool {
         switch state {
         case .named, .creating, .forgotten: false
@@ -112,7 +109,7 @@ struct ContainerStateMachine {
 
     private func admits(_ command: ContainerCommand) -> Bool {
         switch command {
-        // One that is there, or was, is not made again: nobody may take its place.
+        // A container that exists or existed is never created again.
         case .create: false
         case .start: made != nil && !isRunning
         case .kill: made != nil

@@ -2,19 +2,19 @@ import Dispatch
 import Model
 import Synchronization
 
-/// The life and the queue of each container that is not forgotten.
+/// The state machine and command queue of each known container.
 final class ContainerTable: Sendable {
     private let entries = Mutex<
         [ContainerID: (queue: DispatchQueue, lifecycle: ContainerStateMachine)]
     >([:])
-    /// For the logs of containers that are gone: thousands of tasks may expire at once.
+    /// One queue for all removed containers' logs, since thousands may expire at once.
     private let leftovers = DispatchQueue(label: "magpie.leftovers")
 
-    /// The queue on which a container's commands are performed; enters the container if it is new.
+    /// The queue for a container's commands; adds the container if it is new.
     func queue(of id: ContainerID, isLeftover: Bool = false) -> DispatchQueue {
         entries.withLock {
-            // Not on a concurrent queue, which adds one thread a second: a serial queue gets its own
-            // at once, so a container that waits for its image holds up no other.
+            // A serial queue gets a thread at once (a concurrent one adds one per second), so a
+            // container that waits for its image delays no other.
             let entry =
                 $0[id] ?? (
                     isLeftover ? leftovers : DispatchQueue(label: "magpie.container"), .named
@@ -24,7 +24,7 @@ final class ContainerTable: Sendable {
         }
     }
 
-    /// That queue, unless a creation may hang on it.
+    /// The container's queue, unless a hung creation could block it.
     func queuePastCreation(of id: ContainerID) -> DispatchQueue? {
         entries.withLock { $0[id].flatMap { $0.lifecycle.isPastCreation ? $0.queue : nil } }
     }

@@ -5,7 +5,6 @@ import Model
 
 /// One thread that waits for container events: an exit file appears, a monitor dies, a log grows.
 final class ContainerWatcher: @unchecked Sendable {
-    /// What the watcher tells of a container.
     enum Notice { case exitFileAppeared, monitorDied, logChanged }
 
     private let lock = NSLock()
@@ -26,7 +25,7 @@ final class ContainerWatcher: @unchecked Sendable {
         guard exitsWatch >= 0 else { throw Files.failure("watch", exits) }
     }
 
-    /// Begins to watch on a thread of its own; once, before any other call.
+    /// Starts the watcher's thread; call it once, before any other method.
     func start(telling tell: @escaping @Sendable (Notice, ContainerID) -> Void) {
         self.tell = tell
         let thread = Thread { [self] in loop() }
@@ -39,7 +38,7 @@ final class ContainerWatcher: @unchecked Sendable {
         wake.signal()
     }
 
-    /// Watches a container's log, and its monitor's life.
+    /// Watches a container's log for changes, and its monitor for exit.
     func watch(_ id: ContainerID, log: String, monitor: pid_t?) {
         let watch = inotify_add_watch(inotify.number, log, UInt32(IN_MODIFY | IN_CREATE))
         let descriptor = monitor.flatMap { Descriptor(process: $0) }
@@ -47,7 +46,7 @@ final class ContainerWatcher: @unchecked Sendable {
             if watch >= 0 { logWatches[watch] = id }
             if let descriptor { monitors[id] = descriptor }
         }
-        // Dead already: nobody would tell.
+        // The monitor is already dead, so no event would come.
         if descriptor == nil { tell(.monitorDied, id) }
         wake.signal()
     }
@@ -71,7 +70,7 @@ final class ContainerWatcher: @unchecked Sendable {
             let ready = Descriptor.ready(
                 reading: [inotify, wake.descriptor] + watched.map(\.value))
             wake.clear(ifAmong: ready)
-            // Exit files first: a monitor that ended after writing one has not died.
+            // Exit files first: a monitor that exits after writing one has not crashed.
             if ready.contains(inotify.number) { readEvents() }
             for (id, monitor) in watched where ready.contains(monitor.number) {
                 let isOurs = lock.withLock { monitors.removeValue(forKey: id) != nil }
@@ -80,7 +79,7 @@ final class ContainerWatcher: @unchecked Sendable {
         }
     }
 
-    /// One read at a time: a program that writes without end must not keep the others waiting.
+    /// Reads one batch of events, so that a program that logs nonstop cannot starve the others.
     private func readEvents() {
         let batch = EventBatch()
         let context = Unmanaged.passUnretained(batch).toOpaque()

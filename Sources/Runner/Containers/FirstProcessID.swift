@@ -5,10 +5,10 @@ import Model
 /// Programs make seeds and scratch names from them, so those of an array's chunks must differ, also on
 /// different nodes.
 struct FirstProcessID {
-    /// The place in the kernel's range, in units of 2⁻³²; never 0, which leaves it to the kernel.
+    /// The position in the kernel's PID range, in units of 2⁻³²; never 0 (the kernel's default).
     let fraction: UInt32
 
-    /// A chunk's number with its bits reversed halves the largest gap that earlier chunks have left.
+    /// Offsets a chunk by its bit-reversed number, which halves the largest remaining gap.
     ///
     /// So any number of chunks lie at least half as far apart as they would if evenly spread.
     init(of task: TaskID, chunk: ChunkSpec?) {

@@ -4,19 +4,19 @@ import Glibc
 import Model
 import Synchronization
 
-/// The daemon's side of `magpie-guard`, the process that ends containers when the node's lease ends.
+/// The daemon's side of `magpie-guard`, which ends containers when the node's lease ends.
 ///
-/// A guard outlives its daemon, and a new daemon finds it by its socket. When there is none, one is
-/// started; containers of an earlier one are dead by then. Blocks, so it is for threads that may.
+/// A guard outlives its daemon, and a new daemon finds it by its socket. If there is none, one is
+/// started; an earlier guard's containers are dead by then. Its methods may block.
 final class Guard: @unchecked Sendable {
-    /// A guard's life: containers of an earlier one have died with it.
+    /// Identifies one guard process; an earlier guard's containers have died with it.
     ///
-    /// Named by the process that made its socket, so that it is the same however often it is called.
+    /// It is the PID of the process that created the socket, so it is stable across reconnects.
     typealias Instance = pid_t
 
-    /// Where the guard is armed, asked to confirm and released, in order.
+    /// The serial queue on which the guard is armed, confirmed and released.
     let arming = DispatchQueue(label: "magpie.guard")
-    /// Whether it freezes its containers instead.
+    /// Whether the guard freezes its containers instead of killing them.
     let pauses: Bool
     private let program: String
     private let socket: String
@@ -25,11 +25,11 @@ final class Guard: @unchecked Sendable {
     private var connection: Int32 = -1
     private var armed: Instant?
     private var lastLossCount = 0
-    /// How many containers were frozen when it was last armed.
+    /// How many containers were frozen when the guard was last armed.
     private var frozenCount = 0
-    /// Whether this side has let go for good: a guard that heard from it again would wait for more.
+    /// Whether the guard was released; reconnecting would keep it from exiting.
     private var isReleased = false
-    /// Until when the node's lease is good; what the guard is to be armed with.
+    /// The end of the node's lease, which is the deadline to arm the guard with.
     private let wanted = Mutex<Instant?>(nil)
 
     init(program: String, socket: String, pauses: Bool = false) {
@@ -42,22 +42,21 @@ final class Guard: @unchecked Sendable {
         if connection >= 0 { close(connection) }
     }
 
-    /// How long the guard may take to answer, in seconds; one that takes longer is as good as dead.
+    /// How long the guard may take to reply, in seconds, before it counts as dead.
     private static let timeoutSeconds: Int32 = 5
 
-    /// From now on containers are made under a lease that ends at `deadline`; does not block.
+    /// Sets the lease deadline, and arms the guard with it in the background.
     func want(_ deadline: Instant) {
-        // Whoever is told of the lease may make a container at once; the guard hears of it by then.
+        // Set it now: a container may be created at once, and `open` arms the guard first.
         wanted.withLock { $0 = deadline }
         arming.async { [self] in arm() }
     }
 
-    /// Moves the end of all containers that hang on the lease to where it is wanted.
+    /// Sends the guard the `wanted` deadline for all lease-bound containers.
     func arm() {
         lock.withLock {
-            // One that was too slow is called again at once: left alone, it ends with its last container,
-            // which would look like its victim. Without a guard no container hangs on it; it is armed
-            // before the first one does.
+            // Reconnect to a slow guard at once, or it exits with its last container and seems to
+            // have killed it. Without a guard there are no containers; `open` arms the next.
             for _ in 0..<2 where connection >= 0 || reach() {
                 if (try? armAsWanted()) != nil { return }
             }
@@ -74,11 +73,11 @@ final class Guard: @unchecked Sendable {
         }
     }
 
-    /// Makes a PID namespace for a container; with a user namespace above it, if wanted.
+    /// Creates a container's PID namespace, inside a new user namespace if `hasUsers`.
     ///
-    /// Root of that is `root` on the host, or else an unused ID like its other users.
+    /// The namespace's root maps to the `root` account, or else to an unused host ID.
     ///
-    /// - Throws: `RunnerError` when the lease is over, or there is no guard to be had.
+    /// - Throws: `RunnerError` if the lease has ended, or no guard can be started.
     func open(
         isLeaseBound: Bool, hasUsers: Bool = false, root: UnixAccount? = nil,
         pids: FirstProcessID? = nil
@@ -105,7 +104,7 @@ final class Guard: @unchecked Sendable {
         return (Sandbox(process: process, namespace: namespace), instance, lastLossCount)
     }
 
-    /// Has the namespace ended when the container's monitor ends.
+    /// Has the guard kill the namespace when the container's monitor exits.
     func watch(_ sandbox: Sandbox, monitor: pid_t) throws(RunnerError) {
         lock.lock()
         defer { lock.unlock() }
@@ -115,9 +114,9 @@ final class Guard: @unchecked Sendable {
         }
     }
 
-    /// Sends one of the requests that only a guard that pauses knows; `nil` without an answer.
+    /// Sends a request that only the pausing guard supports; `nil` if there is no reply.
     ///
-    /// The guard has the wanted deadline first, and none is started for this.
+    /// It arms the guard with the wanted deadline first, and never starts a guard.
     func control(_ verb: String, _ sandbox: Sandbox, file: String = "") -> String? {
         lock.withLock {
             guard connection >= 0 || reach(), (try? armAsWanted()) != nil else { return nil }
@@ -125,12 +124,12 @@ final class Guard: @unchecked Sendable {
         }
     }
 
-    /// The life of a guard that had no frozen container when it was last armed.
+    /// The guard's instance, if it had no frozen container when it was last armed.
     var instanceIfNoneIsFrozen: Instance? {
         lock.withLock { armed != nil && frozenCount == 0 ? instance : nil }
     }
 
-    /// The present guard's life; one is found, but none is started.
+    /// The running guard's instance; connects to a guard, but never starts one.
     var current: Instance? {
         lock.withLock {
             if connection >= 0, (try? request("ping")) != nil { return instance }
@@ -138,11 +137,10 @@ final class Guard: @unchecked Sendable {
         }
     }
 
-    /// Whether a container that hangs on this life of the guard, if on any, has died with it.
+    /// Whether this guard instance is gone, and its containers with it; `false` for `nil`.
     func hasLost(_ instance: Instance?) -> Bool { instance != nil && instance != current }
 
-    /// How often a guard was lost, because it died or was too slow to answer: it has ended what was being
-    /// made then.
+    /// How often a guard died or timed out; each loss kills the containers being created.
     var lossCount: Int {
         lock.withLock {
             if connection >= 0 { _ = try? request("ping") }
@@ -150,12 +148,12 @@ final class Guard: @unchecked Sendable {
         }
     }
 
-    /// Whether a guard of an earlier daemon was killed; one that ends by itself takes its socket along.
+    /// Whether an earlier daemon's guard was killed; a normal exit removes its socket.
     var wasKilled: Bool {
         lock.withLock { connection < 0 && !reach() && Files.exists(socket) }
     }
 
-    /// Lets go of the guard for good; it goes on for as long as containers hang on it.
+    /// Disconnects for good; the guard keeps running while containers depend on it.
     func release() {
         arming.sync {
             lock.withLock {
@@ -196,7 +194,7 @@ final class Guard: @unchecked Sendable {
         return connection >= 0
     }
 
-    /// That of the guard at the other end.
+    /// The connected guard's process ID.
     private var instance: Instance { magpie_listener(connection) }
 
     private func hangUp() {
@@ -217,10 +215,10 @@ final class Guard: @unchecked Sendable {
             throw RunnerError("lost the connection to magpie-guard")
         }
         var count = recv(connection, &buffer, buffer.count, 0)
-        // As when the daemon was stopped, and goes on.
+        // EINTR occurs when the daemon is stopped and continued.
         while count < 0, errno == EINTR { count = recv(connection, &buffer, buffer.count, 0) }
         guard count > 0 else {
-            // An answer that comes later would be taken for that of the next request.
+            // Disconnect, or a late reply would be mistaken for that of the next request.
             hangUp()
             throw RunnerError("lost the connection to magpie-guard")
         }
@@ -228,11 +226,11 @@ final class Guard: @unchecked Sendable {
     }
 }
 
-/// The PID namespace of one container, and its first process, which reaps and has all die with it.
+/// One container's PID namespace and its init process, whose death kills all the others.
 struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
     /// The first process, as the host sees it.
     let process: pid_t
-    /// The namespace's inode, by which a process ID that is used again is told apart.
+    /// The namespace's inode, which guards against PID reuse.
     let namespace: UInt64
 
     init(process: pid_t, namespace: UInt64) {
@@ -249,10 +247,10 @@ struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
 
     var description: String { "\(process) \(namespace)" }
     var path: String { "/proc/\(process)/ns/pid" }
-    /// The user namespace that goes with it, if it has one of its own.
+    /// The path of the container's user namespace, if it has its own.
     var usersPath: String { "/proc/\(process)/ns/user" }
 
-    /// The lines of that namespace's `uid_map` or `gid_map`, as a runtime wants them.
+    /// The user namespace's `uid_map` or `gid_map`, in the OCI format.
     func mappings(_ file: String) -> [[String: UInt32]] {
         let lines = (Files.text("/proc/\(process)/\(file)") ?? "").split(separator: "\n")
         return lines.map { line in
@@ -283,7 +281,7 @@ struct Sandbox: Hashable, Sendable, LosslessStringConvertible {
     /// Ends every process in the namespace, and waits until none is left; 5 s at most.
     func end() {
         guard let ending = Descriptor(process: process) else { return }
-        // Of a first process that has begun to end nobody sees the namespace, but all others go before it.
+        // An exiting init shows no namespace; wait for it too, since it exits last.
         let found = Sandbox.namespace(of: process)
         if found == namespace { Glibc.kill(process, SIGKILL) }
         if found == namespace || found == nil { ending.awaitInput(until: .now + .seconds(5)) }

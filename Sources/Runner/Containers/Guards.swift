@@ -1,12 +1,12 @@
 import Dispatch
 import Model
 
-/// A node's two guards: one kills its containers when the lease ends, and the other freezes them.
+/// A node's two guards: when the lease ends, one kills containers and the other freezes them.
 ///
-/// They are two processes, since containers are killed by the death of their guard, and since a guard of
+/// They are separate processes because a guard's death kills its containers, and because a guard of
 /// an older release outlives its daemon.
 struct Guards: Sendable {
-    /// What a container has to do with the lease; the raw value is kept beside it.
+    /// What happens to a container when the lease ends; the raw value is stored in its bundle.
     enum Binding: Character {
         case none = "0"
         case dies = "1"
@@ -22,7 +22,7 @@ struct Guards: Sendable {
         }
     }
 
-    /// Also makes the namespaces that outlive the lease.
+    /// The guard that kills; it also creates the namespaces that outlive the lease.
     let killing: Guard
     let pausing: Guard
 
@@ -35,13 +35,13 @@ struct Guards: Sendable {
     /// The guard that has made a container's namespace.
     subscript(paths: ContainerPaths) -> Guard { paths.binding == .pauses ? pausing : killing }
 
-    /// Whether a container has died with this life of its guard, or at its hands.
+    /// Whether a container died with this guard instance, or was killed by it.
     func haveKilled(_ paths: ContainerPaths, _ instance: Guard.Instance?) -> Bool {
-        // The guard has made its mark by the time that it answers.
+        // Ping first: the guard writes `killedMark` before it replies.
         self[paths].hasLost(instance) || Files.exists(paths.killedMark)
     }
 
-    /// Calls back once both have the deadline that is wanted, or do not exist.
+    /// Calls `answer` once each guard has the wanted deadline or does not exist.
     func confirm(then answer: @escaping @Sendable () -> Void) {
         killing.arming.async {
             guard killing.confirm() else { return }

@@ -3,11 +3,11 @@ import Synchronization
 
 /// Gives a user's task on the host network a user namespace whose root is that user.
 ///
-/// The namespace does not own the network, so the task's capabilities count for nothing there.
+/// The namespace does not own the network, so the task's capabilities do not apply to it.
 final class RootMapping: Sendable {
     private let configuration: RunnerConfiguration
     private let guardian: Guard
-    /// Whether a trial has succeeded; a failed one is repeated, since its cause may pass.
+    /// Whether a trial mount has succeeded; failures are retried, since they may be temporary.
     private let isPossible = Mutex(false)
 
     init(_ configuration: RunnerConfiguration, guardian: Guard) {
@@ -33,7 +33,7 @@ final class RootMapping: Sendable {
         return mapped
     }
 
-    /// Mounts an empty root file system as the container's would be; `nil` if that works.
+    /// Tries a container-style mount of an empty root; returns why it failed, or `nil`.
     private func obstacle(in paths: ContainerPaths) throws(RunnerError) -> String? {
         guard Files.number("/proc/sys/user/max_user_namespaces") ?? 0 > 0 else {
             return "this node has no user namespaces (sysctl user.max_user_namespaces)"
@@ -51,7 +51,7 @@ final class RootMapping: Sendable {
         return "this node needs Linux 5.19, and ID-mapped mounts for its data directory"
     }
 
-    /// What to note if a guard of release 0.3.0, which outlives its daemon, has made the namespace.
+    /// A note for the user if a leftover 0.3.0 guard created the namespace without mapping root.
     static func note(on sandbox: Sandbox, for account: UnixAccount) -> String? {
         guard let root = sandbox.mappings("uid_map").first?["hostID"], root != account.user
         else { return nil }
@@ -61,10 +61,10 @@ final class RootMapping: Sendable {
 }
 
 extension TaskSpec {
-    /// Whether the task mounts files of its node; ask before an image has become a directory.
+    /// Whether the task mounts files of its node; valid only before its image is resolved.
     package var usesHostFiles: Bool { !volumes.isEmpty || rootfs.directoryPath != nil }
 
-    /// The account to which root in the container is mapped; with host files, the task runs as it.
+    /// The account that container root maps to; `nil` with host files (the task runs as it).
     package var rootAccount: UnixAccount? {
         options.network == .host && !usesHostFiles ? account : nil
     }

@@ -15,7 +15,7 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
         (name, version) = (words[0], words[2])
     }
 
-    /// Asks a runtime, or a copy of it; `nil` when it does not answer in that form.
+    /// Runs `--version` on a runtime or its copy; `nil` if the output has another form.
     ///
     /// - Throws: `RunnerError` if it cannot run.
     init?(of runtime: String, copy: String? = nil) throws(RunnerError) {
@@ -23,7 +23,7 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
         self.init(output: try Programs.version(of: copy ?? runtime, environment: environment))
     }
 
-    /// Whether it is known to leave read-only mounts writable.
+    /// Whether this version is known to leave read-only mounts writable.
     var isTooOld: Bool {
         let numbers = version.split { !$0.isNumber }.prefix(2).compactMap { Int($0) }
         guard version.first?.isNumber == true, let oldest = RuntimeVersion.oldest[name] else {
@@ -32,7 +32,7 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
         return numbers.lexicographicallyPrecedes(oldest)
     }
 
-    /// A runtime's name and version for messages, or its path when it does not tell.
+    /// A runtime's name and version for messages, or its path if they are unknown.
     static func describe(_ runtime: String) -> String {
         (try? RuntimeVersion(of: runtime)).map { "\($0) (\(runtime))" } ?? runtime
     }
@@ -40,10 +40,10 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
     /// What to do about a runtime that cannot make read-only mounts.
     static let remedy = "install crun 1.4 or runc 1.1, or a later version"
 
-    /// The first of some runtimes that is not too old.
+    /// The first of `runtimes` that is not too old.
     ///
-    /// - Throws: `RunnerError` that names the first one and its version, when all are, or the
-    ///   first one that cannot run at all.
+    /// - Throws: `RunnerError` if all are too old, naming the first and its version; or if one that
+    ///   is tried cannot run.
     static func firstUsable(of runtimes: [String]) throws(RunnerError) -> String {
         for runtime in runtimes where try RuntimeVersion(of: runtime)?.isTooOld != true {
             return runtime
@@ -53,7 +53,7 @@ struct RuntimeVersion: Equatable, CustomStringConvertible {
                 + "so tasks could write to the host's /usr; \(remedy)")
     }
 
-    /// Says that an installed crun was passed over for its age; `nil` if none was.
+    /// A notice that an installed crun was skipped as too old; `nil` if none was.
     static func notice(for configuration: RunnerConfiguration) -> String? {
         guard configuration.isRunc, let crun = Programs.locate("crun"),
             let version = try? RuntimeVersion(of: crun), version.isTooOld

@@ -12,7 +12,7 @@ extension BundleWriter {
             mounts[index].options += ["rro", "rprivate"]
         }
         guard hasUserNamespace(plan.spec) else { return mounts }
-        // The runtime would mount them, too, but from the path that they have in the container.
+        // The runtime would bind them too, but would use the container path as the source.
         return mounts
             + plan.devices.nodes.enumerated().map { index, node in
                 let isOwn = plan.spec.options.hasUserNamespace
@@ -45,8 +45,8 @@ extension BundleWriter {
 
     /// Copies `config.json` for hooks that run as root of the task's own user namespace.
     ///
-    /// The file has the task's variables, and others on the node may have that root's IDs. So the
-    /// copy lies in a closed folder, and only the monitor's mount namespace shows it.
+    /// The file holds the task's variables, and others on the node may share that root's IDs. So
+    /// the copy is in a private folder, exposed only in the monitor's mount namespace.
     func writeCopyForHooks(
         _ document: [UInt8], of plan: ContainerPlan, _ paths: ContainerPaths
     ) throws(RunnerError) {
@@ -58,7 +58,7 @@ extension BundleWriter {
         }
     }
 
-    /// The launcher's options that show that copy in place of the file.
+    /// The launcher's options that mount the hooks' copy over `config.json`.
     func hookArguments(_ plan: ContainerPlan, _ paths: ContainerPaths) -> [String] {
         guard plan.hasUnprivilegedHooks else { return [] }
         return ["--cover", Files.realPath(paths.copyForHooks), paths.configurationFile]
@@ -91,7 +91,7 @@ extension BundleWriter {
         _ list: [CDISpec.Hook], _ paths: ContainerPaths, to document: inout OCIConfiguration
     ) {
         var hooks = Dictionary(grouping: list, by: \.stage).mapValues { $0.map(\.call) }
-        // crun makes the root read-only before these hooks, which write to it: so a last hook does that.
+        // These hooks write to the root, which crun makes read-only first; remount it last.
         if document.root.readonly, hooks["createContainer"] != nil, !configuration.isRunc,
             let mount = Programs.locate("mount", in: ["/usr/bin", "/bin"])
         {
@@ -118,7 +118,7 @@ extension BundleWriter {
         mapped(plan.devices.groups + plan.devices.nodes.compactMap(\.openingGroup), plan)
     }
 
-    /// Those of some groups that exist in the container's user namespace.
+    /// Filters `groups` to those mapped in the container's user namespace.
     private func mapped(_ groups: [UInt32], _ plan: ContainerPlan) -> [UInt32] {
         groups.filter { group in
             configuration.rootlessUser?.groups.contains(group)
@@ -151,7 +151,7 @@ extension BundleWriter {
         return try notes + (configuration.rootlessUser == nil ? [] : checkHostNodes(devices.nodes))
     }
 
-    /// A rootless node can only mount the host's device nodes as they are.
+    /// Checks the host's device nodes, which a rootless node can only bind-mount unchanged.
     private func checkHostNodes(_ nodes: [DeviceNode]) throws(ContainerFailure) -> [String] {
         var restricted: [String] = []
         for node in nodes {

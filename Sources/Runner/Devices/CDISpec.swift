@@ -11,7 +11,7 @@ struct CDISpec: Sendable {
         var groups: [UInt32] = []
     }
 
-    /// A device node; what is absent comes from the host's file.
+    /// A device node; missing fields come from the host's file.
     struct Node: Sendable {
         var path: String
         var hostPath: String
@@ -21,11 +21,11 @@ struct CDISpec: Sendable {
         var fileMode: UInt32?
         var uid: UInt32?
         var gid: UInt32?
-        /// Some of `rwm`.
+        /// The cgroup access rights, a subset of `rwm`.
         var permissions: String
     }
 
-    /// A program that the runtime runs at one stage of the container's life.
+    /// A program that the runtime runs at one stage of the container's lifecycle.
     struct Hook: Equatable, Sendable {
         var stage: String
         var call: OCIConfiguration.Hook
@@ -35,9 +35,9 @@ struct CDISpec: Sendable {
     let kind: String
     /// Each name and its own edits; several names may stand for one device, or one for several.
     let devices: [(name: String, edits: Edits)]
-    /// What is applied once, with any of the devices.
+    /// The edits applied once if any of the devices is used.
     let edits: Edits
-    /// The places of what has no effect here, such as `intelRdt`, `netDevices` and misspelled fields.
+    /// The paths of unsupported fields, such as `intelRdt`, `netDevices` and misspellings.
     let ignored: [String]
 
     /// The most entries of any list; NVIDIA's IMEX channels are 2,048 device nodes.
@@ -100,7 +100,7 @@ struct CDISpec: Sendable {
         for list in lists {
             found += try edits.list(list.name) { $0.fields(besides: list.fields) }.joined()
         }
-        // The specification says so.
+        // The CDI specification says that group 0 is ignored.
         let groups = try edits.list("additionalGids") { (id) throws(RunnerError) in try id.number()
         }
         return found + (groups.contains(0) ? ["additionalGids: 0"] : [])
@@ -126,7 +126,7 @@ extension CDISpec.Edits {
 }
 
 extension CDISpec.Node {
-    /// A node that is as on the host.
+    /// A device node with the same path and settings as on the host.
     init(_ path: String) { self.init(path: path, hostPath: path, permissions: "rwm") }
 
     fileprivate init(_ value: SpecValue) throws(RunnerError) {

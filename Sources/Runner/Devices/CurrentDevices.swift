@@ -1,7 +1,7 @@
-/// The devices of one kind, without those that describe a GPU as it was partitioned at another time.
+/// The devices of one kind, without stale entries from an earlier GPU partitioning.
 ///
-/// A whole GPU and its MIG slices have different names, and each has device nodes that the other lacks.
-/// Only the node of the GPU itself shows that they are one piece of hardware.
+/// A whole GPU and its MIG slices have different names, and each has device nodes that the other
+/// lacks. Only the GPU's own device node shows that they are the same hardware.
 struct CurrentDevices {
     typealias Entry = DeviceCatalog.Entry
 
@@ -10,14 +10,14 @@ struct CurrentDevices {
     /// One sentence for each device that was dropped.
     private(set) var problems: [String] = []
 
-    /// Nodes of a driver, which specs may repeat in each device.
+    /// Driver-wide device nodes, which specs may repeat in each device.
     private static let controlNodes =
         ["/dev/kfd", "/dev/dxg", "/dev/vfio/vfio"] + GPUDriver.controlNodes
 
-    /// Takes entries with their nodes, those of later folders first.
+    /// Filters entries that have their device nodes resolved, ordered with later folders first.
     init(_ all: [Entry]) {
         let sets = Set(all.map(\.nodes))
-        // A name for several devices replaces none of them.
+        // An entry that covers several devices never replaces another.
         let singles = all.filter { entry in
             sets.count { $0.isStrictSubset(of: entry.nodes) } < 2
         }

@@ -15,15 +15,15 @@ package struct DeviceCatalog: Sendable {
         let edits: CDISpec.Edits
         /// The identities of its own device nodes.
         var nodes: Set<String>
-        /// Their paths in a container, by identity.
+        /// The device nodes' paths in a container, by identity.
         var paths: [String: String] = [:]
-        /// Those that no other device of its kind has.
+        /// The device nodes that no other device of this kind has.
         var exclusiveNodes: Set<String> = []
-        /// The place of its folder; a later one wins.
+        /// The index of the entry's CDI folder; a later folder wins.
         let rank: Int
     }
 
-    /// In the order of their specs.
+    /// The devices, in the order of their specs.
     private(set) var entries: [Entry] = []
     /// What was skipped, and why.
     private(set) var problems: [String] = []
@@ -36,7 +36,7 @@ package struct DeviceCatalog: Sendable {
     /// The folders, the specs and the host's files that they name.
     private var sources = FileStamps()
 
-    /// Whether reading the folders again would give the same.
+    /// Whether the folders and files are unchanged since they were read.
     package var isCurrent: Bool { sources.areCurrent }
 
     /// Where CDI specs usually are; the later folder wins.
@@ -76,7 +76,7 @@ package struct DeviceCatalog: Sendable {
         }
     }
 
-    /// Drops NVIDIA's cards that are not on a roll; with `fillsIn`, adds the others if no spec has GPUs.
+    /// Drops NVIDIA cards missing from `roll`; `fillsIn` adds its cards if no spec has GPUs.
     package mutating func apply(_ roll: GPUCensus.Roll, fillsIn: Bool) {
         problems += roll.problems
         entries.removeAll { $0.minor.map { roll.usable[$0] == nil } ?? false }
@@ -189,10 +189,10 @@ package struct DeviceCatalog: Sendable {
 }
 
 extension DeviceCatalog.Entry {
-    /// The minor number of the NVIDIA card that it is, or is a part of.
+    /// The minor number of the NVIDIA card that this device is, or is a slice of.
     var minor: UInt64? { edits.nodes.lazy.compactMap { GPUDriver.minor(of: $0.hostPath) }.first }
 
-    /// Whether a task with one of the two would have the other, too.
+    /// Whether a task with either device would also get access to the other.
     func overlaps(_ other: Self) -> Bool {
         !exclusiveNodes.isDisjoint(with: other.nodes)
             || !nodes.isDisjoint(with: other.exclusiveNodes)

@@ -1,10 +1,10 @@
 import Foundation
 import Model
 
-/// Keeps the assignment of devices with the containers, and checks it against their processes.
+/// Tracks which container has which devices, and checks that against their processes.
 ///
-/// An exit is reported five seconds after the kill at the latest, but a process that hangs in a driver
-/// can outlast that. Its container then stays, and its devices go to nobody else.
+/// An exit is reported at most five seconds after the kill, but a process that hangs in a driver
+/// can outlast that. Its container then stays, and its devices are not reassigned.
 final class DeviceClaims: @unchecked Sendable {
     private let runtime: ContainerRuntime
     private let isOver: @Sendable (ContainerID) -> Bool
@@ -76,10 +76,10 @@ final class DeviceClaims: @unchecked Sendable {
         try record.write(to: paths)
     }
 
-    /// Declines a container that a device's hook kept from being made: a node with a broken driver must
-    /// not fail the whole queue.
+    /// Declines the task if a device hook failed its container's creation, so that a node with a
+    /// broken driver does not fail the whole queue.
     func checkHooks(after failure: ContainerFailure, _ paths: ContainerPaths) throws(EarlyEnd) {
-        // The words of crun, and of runc.
+        // The error texts of crun and runc.
         guard record(of: paths) != nil, failure.code != 127,
             failure.message.contains("executing hook") || failure.message.contains("hook #")
         else { return }
@@ -101,7 +101,7 @@ final class DeviceClaims: @unchecked Sendable {
         if record(of: paths)?.hasCleanup == true { runtime.destroy(paths) }
     }
 
-    /// Kills what is left of a container with devices; returns whether some of it still holds them.
+    /// Kills a device-holding container's leftover processes; returns whether any survive.
     func areStuck(in paths: ContainerPaths) -> Bool {
         guard record(of: paths) != nil, hasProcesses(paths) else { return false }
         runtime.processes.endAll(paths)

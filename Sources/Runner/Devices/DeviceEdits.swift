@@ -38,12 +38,12 @@ struct DeviceEdits {
             }
         }
         guard !devices.isEmpty else { return }
-        // A spec may have been written before some of them existed.
+        // The spec may predate some of the driver's control nodes.
         if devices.contains(where: { $0.minor != nil }) { add(hostNodes: GPUDriver.controlNodes) }
         environment.append("MAGPIE_DEVICES=\(devices.map(\.name).joined(separator: ","))")
     }
 
-    /// Adds those devices of RDMA that every user of the host may open.
+    /// Adds the RDMA devices that every user of the host may open.
     mutating func addFabric() {
         let paths = Files.names(in: "/dev/infiniband").filter {
             $0.hasPrefix("uverbs") || $0 == "rdma_cm"
@@ -76,7 +76,7 @@ struct DeviceEdits {
             mounts = mounts.filter { $0.destination != mount.destination } + [mount]
         }
         for hook in edits.hooks where !hooks.contains(hook) {
-            // A `startContainer` hook is a program of the container.
+            // A `startContainer` hook is inside the container, so it is not checked.
             guard hook.stage == "startContainer" || Files.isExecutable(hook.call.path) else {
                 if hasHostDriver { continue }
                 throw RunnerError("the hook \(hook.call.path) is not an executable file")
@@ -86,7 +86,7 @@ struct DeviceEdits {
         for group in edits.groups where !groups.contains(group) { groups.append(group) }
     }
 
-    /// The devices' variables override the image's, and the user's override both.
+    /// Merges variables: the devices' override the image's, and the user's override both.
     func environment(between image: [String], and user: [String]) -> [String] {
         environment.isEmpty ? image : BundleWriter.merge(image, environment + user)
     }
@@ -101,7 +101,7 @@ struct DeviceEdits {
             let resolved = root.resolve(path) ?? []
             return root.mounts.contains { resolved.starts(with: $0.target) }
         }
-        // Outer ones first, so that they hide no inner ones.
+        // Mount parents first, so that they do not hide nested mounts.
         let wanted = mounts.sorted {
             Files.components($0.destination).count < Files.components($1.destination).count
         }

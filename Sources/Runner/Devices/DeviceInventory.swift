@@ -4,7 +4,7 @@ package import Model
 package struct DeviceInventory: Sendable {
     /// The amount of each resource.
     package private(set) var counts = ResourceCounts()
-    /// What the operator should know or fix.
+    /// Configuration problems for the operator to fix.
     package private(set) var warnings: [String] = []
     /// Why tasks with an image cannot have the GPUs.
     package private(set) var faults: [MachineFault] = []
@@ -48,7 +48,7 @@ package struct DeviceInventory: Sendable {
         warnings += Self.warnings(about: offered)
         let gpus = offered.filter { $0.spec.resource == gpu }
         if catalog.isFromDriver, !gpus.isEmpty { faults = [MachineFault(.gpuSpecMissing)] }
-        // One broken device among others only sends its task on to the next.
+        // One broken GPU among working ones is no fault: its task moves on to the next.
         if let first = gpus.first, gpus.allSatisfy({ (try? DeviceEdits(for: [$0])) == nil }) {
             faults = [MachineFault(.gpuSpecOutdated, first.file)]
         }
@@ -81,6 +81,6 @@ package struct DeviceInventory: Sendable {
 }
 
 extension DeviceCatalog.Entry {
-    /// How the core knows it.
+    /// The device as the core identifies it.
     var device: Device { Device(resource: spec.resource, name: name) }
 }

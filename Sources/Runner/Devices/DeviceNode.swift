@@ -6,7 +6,7 @@ struct DeviceNode: Sendable {
     let description: OCIConfiguration.Device
     /// The host's file, without links.
     let hostPath: String
-    /// What the device cgroup allows: some of `rwm`.
+    /// The device cgroup's access rights, a subset of `rwm`.
     let permissions: String
     /// How the spec's numbers disagree with the host's.
     private(set) var discrepancy: String?
@@ -14,9 +14,10 @@ struct DeviceNode: Sendable {
     /// The major number of `/dev/null` and its like, which every container has anyway.
     private static let memoryMajor: UInt32 = 1
 
-    /// The host's node counts: numbers that the kernel assigns can change with each boot.
+    /// Takes the device numbers from the host's node, since they can change with each boot.
     ///
-    /// - Throws: `RunnerError` when the host has no such node; the spec's numbers may then be another device's.
+    /// - Throws: `RunnerError` when the host has no such node; the spec's numbers may then be
+    ///   another device's.
     init(_ node: CDISpec.Node) throws(RunnerError) {
         hostPath = Files.realPath(node.hostPath)
         permissions = node.permissions
@@ -50,7 +51,7 @@ struct DeviceNode: Sendable {
             uid: node.uid, gid: node.gid ?? (hostType == nil ? nil : status.st_gid))
     }
 
-    /// The container's own copy of the node, which belongs to the task's user if it would be closed to them.
+    /// The device node for a container, given to the task's user if they would lack access.
     ///
     /// Giving them the node's group instead would also open that group's files in volumes.
     func description(for user: ProcessUser) -> OCIConfiguration.Device {
@@ -62,14 +63,14 @@ struct DeviceNode: Sendable {
         return device
     }
 
-    /// The group through which other users of the container can open it; `nil` if they need none.
+    /// The group that the container's other users need to open the device; `nil` if none.
     var openingGroup: UInt32? {
         description.fileMode & 0o066 == 0o060 && description.gid != 0 ? description.gid : nil
     }
 
-    /// What is the same for all names of the device, and differs between devices.
+    /// A key that identifies the device, whatever its name.
     ///
-    /// Numbers don't tell pipes apart, nor stand-ins for GPUs that are made from `/dev/null`.
+    /// It includes paths for pipes and for fake GPUs made from `/dev/null`, which share numbers.
     var identity: String {
         let numbers = "\(description.type) \(description.major):\(description.minor)"
         guard description.type == "p" || description.major == Self.memoryMajor else {

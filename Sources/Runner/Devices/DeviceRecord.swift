@@ -6,14 +6,14 @@ import Model
 struct DeviceRecord: Codable, Sendable {
     /// The identities of the device nodes that only this container may have.
     ///
-    /// Names would not do: a regenerated spec may give a GPU another one, or its name to another GPU.
+    /// Names are not stable: a regenerated spec may rename a GPU, or give its name to another.
     var nodes: Set<String>
     /// The groups that go with the devices, for `exec` as another user.
     var groups: [UInt32] = []
     /// Whether a hook must run before the next task gets the devices.
     var hasCleanup = false
 
-    /// Writes the record in one step.
+    /// Writes the record atomically.
     func write(to paths: ContainerPaths) throws(RunnerError) {
         try Files.replace(paths.deviceFile, with: (try? JSONEncoder().encode(self)) ?? Data())
     }

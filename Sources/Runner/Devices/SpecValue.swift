@@ -1,11 +1,11 @@
 import Yams
 
-/// A value in a CDI spec, which knows its place for error messages.
+/// A value in a CDI spec, with its path for error messages.
 ///
 /// JSON is read as YAML, so the format need not match the file's extension.
 struct SpecValue {
     private let node: Node
-    /// Such as `devices[0].name`; empty for the whole file.
+    /// The value's path, such as `devices[0].name`; empty for the whole file.
     private let path: String
 
     /// The deepest nesting, in brackets and columns of indentation; the parser is recursive.
@@ -56,7 +56,7 @@ struct SpecValue {
         return SpecValue(value, at: path.isEmpty ? name : "\(path).\(name)")
     }
 
-    /// The places of this object's fields other than some; none if it is no object.
+    /// The paths of this object's fields that are not `known`; none if it is not an object.
     func fields(besides known: [String]) -> [String] {
         guard case .mapping(let mapping) = node else { return [] }
         let known = known.map { $0.lowercased() }

@@ -2,7 +2,7 @@ import CShims
 import Glibc
 import Model
 
-/// Runs a real container, which shows what no look at files can: that tasks run here.
+/// Runs a real container, to prove that tasks can run here.
 extension Doctor {
     /// What the container prints when all is well.
     private static let success = "a container ran, and its read-only mounts are read-only"
@@ -14,7 +14,7 @@ extension Doctor {
         echo '\(success)'
         """
 
-    /// The same for the outbound network.
+    /// What the container prints when its outbound network works.
     private static let networkSuccess =
         "a container got a default route, with link-local addresses blocked"
 
@@ -42,7 +42,7 @@ extension Doctor {
         trial(of: "container", expecting: success, directory, runtime, arguments)
     }
 
-    /// Does the same with a container that has an outbound network; tasks run without that, too.
+    /// Tries a container with an outbound network; failure is only a warning.
     package static func tryOutboundNetwork(
         for directory: String, runtime: String?, arguments: (_ folder: String) -> [String]
     ) -> Finding {

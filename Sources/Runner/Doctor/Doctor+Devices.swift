@@ -28,7 +28,7 @@ extension Doctor {
             + inventory.warnings.map { Finding(subject: "devices", level: .warning, message: $0) }
     }
 
-    /// Has `nvidia-smi -L` run in a container for each free GPU, where it must list just that one.
+    /// Checks that `nvidia-smi -L` in a container for each free GPU lists only that GPU.
     ///
     /// `arguments` make this program call `runContainer` in a folder, with a device.
     package static func tryGPUs(

@@ -8,18 +8,17 @@ extension Doctor {
         package var obstacle: String?
         /// How many UIDs are available to tasks.
         package var userCount: UInt64
-        /// What is to be done so that tasks can have other users than root; `nil` when they can.
+        /// How to let tasks run as users other than root; `nil` if they already can.
         package var remedy: String?
-        /// The user who needs lingering, or systemd kills their processes at logout; `nil` when
-        /// that cannot happen.
+        /// The user who needs lingering to keep systemd from killing tasks at logout, if any.
         package var mustLinger: String?
-        /// What would give the user cgroups; `nil` if systemd delegates them.
+        /// How to give the user cgroups; `nil` if systemd delegates them.
         package var groupsRemedy: String?
     }
 
-    /// Looks at the user who runs this, for a node whose data are to be in `directory`; `nil` for root.
+    /// Probes the current user's rights for a node with data in `directory`; `nil` for root.
     ///
-    /// What exists of the path is tried out.
+    /// The probe runs in the deepest existing directory of that path.
     static func rootlessUser(_ directory: String) -> RootlessStatus? {
         guard geteuid() != 0 else { return nil }
         let given = RootlessSetup.given()
@@ -45,7 +44,7 @@ extension Doctor {
         return found
     }
 
-    /// The directory, or the lowest one above it that is there.
+    /// The directory, or its nearest existing ancestor.
     static func existing(_ directory: String) -> String {
         var directory = directory
         while !Files.isDirectory(directory), let slash = directory.lastIndex(of: "/") {
@@ -96,7 +95,7 @@ extension Doctor {
         ]
     }
 
-    /// What an outage costs on a node that cannot pause.
+    /// The warning for a node that cannot pause tasks during an outage.
     static let withoutFreezer = Finding(
         subject: "outages", level: .warning,
         message:

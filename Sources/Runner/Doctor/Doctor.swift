@@ -1,10 +1,10 @@
 import Glibc
 
-/// Tells whether a machine can run tasks, and what of their limits it will not enforce.
+/// Checks whether a machine can run tasks, and which of their limits it will not enforce.
 package enum Doctor {
-    /// How grave a finding is.
+    /// The severity of a finding.
     package enum Level: String, Codable, Sendable {
-        /// As it should be.
+        /// Nothing is wrong.
         case ok
         /// Tasks run, but something is not enforced or not available.
         case warning
@@ -12,11 +12,11 @@ package enum Doctor {
         case error
     }
 
-    /// One thing that was looked at.
+    /// The result of one check.
     package struct Finding: Codable, Equatable, Sendable {
-        /// What was looked at, in a word or two.
+        /// What was checked, in a word or two.
         package var subject: String
-        /// How grave it is.
+        /// The finding's severity.
         package var level: Level
         /// What was found, and what to do about it.
         package var message: String
@@ -27,9 +27,9 @@ package enum Doctor {
         }
     }
 
-    /// What is looked at.
+    /// The facts gathered about a machine.
     package struct Machine: Sendable {
-        /// Who looks at it; `nil` for root.
+        /// The current user's rootless status; `nil` for root.
         package var rootlessUser: RootlessStatus?
         /// The names of programs that were found.
         package var programs: Set<String>
@@ -41,7 +41,7 @@ package enum Doctor {
         package var controllers: Set<String>
         /// Whether swap is counted.
         package var countsSwap: Bool
-        /// Whether it can be limited what tasks write to their root file systems.
+        /// Whether tasks' writes to their root file systems can be limited.
         package var limitsDisk: Bool
     }
 
@@ -53,13 +53,13 @@ package enum Doctor {
         case v1
         /// Version 1, with version 2 beside it.
         case hybrid
-        /// Not at all.
+        /// No cgroups are mounted.
         case none
     }
 
-    /// Looks at the machine that this runs on.
+    /// Inspects the current machine.
     ///
-    /// What an ordinary user may do is tried out where a node's data are to be.
+    /// An unprivileged user's rights are probed in `directory`, the node's future data directory.
     package static func machine(for directory: String) -> Machine {
         let root = "/sys/fs/cgroup"
         let groups = Cgroups()
@@ -81,7 +81,7 @@ package enum Doctor {
             limitsDisk: DiskQuota(directory: existing(directory)).isEnforced)
     }
 
-    /// What is to be said about a machine; an error means that no task can run there.
+    /// The findings for a machine; an error means that no task can run there.
     package static func examine(_ machine: Machine) -> [Finding] {
         rights(machine) + [runtime(machine)]
             + [
@@ -168,7 +168,7 @@ package enum Doctor {
         return Finding(subject: "cgroups", level: .ok, message: mode.rawValue)
     }
 
-    /// Memory and processes are read back, and a task whose limits don't hold is refused.
+    /// Checks one cgroup controller; a node refuses tasks if memory or pids limits don't hold.
     private static func controller(_ name: String, _ machine: Machine) -> Finding {
         if machine.controllers.contains(name) {
             return Finding(subject: "\(name) limits", level: .ok, message: "enforced")

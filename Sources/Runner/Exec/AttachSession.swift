@@ -6,11 +6,10 @@ import Model
 ///
 /// Output comes from the task's log, where it can be read again. Input is delivered once.
 final class AttachSession: SessionEndpoint {
-    /// What a task's program reads.
     enum Kind: String {
-        /// What its client sends, up to its end.
+        /// A byte stream from the client, up to EOF.
         case stream
-        /// What is typed at its terminal.
+        /// Keystrokes at a terminal.
         case terminal
     }
 

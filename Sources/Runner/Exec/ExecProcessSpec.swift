@@ -6,10 +6,10 @@ struct ExecProcessSpec {
     /// The runtime's description of a process.
     let json: Data
 
-    /// Describes a program beside a task's own process, which `process` is.
+    /// Describes a program to run beside `process`, the task's main process.
     ///
-    /// - Throws: `ContainerFailure` 127 or 126 when there is no such program, or none that can be
-    ///   executed; `RunnerError` for a user that is unknown there.
+    /// - Throws: `ContainerFailure` 127 or 126 if the program is missing or not executable;
+    ///   `RunnerError` for a user unknown in the container.
     init(
         _ program: ExecProgram, in paths: ContainerPaths, beside process: Int32, mark: String,
         on node: RootlessUser?
@@ -26,7 +26,7 @@ struct ExecProcessSpec {
         let account = annotations?[BundleWriter.accountAnnotation].map { _ in
             UnixAccount(user: user.user, group: user.group, otherGroups: user.otherGroups)
         }
-        // All that is mounted there, too.
+        // This path shows the container's root with all its mounts.
         let tree = RootTree("/proc/\(process)/root", as: account)
         var added = program.environment + [mark]
         if let wanted = program.user, account != nil {
@@ -63,7 +63,7 @@ struct ExecProcessSpec {
         description["cwd"] = place
         description["capabilities"] = capabilities
         description["terminal"] = program.terminal != nil
-        // The runtime sets it about when the program begins, which then hears of a change.
+        // The runtime sets the size around the start, so the program may see a resize.
         description["consoleSize"] = program.terminal.map {
             ["height": Int($0.rows), "width": Int($0.columns)]
         }
@@ -73,7 +73,7 @@ struct ExecProcessSpec {
 }
 
 extension ProcessUser {
-    /// Reads the numbers of a runtime's description.
+    /// Reads the IDs from an OCI `user` object.
     init(_ description: [String: Any]) {
         self = .root
         user = UInt32(clamping: description["uid"] as? Int ?? 0)
@@ -83,7 +83,7 @@ extension ProcessUser {
         }
     }
 
-    /// The numbers as a runtime wants them.
+    /// The IDs as an OCI `user` object.
     var description: [String: Any] {
         [
             "uid": Int(user), "gid": Int(group), "additionalGids": otherGroups.map(Int.init),

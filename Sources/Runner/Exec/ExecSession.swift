@@ -64,7 +64,7 @@ final class ExecSession: SessionEndpoint {
             (try invocation.pipe(\.output), .stdout), (try invocation.pipe(\.errors), .stderr),
         ]
         if program.hasInput { ends.input = try invocation.pipe(\.input) }
-        // The program's user opens them again as `/dev/stdout` and the like.
+        // Let the program's user reopen the pipes as `/dev/stdout` and the like.
         for case let pipe? in [invocation.input, invocation.output, invocation.errors] {
             fchmod(pipe.number, 0o666)
         }
@@ -89,7 +89,7 @@ final class ExecSession: SessionEndpoint {
         var ends = SessionPump.Ends(witness: witness)
         let limit = Int32(ExecSession.startTimeMax / .milliseconds(1))
         let terminal = Descriptor(magpie_receive_descriptor(listener.number, witness.number, limit))
-        // Without one, the runtime is about to end and to say why.
+        // No terminal means that the runtime is about to exit with an error.
         guard let terminal else { return ends }
         ends.outputs = [(terminal, .stdout)]
         ends.inputKind = .terminal
@@ -98,10 +98,10 @@ final class ExecSession: SessionEndpoint {
         return ends
     }
 
-    /// The pump's; good for as long as the program runs.
+    /// The terminal, owned by the pump; valid while the program runs.
     private weak var terminal: Descriptor?
 
-    /// Starts the runtime, and returns what tells of its end.
+    /// Starts the runtime, and returns a pidfd that signals its exit.
     private func start(_ invocation: Invocation) throws(RunnerError) -> Descriptor {
         let child = try invocation.start()
         runtime = child
@@ -128,7 +128,7 @@ final class ExecSession: SessionEndpoint {
 
     func close() {
         if let runtime {
-            // Who kills the runtime too early does not learn what it was about to start.
+            // Wait for the PID file: killing the runtime earlier could orphan the program.
             let limit = ContinuousClock.now + ExecSession.startTimeMax
             while !Files.exists(file("pid")), !runtime.hasEnded(), limit > .now {
                 usleep(2_000)
@@ -139,7 +139,7 @@ final class ExecSession: SessionEndpoint {
             endProcesses()
         }
         for ending in ["json", "pid", "log", "sock", "err"] { Files.remove(file(ending)) }
-        // What runc leaves when it is killed while it writes the process ID.
+        // runc leaves this temporary file if it is killed while writing the PID.
         Files.remove("\(oci.configuration.runDirectory)/calls/.\(number).pid")
     }
 

@@ -3,14 +3,14 @@ import Model
 
 /// Exec and attach sessions with this node's containers.
 final class ExecSessions: @unchecked Sendable {
-    /// How many programs of calls run at a time, on all containers together; a job may have a step on each core.
+    /// The most concurrent exec sessions on the node; a job may have a step on each core.
     static let countMax = max(64, 2 * ProcessInfo.processInfo.processorCount)
 
     /// A session that has not been closed.
     private struct OpenSession {
         var container: ContainerID
         var pump: SessionPump
-        /// Whether it goes to the task's own input, which goes on without it.
+        /// Whether the session attaches to the task's own input, which outlives it.
         var isInput = false
     }
 
@@ -20,7 +20,7 @@ final class ExecSessions: @unchecked Sendable {
     private let lock = NSLock()
     private var sessions: [ExecSessionKey: OpenSession] = [:]
     private var inputs: [ContainerID: SessionPump] = [:]
-    /// Numbers are not used again by a later daemon: a runtime that an earlier one called may yet write.
+    /// Starts at random to avoid reuse: an earlier daemon's runtime may still write its files.
     private var lastSessionNumber = UInt64.random(in: 0..<1 << 30)
 
     init(runtime: ContainerRuntime, isRunning: @escaping @Sendable (ContainerID) -> Bool) {
@@ -96,7 +96,7 @@ final class ExecSessions: @unchecked Sendable {
     private func openInput(_ id: ContainerID, _ key: ExecSessionKey) -> ExecSessionReply {
         let pump: SessionPump? = lock.withLock {
             guard let pump = inputs[id] else { return nil }
-            // Whoever comes last has it: a client that has lost its node comes back by another one.
+            // The newest session wins: a client that lost its node reconnects through another.
             sessions = sessions.filter { !($0.value.isInput && $0.value.container == id) }
             sessions[key] = OpenSession(container: id, pump: pump, isInput: true)
             return pump
@@ -112,9 +112,9 @@ final class ExecSessions: @unchecked Sendable {
         return pump.opened
     }
 
-    // MARK: A container's life
+    // MARK: Container lifecycle
 
-    /// Takes hold of the input of a container that has one, before its program asks for some.
+    /// Attaches to a container's input, if it has one, before its program reads from it.
     func beginInput(_ paths: ContainerPaths) {
         guard let kind = Files.text(paths.inputMark).flatMap({ AttachSession.Kind(rawValue: $0) })
         else { return }
@@ -125,13 +125,13 @@ final class ExecSessions: @unchecked Sendable {
         pump.start {}
     }
 
-    /// Gives the clients of a container's programs more time, since an outage has silenced them.
+    /// Extends the timeouts of a container's exec sessions, whose clients an outage has cut off.
     func hold(of id: ContainerID) {
         let open = lock.withLock { sessions.values.filter { $0.container == id && !$0.isInput } }
         for session in open { session.pump.excuseSilence() }
     }
 
-    /// Whether a container's piped input was ended for it, or may have been by a daemon's end.
+    /// Whether a container's piped input was cut off, by a silent client or maybe a daemon restart.
     func isInputCut(of paths: ContainerPaths) -> Bool {
         guard Files.text(paths.inputMark) == AttachSession.Kind.stream.rawValue else {
             return false
@@ -139,9 +139,9 @@ final class ExecSessions: @unchecked Sendable {
         return lock.withLock { inputs[paths.id] }?.isAbandoned ?? true
     }
 
-    /// Lets go of a container's input, before the container is removed.
+    /// Closes a container's input, before the container is removed.
     ///
-    /// Programs die with it. Their sessions stay until the client has fetched the rest, or falls silent.
+    /// Exec programs die with it. Their sessions stay until the client has the output or times out.
     func end(of id: ContainerID) {
         let input = lock.withLock {
             sessions = sessions.filter { !($0.value.isInput && $0.value.container == id) }
@@ -150,7 +150,7 @@ final class ExecSessions: @unchecked Sendable {
         input?.close()
     }
 
-    /// Ends all programs of clients, and waits until they have: nothing of them outlives the daemon.
+    /// Ends all exec programs and waits for them, so that none outlives the daemon.
     func endAll() {
         let pumps = lock.withLock {
             sessions.values.filter { !$0.isInput }.map(\.pump) + Array(inputs.values)
@@ -166,10 +166,10 @@ final class ExecSessions: @unchecked Sendable {
         for name in Files.names(in: directory) { Files.remove("\(directory)/\(name)") }
     }
 
-    /// Ends programs of calls that an earlier daemon could not end; its clients are gone.
+    /// Kills exec programs left by an earlier daemon, and reattaches a terminal's input.
     func adopt(_ paths: ContainerPaths) {
         runtime.processes.end(of: paths, where: \.isOfExecSession)
-        // A stream has ended for its program when the earlier daemon let go of it.
+        // A piped input got EOF when the earlier daemon exited.
         if Files.text(paths.inputMark) == AttachSession.Kind.terminal.rawValue { beginInput(paths) }
     }
 }

@@ -8,29 +8,28 @@ import Model
 ///
 /// Every method runs on the pump's thread.
 protocol SessionEndpoint: AnyObject {
-    /// Makes the other end, and says by which descriptors it is reached; the pump closes them.
+    /// Opens the program's side, and returns its descriptors; the pump closes them.
     func open() throws(ContainerFailure) -> SessionPump.Ends
-    /// The program has ended: how.
+    /// Called when the program has ended; returns how it ended.
     func ended() -> ExecSessionEnd
-    /// Nobody listens any more: what belongs to the call alone is to end.
+    /// Ends the session's own processes and removes its files.
     func close()
-    /// The client's terminal has this size now.
     func resize(_ size: TerminalSize)
 }
 
-/// Copies bytes between a session's client and its program, on a thread that sleeps until it can.
+/// Copies bytes between a session's client and its program, on a dedicated polling thread.
 ///
 /// Both directions have backpressure: output that the client has not fetched stays in the program's
 /// pipe, and input that the program has not read stays with the client.
 final class SessionPump: @unchecked Sendable {
     typealias Answer = @Sendable (ExecSessionReply) -> Void
 
-    /// The descriptors at the program's side; each is closed when it is neither input nor output.
+    /// The program-side descriptors; each closes once it is neither input nor output.
     struct Ends {
         /// Where input goes.
         var input: Descriptor?
         var inputKind = InputKind.pipe
-        /// Where output comes from; without a stream it is thrown away.
+        /// The output descriptors; output without a stream is discarded.
         var outputs: [(descriptor: Descriptor, stream: LogStream?)] = []
         /// Becomes readable when the program has ended.
         var witness: Descriptor?
@@ -39,26 +38,26 @@ final class SessionPump: @unchecked Sendable {
     /// How input is written, and ended.
     enum InputKind {
         case pipe
-        /// A packet socket, of which the other direction stays open.
+        /// A packet socket; EOF shuts down only the sending direction.
         case packets
-        /// Ends with a character.
+        /// A terminal; EOF is sent as Ctrl-D.
         case terminal
     }
 
-    /// Something that waits, and until when.
+    /// A pending read or write request, and its deadline.
     private struct Waiting {
         var place: UInt64 = 0
         var until: ContinuousClock.Instant
         var answer: Answer
     }
 
-    /// How long output may follow a program's end, from what it has left behind.
+    /// How long output from leftover processes is read after the program ends.
     private static let drainTimeMax: Duration = .seconds(2)
-    /// How much is written at once: no more than the monitor takes in a packet.
+    /// The largest single write, limited by the monitor's packet size.
     private static let packetSizeBytesMax = 8 << 10
 
     private let endpoint: any SessionEndpoint
-    /// Whether the call ends when nobody asks; else its input does.
+    /// Whether a client timeout ends the session, or only its input.
     private let endsWithSilence: Bool
     private let silenceMax: Duration
     private let wake = Wakeup()
@@ -75,7 +74,7 @@ final class SessionPump: @unchecked Sendable {
     private var isClosing = false
     private var isGone = false
 
-    /// The thread's own.
+    /// Used only by the pump's thread, like the fields below.
     private var ends = Ends()
     private var pendingEnd: ExecSessionEnd?
     private var drainUntil: ContinuousClock.Instant?
@@ -86,7 +85,7 @@ final class SessionPump: @unchecked Sendable {
         self.endsWithSilence = endsWithSilence
     }
 
-    /// Begins; `finished` is told when nothing is left.
+    /// Starts the pump's thread; calls `finished` after the session is cleaned up.
     func start(finished: @escaping @Sendable () -> Void) {
         let thread = Thread { [self] in
             run()
@@ -97,7 +96,7 @@ final class SessionPump: @unchecked Sendable {
         thread.start()
     }
 
-    // MARK: What the client wants
+    // MARK: Client commands
 
     /// Carries a command out, or refuses it; answers exactly once.
     func handle(_ command: ExecSessionCommand, _ answer: @escaping Answer) {
@@ -120,7 +119,7 @@ final class SessionPump: @unchecked Sendable {
         wake?.signal()
     }
 
-    /// What tells a client that it is connected.
+    /// The reply to a client that opens the session.
     var opened: ExecSessionReply {
         lock.withLock {
             lastHeard = .now
@@ -128,7 +127,7 @@ final class SessionPump: @unchecked Sendable {
         }
     }
 
-    /// What every command is answered once nothing can come of it.
+    /// The reply to every command once the session is gone or its input abandoned.
     private var refusal: ExecSessionReply? {
         if isGone || wake == nil { return SessionPump.gone }
         return input.isAbandoned ? SessionPump.abandoned : nil
@@ -137,15 +136,14 @@ final class SessionPump: @unchecked Sendable {
     /// Whether the input was ended because its client was silent.
     var isAbandoned: Bool { lock.withLock { input.isAbandoned } }
 
-    /// The client's silence so far is not its fault.
+    /// Restarts the client's timeout, after a silence that was not its fault.
     func excuseSilence() { lock.withLock { lastHeard = .now } }
 
-    /// Waits until nothing is left, for a bounded time.
+    /// Waits, for a bounded time, until the pump's thread has finished.
     func waitForEnd() { _ = over.wait(timeout: .now() + SessionPump.endSecondsMax) }
 
     private static let endSecondsMax = 15.0
 
-    /// Ends the call from this side.
     func close() {
         lock.withLock { isClosing = true }
         wake?.signal()
@@ -167,7 +165,7 @@ final class SessionPump: @unchecked Sendable {
         return steps + readerSteps(isOver: wait <= .zero)
     }
 
-    /// Answers the reader, if there is something for it or its time is up.
+    /// Answers the pending read, if there is output or its time is up.
     private func readerSteps(isOver: Bool = false) -> [() -> Void] {
         guard let waiting = reader else { return [] }
         guard let (runs, next) = output.read(from: waiting.place) else {
@@ -198,7 +196,7 @@ final class SessionPump: @unchecked Sendable {
         guard taken == place, !bytes.isEmpty else {
             return steps + [{ answer(.taken(upTo: taken)) }]
         }
-        // No room at all: the answer waits for some, so that nobody asks again and again.
+        // The buffer is full: delay the reply until there is room, so the client does not spin.
         writer = Waiting(until: .now + ExecSessionCommand.writeWaitMax, answer: answer)
         return steps
     }
@@ -212,7 +210,7 @@ final class SessionPump: @unchecked Sendable {
 
     // MARK: The thread
 
-    /// Far longer than any sleep of a turn.
+    /// A loop iteration longer than this means that the daemon was suspended.
     private static let turnTimeMax: Duration = .seconds(10)
 
     private func run() {
@@ -227,7 +225,7 @@ final class SessionPump: @unchecked Sendable {
         var lastTurn = ContinuousClock.now
         while !isOver() {
             turn()
-            // A daemon that stood still has heard nobody.
+            // Do not count the daemon's own suspension as client silence.
             if ContinuousClock.now - lastTurn > max(silenceMax / 2, Self.turnTimeMax) {
                 excuseSilence()
             }
@@ -249,7 +247,7 @@ final class SessionPump: @unchecked Sendable {
         lock.withLock {
             if isClosing { return true }
             guard ContinuousClock.now - lastHeard > silenceMax else { return false }
-            // A task's input has no end of its own, but the monitor's: only it ends.
+            // An attach session lasts as long as the monitor; a timeout closes only its input.
             if !endsWithSilence, end == nil, ends.inputKind == .packets { input.abandon() }
             return endsWithSilence || end != nil
         }
@@ -280,7 +278,7 @@ final class SessionPump: @unchecked Sendable {
         for step in steps { step() }
     }
 
-    /// How long the thread sleeps at most: waits may end a little late.
+    /// The thread's longest sleep, and so how late a timeout may fire.
     private var sleepMilliseconds: Int32 {
         lock.withLock { reader != nil || writer != nil } || drainUntil != nil ? 100 : 1_000
     }
@@ -303,7 +301,7 @@ final class SessionPump: @unchecked Sendable {
         if let target = ends.input {
             count = Glibc.write(target.number, part, part.count)
             if count < 0, errno == EAGAIN || errno == EINTR { return }
-            // The program reads no more: what is sent to it is taken and forgotten, as by a shell.
+            // The program stopped reading: discard its input, as a shell would.
             if count < 0 { count = part.count }
         }
         lock.withLock { input.passed(count) }

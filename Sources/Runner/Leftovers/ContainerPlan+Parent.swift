@@ -3,10 +3,10 @@ import Model
 /// How a container stays open for the processes that its program leaves behind
 /// (`Docs/Internals/Decisions/0090`).
 extension ContainerPlan {
-    /// Whether its program needs `magpie-chunk` as a parent.
+    /// Whether the program needs `magpie-chunk` as a parent.
     ///
-    /// The members of a chunk have one. At a terminal the program must lead the session, and its end
-    /// hangs up on the others.
+    /// A chunk's members already have one. On a terminal the program must be the session leader,
+    /// and its exit sends SIGHUP to the other processes.
     var needsParent: Bool {
         spec.options.terminal == nil && spec.chunk?.hasSeveralMembers != true
             && Rank(spec)?.isIdle != true
@@ -15,12 +15,12 @@ extension ContainerPlan {
     /// Whether `magpie-chunk` may write `LeftoverNotes`.
     var hasNotes: Bool { ownFiles.contains { $0.target == LeftoverNotes.target } }
 
-    /// The container in which `magpie-chunk`, which is at this path of the host, starts the program.
+    /// The plan in which `magpie-chunk`, at host path `program`, starts the task's program.
     func underParent(_ program: String) -> ContainerPlan {
         var plan = self
         let grace = max(spec.grace.nanoseconds / 1_000_000, 0)
         plan.spec.command = [Self.chunkProgramTarget, "--parent", "\(grace)"] + spec.command
-        // A task of an older release would count as asking for limits if they were not the defaults.
+        // Keep the default limit, or an older release's task would seem to ask for limits.
         if spec.asksForLimits { plan.allowOwnProcess() }
         if !ownFiles.contains(where: { $0.target == Self.chunkProgramTarget }) {
             plan.mountOwn(program, at: Self.chunkProgramTarget)

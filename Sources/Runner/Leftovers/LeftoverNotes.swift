@@ -1,8 +1,8 @@
 import Glibc
 
-/// What `magpie-chunk` has noted of a container's leftover processes; `Sources/Chunk/leftovers.c` writes it.
+/// The notes on a container's leftover processes, written by `Sources/Chunk/leftovers.c`.
 ///
-/// The task can write the file too, and so misreport only itself.
+/// The task can write the file too, but can only misreport itself.
 struct LeftoverNotes {
     /// Where the container has the file.
     static let target = "/dev/.magpie-notes"
@@ -43,10 +43,9 @@ struct LeftoverNotes {
                 ? " and \(idleMembers.count - names.count) more" : "")
     }
 
-    /// The file's path on the host, without links.
+    /// The file's real path on the host.
     ///
-    /// In the writable layer it counts towards the task's disk use, and the container's own `/dev`
-    /// hides it.
+    /// It is in the writable layer, so counts as the task's disk use; the `/dev` mount hides it.
     static func source(of paths: ContainerPaths) -> String {
         Files.realPath(paths.layer) + "/upper" + target
     }

@@ -1,7 +1,7 @@
 import Dispatch
 import Model
 
-/// The logs on this node: read while they are written, stored as trees afterwards, and deleted in time.
+/// This node's logs: readable while written, then stored as trees, and finally deleted.
 struct ContainerLogs {
     /// How long a monitor may take to write the last output of a container that was destroyed.
     private static let flushTimeMax: Duration = .seconds(2)
@@ -40,12 +40,12 @@ struct ContainerLogs {
             }
             guard var chunk = found else { return nil }
             rotator.withFollowers { $0.read(chunk, of: id, from: place, at: clock.now) }
-            // Several looks are one excerpt, as long as nothing is missing between them.
+            // Successive reads form one excerpt, unless there is a gap between them.
             if let begin, chunk.begin == start.fallback { chunk.begin = begin }
             begin = chunk.begin
             let isWaitOver = clock.now >= end || Task.isCancelled
             if !chunk.entries.isEmpty || chunk.isEnd || isWaitOver { return chunk }
-            // What was counted from the end is settled by the first look.
+            // The first read fixes a start that was relative to the log's end.
             if case .newest = start {
                 start = .newest(after: chunk.next)
             } else {
@@ -58,34 +58,33 @@ struct ContainerLogs {
     private func readOnce(_ id: ContainerID, from start: LogStart) -> LogChunk? {
         let directory = ContainerPaths(id, configuration).log
         let chunk = LogReader(directory: directory).read(from: start, isOver: isOver(id))
-        // Checked afterwards, since it may be removed meanwhile. One that is being made will have a log.
+        // Check after reading: the log may be removed meanwhile, or not be created yet.
         if Files.isDirectory(directory) || lifecycle(id).expectsLog { return chunk }
         guard ended.wasEmpty(id) else { return nil }
         return LogChunk(entries: [], begin: .beginning, next: .beginning, isEnd: true)
     }
 
-    /// Whether nothing more will be written into a container's log, also where the disk has not taken
-    /// in the mark that says so.
+    /// Whether a container's log is complete, even if the end marker could not be written.
     private func isOver(_ id: ContainerID) -> Bool {
         let lifecycle = lifecycle(id)
         if lifecycle.isPastCreation { return lifecycle.isOver }
-        // A bundle is made before its log: one that is missing was removed, or the machine has restarted.
+        // A bundle is created before its log, so a missing one means a removal or a reboot.
         let paths = ContainerPaths(id, configuration)
         return Files.exists(paths.log) && !Files.exists(paths.bundle)
     }
 
-    // MARK: A container's life
+    // MARK: Container lifecycle
 
-    /// Takes note of a log; returns an older one that is too many now.
+    /// Registers a log; returns an older log that now exceeds the retention limit.
     func keep(_ id: ContainerID) -> ContainerID? { retained.add(id) }
 
-    /// A log has grown; on the watcher's thread.
+    /// Handles a log's growth; runs on the watcher's thread.
     func changed(_ id: ContainerID) {
         changes.tell(id)
         rotator.changed(id)
     }
 
-    /// A container's end was told.
+    /// Wakes a log's readers and schedules a trim, once its container has ended.
     func end(_ id: ContainerID) {
         changes.tell(id)
         rotator.trimSoon(id)
@@ -104,14 +103,14 @@ struct ContainerLogs {
         return packer.store(paths, settle: rotator.settle)
     }
 
-    /// A container is removed; its log stays until it expires.
+    /// Keeps a removed container's log until it expires.
     func outlive(_ paths: ContainerPaths) {
         LogReserves.release("\(paths.log)/log")
         changes.forget(paths.id)
         ended.add([paths.id])
     }
 
-    /// Deletes a log; returns those of the task's earlier attempts, which are to go too.
+    /// Deletes a log; returns the task's earlier attempts, whose logs must be deleted too.
     func remove(_ id: ContainerID) -> [ContainerID] {
         let earlier = retained.remove(upTo: id)
         ended.remove(id)
@@ -132,7 +131,7 @@ struct ContainerLogs {
         return deleted
     }
 
-    /// Takes note of an earlier daemon's raw logs; returns those that are too many.
+    /// Registers an earlier daemon's raw logs; returns those beyond the retention limit.
     func adopt(ofContainers known: Set<ContainerID>, sweep: BlockingQueue) -> [ContainerID] {
         let directory = "\(configuration.dataDirectory)/logs"
         let names = Files.names(in: directory)
@@ -149,6 +148,6 @@ struct ContainerLogs {
         return ids.compactMap(keep)
     }
 
-    /// Nobody waits for output any more.
+    /// Wakes all readers that wait for output.
     func releaseReaders() { changes.releaseAll() }
 }

@@ -17,7 +17,7 @@ final class EmptyLogs: Sendable {
         lock.withLock { tokens(of: id.task).contains(id.token) }
     }
 
-    /// Records an empty log; returns whether the disk took the record.
+    /// Records an empty log; returns whether the write succeeded.
     func add(_ id: ContainerID) -> Bool {
         lock.withLock {
             try? Files.makeDirectory(directory)

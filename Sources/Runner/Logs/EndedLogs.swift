@@ -2,7 +2,7 @@ import Glibc
 import Model
 import Synchronization
 
-/// The raw logs of removed containers, which it deletes when `LogExpiry` says so.
+/// Holds the raw logs of removed containers, and deletes them as `LogExpiry` decides.
 final class EndedLogs: Sendable {
     /// What a log's folder is called while it is deleted.
     static let removedSuffix = ".removed"
@@ -18,14 +18,13 @@ final class EndedLogs: Sendable {
         empty = EmptyLogs(directory: "\(configuration.dataDirectory)/empty-logs")
     }
 
-    /// Takes the logs of containers that are gone.
     func add(_ ids: [ContainerID]) {
         let logs = ids.compactMap { id -> LogExpiry.Log? in
             let paths = ContainerPaths(id, configuration)
             guard let ended = Files.written(paths.endedMark) ?? Files.written(paths.log) else {
                 return nil
             }
-            // What is beyond the usual size is trimmed once it was read.
+            // Anything beyond the usual size is trimmed once it has been read.
             let usual = configuration.logSizeBytesMax(memberCount: paths.memberCount)
             let size = min(LogReader(directory: paths.log).sizeBytes, usual)
             return LogExpiry.Log(
@@ -71,7 +70,7 @@ final class EndedLogs: Sendable {
         }
     }
 
-    /// In one step: a reader would take part of a log for all of it.
+    /// Deletes a log atomically, so that no reader mistakes a part for the whole.
     private func delete(_ directory: String) {
         let away = directory + EndedLogs.removedSuffix
         Files.remove(rename(directory, away) == 0 ? away : directory)

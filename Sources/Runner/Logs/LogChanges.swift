@@ -3,7 +3,7 @@ import Model
 
 /// Lets readers of a log sleep until something was written into it.
 final class LogChanges: Sendable {
-    /// What is waited for is counted, so that a change between looking and waiting is not missed.
+    /// Changes are counted, so that one between a read and the wait is not missed.
     private struct State {
         var counts: [ContainerID: UInt64] = [:]
         var waiters: [ContainerID: [UInt64: CheckedContinuation<Void, Never>]] = [:]
@@ -13,18 +13,18 @@ final class LogChanges: Sendable {
     private let lock = NSLock()
     private nonisolated(unsafe) var state = State()
 
-    /// How long a reader sleeps at most: a change that the kernel did not tell of shows then.
+    /// The longest that a reader sleeps, in case inotify misses a change.
     static let sleepMax: Duration = .seconds(2)
 
     /// How many changes there were so far.
     func count(of id: ContainerID) -> UInt64 { lock.withLock { state.counts[id] ?? 0 } }
 
-    /// A log has changed.
+    /// Counts a change to a log, and wakes its readers.
     func tell(_ id: ContainerID) {
         release(id) { $0.counts[id, default: 0] &+= 1 }
     }
 
-    /// A log will not change any more.
+    /// Forgets a log that will not change again, and wakes its readers.
     func forget(_ id: ContainerID) {
         release(id) { $0.counts[id] = nil }
     }
@@ -37,7 +37,6 @@ final class LogChanges: Sendable {
         for waiter in waiters.values { waiter.resume() }
     }
 
-    /// Nobody waits any more.
     func releaseAll() {
         let waiters = lock.withLock {
             defer { state = State() }
@@ -46,7 +45,7 @@ final class LogChanges: Sendable {
         for waiter in waiters { waiter.resume() }
     }
 
-    /// Waits until the count is another one than `seen`, or the time is up.
+    /// Waits until the change count differs from `seen`, or the time is up.
     func wait(for id: ContainerID, since seen: UInt64, atMost limit: Duration) async {
         let number = lock.withLock {
             state.lastWaiter += 1
@@ -56,7 +55,7 @@ final class LogChanges: Sendable {
             group.addTask { [self] in
                 await withCheckedContinuation { continuation in
                     let waits = lock.withLock {
-                        // The time may be up before this task runs; nothing would wake it then.
+                        // The timeout may fire before this task runs; nothing would wake it then.
                         guard state.counts[id] ?? 0 == seen, !Task.isCancelled else { return false }
                         state.waiters[id, default: [:]][number] = continuation
                         return true

@@ -1,6 +1,6 @@
 import Model
 
-/// A copy of the end of a log: excerpts in order, with gaps where some did not come.
+/// A copy of the end of a log: excerpts in order, with gaps where some never arrived.
 struct LogCopy: Equatable {
     private(set) var excerpts: [LogChunk]
 
@@ -8,7 +8,7 @@ struct LogCopy: Equatable {
         self.excerpts = excerpts
     }
 
-    /// Adds an excerpt; what it repeats is dropped from those before.
+    /// Adds an excerpt, and drops the overlap from earlier excerpts.
     mutating func append(_ chunk: LogChunk) {
         excerpts.removeAll { $0.begin >= chunk.begin }
         if let last = excerpts.last, last.next > chunk.begin {
@@ -22,7 +22,7 @@ struct LogCopy: Equatable {
         excerpts.append(chunk)
     }
 
-    /// Drops the oldest excerpts, so that the others hold no more than this; the last one stays.
+    /// Drops the oldest excerpts until the rest fit `sizeBytes`; the last one always stays.
     mutating func shorten(to sizeBytes: Int) {
         var left = sizeBytes
         var kept = 0
@@ -34,7 +34,7 @@ struct LogCopy: Equatable {
         excerpts = excerpts.suffix(kept)
     }
 
-    /// What follows a start, one excerpt at a time; `nil` when there is nothing at all.
+    /// Reads one excerpt from `start` on; `nil` if the copy is empty.
     func read(from start: LogStart) -> LogChunk? {
         guard let last = excerpts.last else { return nil }
         switch start {

@@ -4,10 +4,10 @@ package import Model
 
 /// Keeps the ends of other nodes' logs, so that they can be read when those nodes are gone.
 ///
-/// One file for each log: excerpts, each after four bytes of length. A copy holds about
-/// `copySizeBytesMax`, all of them together `sizeBytesMax`; the copies that were written to least
-/// recently go first. Of a task its last attempts have copies, as many as keep their logs on its own
-/// node. Files are not synced: a copy is a second chance, not a promise of its own.
+/// Each log has one file of excerpts, each prefixed with a 4-byte length. A copy holds about
+/// `copySizeBytesMax`, and all together `sizeBytesMax`; the least recently written are evicted
+/// first. A task has copies for as many attempts as keep logs on its own node. Files are not
+/// fsynced: copies are best-effort.
 package final class LogCopyStore: @unchecked Sendable {
     private let directory: String
     private let sizeBytesMax: Int
@@ -21,23 +21,23 @@ package final class LogCopyStore: @unchecked Sendable {
     private struct Copy {
         var sizeBytes: Int
         var use: UInt64
-        /// How far it goes; `nil` when that was not looked up yet.
+        /// The cursor at the copy's end; `nil` if not known yet.
         var next: LogCursor?
 
-        /// How much room it takes on disk, about.
+        /// The copy's approximate disk usage.
         var roomBytes: Int { max(sizeBytes, LogCopyStore.roomBytesMin) }
     }
 
-    /// How much of a log's end a copy holds at least, when there was so much, in bytes.
+    /// How much of a log's end a copy keeps, in bytes.
     package static let copySizeBytesMax = 64 << 10
-    /// How much a copy counts at least, in bytes: file systems give out whole blocks.
+    /// The minimum size charged for a copy, since file systems allocate whole blocks.
     static let roomBytesMin = 4 << 10
-    /// How much all copies of a node hold together unless it is told otherwise, in bytes.
+    /// The default limit on the total size of a node's copies, in bytes.
     package static let sizeBytesUsual = 256 << 20
     /// How many copies are kept; a starting daemon looks at each, and ended tasks stay for days.
     static let countMax = 8_192
 
-    /// Finds what an earlier life has kept.
+    /// Opens the store, and finds the copies that an earlier daemon left.
     package init(directory: String, sizeBytesMax: Int = LogCopyStore.sizeBytesUsual) {
         self.directory = directory
         self.sizeBytesMax = sizeBytesMax
@@ -58,7 +58,7 @@ package final class LogCopyStore: @unchecked Sendable {
 
     // MARK: Commands
 
-    /// Appends an excerpt; where it overlaps with what is there, it takes its place.
+    /// Appends an excerpt, replacing any overlap.
     ///
     /// Returns at once.
     package func keep(_ chunk: LogChunk, of id: ContainerID) {
@@ -70,7 +70,7 @@ package final class LogCopyStore: @unchecked Sendable {
         queue.async { [self] in forget(id) }
     }
 
-    /// Reads a copy, and hands over what follows the start; `nil` when there is none.
+    /// Reads a copy from `start` on; answers `nil` if there is no copy.
     package func read(
         _ id: ContainerID, from start: LogStart, _ answer: @escaping @Sendable (LogChunk?) -> Void
     ) {
@@ -121,7 +121,7 @@ package final class LogCopyStore: @unchecked Sendable {
 
     private func makeRoom(for id: ContainerID) {
         guard sizeBytes > sizeBytesMax || copies.count > LogCopyStore.countMax else { return }
-        // Many at a time, so that not every new copy has all of them sorted.
+        // Evict in batches, so that not every new copy causes a sort.
         let count = LogCopyStore.countMax / 8 * 7
         for (other, _) in copies.sorted(by: { $0.value.use < $1.value.use })
         where (sizeBytes > sizeBytesMax || copies.count > count) && other != id {
@@ -148,7 +148,7 @@ package final class LogCopyStore: @unchecked Sendable {
         LogCopyStore.excerpts(in: Files.read(path(id)) ?? [])
     }
 
-    /// What is whole in a file; a daemon that died while it wrote leaves the last excerpt cut.
+    /// Decodes a file's complete excerpts; a crash during a write may truncate the last one.
     static func excerpts(in bytes: [UInt8]) -> [LogChunk] {
         var excerpts: [LogChunk] = []
         var begin = 0

@@ -1,9 +1,9 @@
 import Model
 
-/// Decides when the raw logs of removed containers go, long before their tasks do.
+/// Decides when removed containers' raw logs are deleted, long before their tasks are.
 ///
-/// A log is redundant if it is empty or stored as a tree. Only the oldest logs are ever looked at, and
-/// the bounds also limit the work of a starting daemon.
+/// A log is redundant if it is empty or stored as a tree. Only the oldest logs are ever examined,
+/// and the bounds also limit the work of a starting daemon.
 struct LogExpiry {
     /// A raw log whose container was removed.
     struct Log: Hashable {
@@ -13,22 +13,21 @@ struct LogExpiry {
         var isRedundant: Bool
     }
 
-    /// How long a redundant log stays after its end, and how long any other stays at least.
+    /// How long a redundant log is kept after its end; the minimum for other logs.
     static let age: Duration = .seconds(3_600)
     /// How many redundant logs are kept; beyond that the oldest go early.
     static let redundantCountMax = 2_048
-    /// How many other logs are kept once they are past `age`.
+    /// How many unstored logs are kept once they are past `age`.
     static let unstoredCountMax = 4_096
-    /// How much those hold together.
+    /// The total size of unstored logs above which those past `age` are deleted.
     static let unstoredSizeBytesMax: UInt64 = 1 << 30
 
-    /// Both oldest first.
+    /// The redundant logs, oldest first, like `unstored`.
     private var redundant: [Log] = []
     private var unstored: [Log] = []
     private var unstoredSizeBytes: UInt64 = 0
     private var known: Set<ContainerID> = []
 
-    /// Takes a log, unless it is known.
     mutating func add(_ log: Log) {
         guard known.insert(log.id).inserted else { return }
         if log.isRedundant {

@@ -14,7 +14,7 @@ protocol LogFiles {
 protocol LogFile {
     /// Reads at most `limit` bytes; `nil` after an error.
     func read(offset: UInt64, limit: Int) -> [UInt8]?
-    /// Where data begins at or after an offset, which is later only if the offset is in a hole.
+    /// The first offset with data at or after `offset`, skipping a file hole.
     func dataOffset(from offset: UInt64) -> UInt64
 }
 
@@ -34,7 +34,7 @@ extension LogFile {
     }
 }
 
-/// A log as the monitor writes it.
+/// A log's folder on disk, as the monitor writes it.
 struct LogFolder: LogFiles {
     let directory: String
 

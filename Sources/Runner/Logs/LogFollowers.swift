@@ -1,37 +1,35 @@
 import Model
 
-/// Who reads which log of this node, and how far: what somebody has yet to read is kept for him.
+/// Tracks how far each reader has read this node's logs, so that unread output is kept.
 ///
-/// Readers may come by way of other nodes, and have no names: each is known by the place from which
-/// on it will read next.
+/// Readers are anonymous and may come through other nodes: each is identified by its next cursor.
 struct LogFollowers {
-    /// How long a reader counts that does not ask for more: what it writes into may be slow, and its
-    /// connection may break.
+    /// How long an idle reader counts: its output may be slow, or its connection may break.
     static let silenceMax: Duration = .seconds(60)
-    /// How long the first output is kept for somebody who is about to ask for it.
+    /// How long the first output is kept for a reader that has not connected yet.
     static let delayMax: Duration = .seconds(10)
-    /// How many readers of one log count; of more those do not that were silent for longest.
+    /// The most readers tracked per log; beyond that, the longest idle are dropped.
     static let countMax = 64
 
     private struct Follower {
-        /// Where its last reading began: the answer may be lost, and is asked for again.
+        /// Where the reader's last read began; a lost reply is requested again from here.
         var begin: LogCursor
-        /// Where its next one will begin.
+        /// Where the reader's next read will begin.
         var next: LogCursor
-        /// When it does not count any more.
+        /// When the reader expires.
         var end: ContinuousClock.Instant
-        /// Whether it may never come.
+        /// Whether the reader is only expected, and may never connect.
         var isAwaited = false
     }
 
-    /// In the order in which they were heard of.
+    /// Each log's readers, least recently active first.
     private var followers: [ContainerID: [Follower]] = [:]
-    /// The logs that hold more than usual, for their readers' sake.
+    /// The logs kept above their usual size for slow readers.
     private var large: Set<ContainerID> = []
 
-    /// A program starts, or the daemon does: readers come now, if there are any.
+    /// Adds a placeholder reader when a program or the daemon starts, since readers connect then.
     ///
-    /// With `isAwaited` nobody is known to read the log.
+    /// `isAwaited` means that no reader is known to exist.
     mutating func expect(
         in id: ContainerID, at now: ContinuousClock.Instant, isAwaited: Bool = false
     ) {
@@ -39,13 +37,13 @@ struct LogFollowers {
         add(Follower(begin: .beginning, next: .beginning, end: end, isAwaited: isAwaited), to: id)
     }
 
-    /// Somebody has read on.
+    /// Records a reader's progress.
     mutating func read(
         _ chunk: LogChunk, of id: ContainerID, from start: LogStart,
         at now: ContinuousClock.Instant
     ) {
         switch start {
-        // For a copy, which needs the newest output alone.
+        // Reads for a log copy need only the newest output.
         case .newest: return
         case .lastLines: break
         case .at(let place):
@@ -64,24 +62,24 @@ struct LogFollowers {
         if followers[id, default: []].count > LogFollowers.countMax { followers[id]?.removeFirst() }
     }
 
-    /// From where on somebody has yet to read a log; `nil` when nobody reads it.
+    /// The earliest cursor that a reader still needs; `nil` if the log has no readers.
     func place(in id: ContainerID, at now: ContinuousClock.Instant) -> LogCursor? {
         followers[id]?.filter { $0.end > now }.map(\.begin).min()
     }
 
-    /// Whether all who count for a log may never come.
+    /// Whether a log has no readers other than expected ones.
     func isOnlyAwaited(in id: ContainerID, at now: ContinuousClock.Instant) -> Bool {
         followers[id, default: []].allSatisfy { $0.isAwaited || $0.end <= now }
     }
 
-    /// Takes note of whether a log was left with more than it usually holds.
+    /// Records whether a log was left above its usual size.
     mutating func note(_ id: ContainerID, isLarge: Bool) {
         if isLarge { large.insert(id) } else { large.remove(id) }
     }
 
-    /// Forgets who does not count any more.
+    /// Forgets expired readers.
     ///
-    /// - Returns: The logs that hold more than usual: it may be more than they need to by now.
+    /// - Returns: The logs above their usual size, which may now be trimmable.
     mutating func expire(at now: ContinuousClock.Instant) -> [ContainerID] {
         followers = followers.compactMapValues { followers in
             let left = followers.filter { $0.end > now }
@@ -90,7 +88,6 @@ struct LogFollowers {
         return large.sorted()
     }
 
-    /// The log is gone.
     mutating func forget(_ id: ContainerID) {
         followers[id] = nil
         large.remove(id)

@@ -5,11 +5,11 @@ import Glibc
 /// The segment ends at the gap, and the next number is skipped. That needs no disk block, is stored and
 /// copied with the log, and readers of every version report a missing segment.
 enum LogGap {
-    /// With so many segments no more gaps are marked; those before are still reported.
+    /// No more gaps are marked from this many segments on; earlier ones are still reported.
     private static let segmentsMax = 1 << 14
-    /// The kernel cuts a write that a full disk refuses at a multiple of this, in bytes.
+    /// On a full disk, the kernel truncates a write at a multiple of this, in bytes.
     private static let pageSizeBytes = 4_096
-    /// What a record begins with, `0` for any digit.
+    /// The pattern of a record's leading timestamp, with `0` for any digit.
     private static let timeShape = Array("0000-00-00T00:00:00.000000000".utf8)
 
     /// Whether nothing was written since the last gap, or no more gaps are marked.
@@ -22,7 +22,7 @@ enum LogGap {
 
     /// Renames the current segment, and skips a number; returns whether it did.
     static func mark(in directory: String, after segment: UInt32) -> Bool {
-        // One byte of a hole: a log with nothing but a gap is not an empty log.
+        // A one-byte sparse file, so that a log with only a gap is not empty.
         let spare = "\(directory)/gap"
         guard (try? Files.write([], to: spare)) != nil, truncate(spare, 1) == 0,
             rename("\(directory)/log", "\(directory)/log.\(segment)") == 0
@@ -39,9 +39,9 @@ enum LogGap {
         return reader.files.open("log")?.read(offset: size - 1, limit: 1) != [UInt8(ascii: "\n")]
     }
 
-    /// Where a new record begins inside a line that a full disk cut off, while no daemon saw it.
+    /// Finds a new record inside a line that a full disk cut off while no daemon ran.
     ///
-    /// A program may print such records itself, but none from after the line's own time.
+    /// A program may print such records itself, but none dated after the enclosing line.
     ///
     /// - Parameters:
     ///   - line: A line of a segment.

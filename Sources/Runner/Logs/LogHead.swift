@@ -3,45 +3,45 @@ import Foundation
 import Glibc
 import Model
 
-/// Keeps the beginning of a log whose oldest output goes, and ends it with a note of how much has gone.
+/// Keeps a log's head when old output is trimmed, followed by a note of how much is missing.
 ///
-/// The beginning stays where it is, in segment 0, so every cursor keeps its meaning. A hole follows the
-/// note until segment 1 is gone too, and then the file ends there: readers of every version report
+/// The head stays in place in segment 0, so cursors remain valid. A file hole follows the note
+/// until segment 1 is deleted too, and then the file ends there; readers of every version report
 /// either as a gap. The note is an ordinary record, which they print. Its tag holds the count.
 struct LogHead {
     /// What is missing in the segments after the first.
     struct Loss {
         /// The size of the segments that were removed just now.
         var removedBytes: UInt64 = 0
-        /// The size of the hole in the oldest one that is left.
+        /// The size of the hole in the oldest remaining segment.
         var holeBytes: UInt64 = 0
     }
 
-    /// The record at the end of the beginning.
+    /// The record that follows the kept head.
     private struct Note {
         /// Where the records that are kept end.
         let offset: UInt64
         let time: String
-        /// Whether those end within a line, which must be ended first.
+        /// Whether the kept records end in mid-line, so that the line must be ended first.
         var isLineOpen = false
-        /// How much has gone that no hole accounts for: removed, or overwritten by the note.
+        /// The missing bytes that no hole accounts for: removed, or overwritten by the note.
         var removedBytes: UInt64 = 0
     }
 
-    /// The largest beginning that is kept, with its note.
+    /// The largest head that is kept, including its note.
     static let sizeBytesMax: UInt64 = 1 << 20
-    /// A note is padded to this size, so that it can be rewritten under a reader.
+    /// A note is padded to this size, so that it can be rewritten in place during a read.
     private static let noteSizeBytes = 256
-    /// A hole ends at this multiple of its offset or later.
+    /// A hole must end at this multiple of its start offset, or later.
     ///
-    /// Versions up to 0.5.0 find a stored hole's end by bisecting the whole segment, and must not land
-    /// before the hole.
+    /// Versions up to 0.5.0 find a stored hole's end by bisecting the whole segment, and must not
+    /// land before the hole.
     private static let holeFactor: UInt64 = 4
     private static let newline = UInt8(ascii: "\n")
 
-    /// How much of the beginning is kept.
+    /// How much of the log's head is kept.
     let sizeBytes: UInt64
-    /// Whether members of a chunk share the log, whose note is then blank: each is told its own loss.
+    /// Whether a chunk's members share the log; each then reports its own loss, not the note.
     private let isShared: Bool
 
     init(segmentSizeBytes: UInt64, isShared: Bool) {
@@ -49,13 +49,13 @@ struct LogHead {
         self.isShared = isShared
     }
 
-    /// Frees what follows the beginning in segment 0, and brings the note up to date.
+    /// Frees the space after the log's head in segment 0, and updates the note.
     ///
     /// - Parameters:
     ///   - path: The segment's file.
-    ///   - kept: How much of its end stays; `nil` to end the file after the note.
-    ///   - loss: What has gone of later segments.
-    /// - Returns: `false` if the segment has no beginning to keep, and was left as it is.
+    ///   - kept: The bytes to keep at its end; `nil` to end the file after the note.
+    ///   - loss: The bytes lost from later segments.
+    /// - Returns: `false` if the segment has no head to keep, and was left as it is.
     func cut(_ path: String, keepingLast kept: UInt64?, after loss: Loss) -> Bool {
         guard let file = Descriptor(path: path, O_RDWR), let size = Files.size(path),
             let bytes = file.read(limit: Int(Self.sizeBytesMax) + 1), bytes.first != 0,
@@ -71,7 +71,7 @@ struct LogHead {
             let rest = file.read(offset: from, limit: LogReader.blockSizeBytes)
             let last = from + UInt64(rest?.firstIndex(of: Self.newline) ?? 0)
             let first = resumed > end ? end : note.offset
-            // Where no hole can be made, the segment stays whole until it can end after the note.
+            // If punching a hole fails, the segment stays whole until it can be truncated.
             guard magpie_punch_hole(path, first, last - first) == 0 else { return true }
             resumed = last + 1
         }

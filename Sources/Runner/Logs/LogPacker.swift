@@ -19,7 +19,7 @@ final class LogPacker: Sendable {
     /// Stores a log; blocks.
     ///
     /// - Parameters:
-    ///   - paths: The container's.
+    ///   - paths: The container's paths.
     ///   - settle: Waits for a trim or rotation that began before `isPacking` was true.
     /// - Returns: `nil` when the log could not be stored.
     func store(_ paths: ContainerPaths, settle: () -> Void) -> FileTree? {

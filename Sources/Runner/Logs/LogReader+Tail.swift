@@ -1,8 +1,8 @@
 import Model
 
-/// Where the end of a log begins: so many lines, or so many bytes, before it ends.
+/// Finds the cursor a given number of lines or bytes before a log's end.
 extension LogReader {
-    /// The place from which on `count` lines follow, of one stream or of both.
+    /// The cursor at which the last `count` lines begin, of one stream or of both.
     ///
     /// Segments are read from their ends, so that the cost depends on what is shown.
     func place(ofLastLines count: UInt32, of stream: LogStream?) -> LogCursor {
@@ -12,7 +12,7 @@ extension LogReader {
         }
     }
 
-    /// The place some bytes before the end, at the beginning of a record.
+    /// The cursor of a record about `bytesBeforeEnd` before the log's end.
     func place(bytesBeforeEnd: UInt64) -> LogCursor {
         var left = bytesBeforeEnd
         return firstPlaceBackwards { name, size in
@@ -22,7 +22,7 @@ extension LogReader {
         }
     }
 
-    /// The first offset that is found in a segment, newest first; else the log's beginning.
+    /// The first offset that `find` returns, trying segments newest first; else the log's start.
     private func firstPlaceBackwards(_ find: (_ name: String, _ size: UInt64) -> UInt64?)
         -> LogCursor
     {
@@ -30,7 +30,7 @@ extension LogReader {
         var oldest = segments.current
         for segment in (segments.rotated + [segments.current]).reversed() {
             let name = name(of: segment, in: segments)
-            // Without a file: the monitor has not opened the newest one yet.
+            // The monitor may not have created the newest segment yet.
             guard let size = files.size(of: name) else { continue }
             if let offset = find(name, size) { return LogCursor(segment: segment, offset: offset) }
             oldest = segment
@@ -53,7 +53,7 @@ extension LogReader {
 private struct LineCounter {
     /// How many lines are still to be counted.
     var left: UInt32
-    /// Whose lines count; `nil` for both.
+    /// The stream whose lines count; `nil` for both.
     let stream: LogStream?
     private var isFirst = true
 
@@ -66,14 +66,14 @@ private struct LineCounter {
     ///
     /// - Returns: The offset at which the lines begin; `nil` when the segment holds too few.
     mutating func count(backwardsIn file: any LogFile, size: UInt64) -> UInt64? {
-        // The bytes of the record whose beginning has not been read yet, and where it ends.
+        // The tail of a record whose start has not been read yet.
         var head: [UInt8] = []
         var place = size
         while place > 0 {
             let length = min(place, UInt64(LogReader.blockSizeBytes))
             place -= length
             guard let block = file.read(offset: place, limit: Int(length)) else { return nil }
-            // Only the beginning of a log can lie before a hole.
+            // Skip the hole: only the log's kept head can precede it.
             if block.first == 0, block.last == 0, !block.contains(UInt8(ascii: "\n")) {
                 (place, head) = (min(place, LogHead.sizeBytesMax), [])
                 continue
@@ -84,15 +84,15 @@ private struct LineCounter {
                 if isEnough(after: bytes[(newline + 1)..<end]) { return place + UInt64(end) }
                 end = newline + 1
             }
-            // What is longer than any record is none, and must not fill the memory.
+            // Discard data too long to be a record, to bound memory use.
             head = end > LogChunk.sizeBytesMax ? [] : Array(bytes[..<end])
         }
         return isEnough(after: head[...]) ? UInt64(head.count) : nil
     }
 
-    /// Takes in the record before those that were counted.
+    /// Counts the next record, going backwards.
     ///
-    /// - Returns: Whether it belongs to a line too many.
+    /// - Returns: Whether the record is past the requested number of lines.
     private mutating func isEnough(after record: ArraySlice<UInt8>) -> Bool {
         guard record.last == UInt8(ascii: "\n"), let entry = LogReader.entry(record.dropLast())
         else { return false }

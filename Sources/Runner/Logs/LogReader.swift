@@ -3,20 +3,20 @@ import Model
 /// Reads a container's log: segments of lines in the format of Kubernetes.
 ///
 /// Each line is `TIME STREAM TAG TEXT`; tag `F` ends a line of output, `P` is a part of one.
-/// Rotation renames `log` to `log.N`; a cursor names the segment, so that it outlives rotation.
-/// Reading and rotating need no lock between them: what was rotated under a reading is noticed.
+/// Rotation renames `log` to `log.N`; a cursor names the segment, so it survives rotation. No lock
+/// is needed: a read detects a concurrent rotation and retries.
 struct LogReader {
     let files: any LogFiles
 
     /// Which segments there are at one moment.
     struct Segments: Equatable {
-        /// Those that were rotated and are still kept, in order.
+        /// The rotated segments that are still kept, in order.
         var rotated: [UInt32]
-        /// The one that the monitor writes, or will write when it opens the next file.
+        /// The segment that the monitor writes, or will write when it opens the next file.
         var current: UInt32 { rotated.last.map { $0 &+ 1 } ?? 0 }
     }
 
-    /// How often a reading begins anew because the log was rotated under it.
+    /// How often a read is retried because of a concurrent rotation.
     private static let triesMax = 16
 
     /// Which segments there are now.
@@ -48,7 +48,7 @@ struct LogReader {
     ///
     /// With `isOver` the program is known to have ended, also when no mark says so.
     func read(from start: LogStart, isOver: Bool = false) -> LogChunk {
-        // The mark is looked at first: what was written before it is read after.
+        // Check the end marker first, so that the read sees all output written before it.
         let hasEnded = isOver || self.hasEnded
         switch start {
         case .at(let cursor):
@@ -68,7 +68,7 @@ struct LogReader {
             let isCurrent = chunk.next.segment == segments.current
             let part = records(
                 of: name(of: chunk.next.segment, in: segments), from: chunk.next.offset)
-            // `log` is another segment by now, or the oldest one is gone: look again.
+            // `log` was rotated, or the oldest segment was deleted: retry.
             if isCurrent ? self.segments != segments : part == nil { continue }
             if let part {
                 if part.begin > chunk.next.offset {
@@ -91,7 +91,7 @@ struct LogReader {
         return chunk
     }
 
-    /// What was rotated away, or never was, gives way to the oldest segment that is left.
+    /// Moves a cursor in a missing segment to the next segment that exists.
     private func moveIntoKept(_ chunk: inout LogChunk, _ segments: Segments) {
         let wanted = chunk.next.segment
         guard wanted != segments.current, !segments.rotated.contains(wanted) else { return }
@@ -100,8 +100,7 @@ struct LogReader {
         chunk.begin = chunk.next
     }
 
-    /// Whether the monitor still writes into the segment that was rotated last: until it has opened
-    /// the next one.
+    /// Whether the monitor still writes the last rotated segment, until it opens the next.
     private func isStillWritten(
         _ segment: UInt32, _ hasEnded: Bool, _ segments: Segments
     ) -> Bool {
@@ -116,7 +115,7 @@ struct LogReader {
         /// Where the reading began: after a hole, when there was one.
         var begin: UInt64
         var end: UInt64
-        /// Whether there is more.
+        /// Whether the segment has more records after these.
         var isCut = false
     }
 
@@ -132,7 +131,7 @@ struct LogReader {
             let line = bytes[begin..<end]
             // A short hole reads as a line of zeros.
             if let tear = line.first == 0 ? end + 1 : LogGap.tear(in: line, offset: start) {
-                // A gap lies before an excerpt, never inside it.
+                // End the excerpt here: a gap may precede an excerpt, but not lie inside it.
                 guard part.entries.isEmpty else {
                     (part.end, part.isCut) = (start + UInt64(begin), true)
                     return part
@@ -145,7 +144,7 @@ struct LogReader {
             entry.endOffset = start + UInt64(begin)
             part.entries.append(entry)
         }
-        // A record is never as long as a chunk: this is no log, and must not hold its reader.
+        // No record fills a whole chunk: skip such garbage, so the reader makes progress.
         part.isCut = bytes.count == limit
         if part.isCut, begin == 0 { begin = bytes.count }
         part.end = start + UInt64(begin)
@@ -155,7 +154,7 @@ struct LogReader {
     static func entry(_ line: ArraySlice<UInt8>) -> LogEntry? {
         let parts = line.split(
             separator: UInt8(ascii: " "), maxSplits: 3, omittingEmptySubsequences: false)
-        // A cursor that `LogHead` has overtaken may lie within its note.
+        // A cursor may point into the middle of a note that `LogHead` wrote later.
         guard parts.count == 4, parts[1].starts(with: "std".utf8) else { return nil }
         let stream: LogStream = parts[1].elementsEqual("stderr".utf8) ? .stderr : .stdout
         let isWhole = parts[2].first == UInt8(ascii: "F")

@@ -1,4 +1,4 @@
-/// What `nvidia-smi -q -x` says; only this form has both a card's UUID and its minor number.
+/// The parsed output of `nvidia-smi -q -x`, the only form with both UUID and minor number.
 ///
 /// `Docs/Internals/NVIDIA.md` gives the source of each assumption.
 package struct DriverReport: Equatable, Sendable {
@@ -10,10 +10,10 @@ package struct DriverReport: Equatable, Sendable {
         /// The short name of its model, such as `A100` or `RTX 4090`.
         let model: String
         let memoryBytes, usedBytes, percent: UInt64?
-        /// Whether MIG divides it.
+        /// Whether MIG partitions the card.
         let isSliced: Bool
         let needsReset: Bool
-        /// Those that compute, and not those that only draw.
+        /// The card's compute processes, without graphics-only ones.
         let processes: [Process]
     }
 
@@ -23,13 +23,12 @@ package struct DriverReport: Equatable, Sendable {
         let usedBytes: UInt64?
     }
 
-    /// In the order of their indexes.
     var cards: [Card] = []
     /// The PCI addresses of the cards that the driver has lost.
     var lost: [String] = []
-    /// Why there is no answer.
+    /// Why the query failed, if it did.
     var failure: String?
-    /// Whether that is because the libraries have another version than the kernel module.
+    /// Whether the failure is a version mismatch between the libraries and the kernel module.
     var isMismatch = false
 
     /// The exit code that goes with "No devices were found".
@@ -87,7 +86,7 @@ package struct DriverReport: Equatable, Sendable {
                 && !["SXM", "PCI", "HBM", "NVL", "DGXS"].contains(where: word.hasPrefix)
                 && !word.hasSuffix("GB")
         }
-        // An RTX A6000 goes by its second word.
+        // Name an "RTX A6000" just "A6000".
         return words.dropFirst(
             words.first == "RTX" && words.dropFirst().first?.first == "A" ? 1 : 0
         ).joined(separator: " ")

@@ -2,15 +2,15 @@ import Glibc
 package import Model
 import OperatingSystem
 
-/// Which of a machine's NVIDIA cards a node may offer, by all that their driver has said since the start.
+/// Decides which NVIDIA cards a node may offer, from all driver reports since the start.
 package struct GPUCensus: Sendable {
-    /// What of that decides the offer.
+    /// The usable cards, as input to the device catalog.
     package struct Roll: Equatable, Sendable {
         /// The index of each card that may be offered, by its minor number.
         var usable: [UInt64: Int] = [:]
-        /// Those of them that MIG divides.
+        /// The minor numbers of the cards that MIG partitions.
         var sliced: Set<UInt64> = []
-        /// What the operator should know.
+        /// Warnings for the operator.
         var problems: [String] = []
     }
 
@@ -19,26 +19,26 @@ package struct GPUCensus: Sendable {
     private let visible: String?
     /// Every card that the driver has described, in the order of their first indexes.
     private var known: [DriverReport.Card] = []
-    /// The newest answer.
+    /// The latest successful report.
     private var answer: DriverReport?
-    /// Why there has been none since.
+    /// Why the queries since `answer` have failed.
     private var failure: String?
-    /// Whether one of those failures was a mismatch of versions, which no other failure ends.
+    /// Whether a version mismatch was seen; only a successful query clears it.
     private var isMismatch = false
     /// Whether the driver has been asked, and has neither answered nor failed yet.
     package var isWaiting = false
 
-    /// A card is busy if outside programs use more than one part in so many of its memory.
+    /// A card is busy if outside programs use more than its memory divided by this.
     private static let busyDivisor: UInt64 = 10
-    /// How many of them are named.
+    /// How many outside programs a reading names.
     private static let outsidersMax = 3
 
-    /// Knows nothing yet.
+    /// Starts without a driver report.
     package init(excluded: [String] = [], visible: String? = nil) {
         (self.excluded, self.visible) = (excluded, visible)
     }
 
-    /// Takes in an answer, or its absence.
+    /// Records a driver report, successful or not.
     package mutating func read(_ report: DriverReport) {
         (failure, isWaiting) = (report.failure, false)
         isMismatch = failure != nil && (isMismatch || report.isMismatch)
@@ -53,7 +53,7 @@ package struct GPUCensus: Sendable {
         }
     }
 
-    /// Without any answer, each device node counts as a card.
+    /// The usable cards; without any driver report, each device node counts as a card.
     package var roll: Roll {
         // Only the driver knows which card a UUID or an index means.
         if isWaiting && (!excluded.isEmpty || visible != nil)
@@ -135,7 +135,7 @@ package struct GPUCensus: Sendable {
             + "(over ssh: client cluster up \(host) --set exclude-gpu+=\(index))"
     }
 
-    /// Describes the offered GPUs; `tasks` has the processes of those that held each while the driver was asked.
+    /// Describes the offered GPUs; `tasks` has the task PIDs on each device during the query.
     package func readings(of inventory: DeviceInventory, tasks: [Device: [Int32]]) -> [GPUReading] {
         inventory.offered.compactMap { entry in
             guard let card = card(of: entry) else { return nil }
@@ -145,10 +145,10 @@ package struct GPUCensus: Sendable {
             if failure == nil {
                 (reading.usedBytes, reading.percent) = (card.usedBytes, card.percent)
             } else {
-                // Those of the last answer keep their card for as long as they live.
+                // Processes from the last report count as using the card while they live.
                 processes.removeAll { !Files.exists("/proc/\($0.id)") }
             }
-            // A process that cannot be seen from here may be the holder's.
+            // A process that is invisible here may belong to the card's task.
             let outsiders = processes.filter { process in
                 tasks[entry.device].map {
                     !$0.contains(process.id) && Files.exists("/proc/\(process.id)")
@@ -164,7 +164,7 @@ package struct GPUCensus: Sendable {
         }
     }
 
-    /// The whole card that a device is.
+    /// The card for a device entry; `nil` if unknown or MIG-partitioned.
     func card(of entry: DeviceCatalog.Entry) -> DriverReport.Card? {
         known.last { $0.minor == entry.minor && !$0.isSliced }
     }
@@ -191,7 +191,7 @@ package struct GPUCensus: Sendable {
         answer?.cards.contains { $0.uuid == uuid && !$0.needsReset } == false
     }
 
-    /// A user namespace hides the owners of others' processes.
+    /// Names a process and its owner; a user namespace hides owners, so the cgroup is used then.
     private static func describe(_ process: DriverReport.Process) -> String {
         var owner = Files.owner(ofEntry: "/proc/\(process.id)")
         if let rootless = RootlessUser.current {

@@ -4,7 +4,7 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// Asks NVIDIA's driver through `nvidia-smi`, which hangs when a GPU does, and cannot even be killed then.
+/// Queries NVIDIA's driver through `nvidia-smi`, which hangs unkillably when a GPU does.
 package final class GPUDriver: Sendable {
     private enum State {
         case idle
@@ -18,13 +18,13 @@ package final class GPUDriver: Sendable {
     private let thread = BlockingQueue(width: 1)
     private let run = DispatchGroup()
 
-    /// Without persistence mode, each idle card takes up to three seconds to wake.
+    /// The query timeout; without persistence mode, each idle card takes up to 3 s to wake.
     package static let answerTimeMax: Duration = .seconds(30)
     /// The device nodes that CUDA needs beside a card's own.
     static let controlNodes = [
         "/dev/nvidiactl", "/dev/nvidia-modeset", "/dev/nvidia-uvm", "/dev/nvidia-uvm-tools",
     ]
-    /// Each card lists all its supported clocks.
+    /// The output limit; large, since each card lists all its supported clocks.
     private static let outputSizeBytesMax = 16 << 20
 
     /// `nil` if the program is not installed.
@@ -57,7 +57,7 @@ package final class GPUDriver: Sendable {
     /// Whether the device node of unified memory exists, which every CUDA program opens.
     static var hasUVMNode: Bool { Files.exists("/dev/nvidia-uvm") }
 
-    /// Makes the device nodes that CUDA would make on its first use, which it cannot in a task.
+    /// Creates the device nodes that CUDA creates on first use, but cannot inside a task.
     ///
     /// The helper is setuid, so call this before entering a user namespace.
     package static func makeNodes() {
@@ -72,7 +72,7 @@ package final class GPUDriver: Sendable {
         }
     }
 
-    /// Asks, unless the last question is still open, and blocks for the answer; `nil` while that may yet come.
+    /// Starts a query unless one is pending, and waits for it; `nil` if it is still running.
     package func report(waiting wait: Duration) -> DriverReport? {
         state.withLock { current in
             guard case .idle = current else { return }
@@ -103,7 +103,7 @@ package final class GPUDriver: Sendable {
         guard all.cards.isEmpty, !all.lost.isEmpty, let (listing, code) = output(["-L"]) else {
             return all
         }
-        // Older drivers describe no card once one is lost, unless the others are named.
+        // Once a card is lost, older drivers describe the others only when asked by UUID.
         var rest = DriverReport(listing, code: code)
         rest.failure = nil
         rest.cards = DriverReport.uuids(inListing: listing).flatMap {
@@ -112,7 +112,7 @@ package final class GPUDriver: Sendable {
         return rest.lost.isEmpty ? all : rest
     }
 
-    /// `nil` if it took too long.
+    /// Runs `nvidia-smi` for its output and exit code; `nil` if it exceeds a limit.
     private func output(_ arguments: [String]) -> (String, Int32)? {
         do {
             let result = try ProgramResult(
