@@ -4,11 +4,11 @@ package enum APIPaths {
     package static let userSocket = "/run/magpie.sock"
     /// Tasks: `GET` lists, `POST` submits.
     package static let tasks = "/v1/tasks"
-    /// The membership view.
+    /// The member list.
     package static let nodes = "/v1/nodes"
     /// Changes of tasks and members, as server-sent events.
     package static let events = "/v1/events"
-    /// What each submitter's tasks have taken of the cluster.
+    /// Each submitter's resource usage.
     package static let usage = "/v1/usage"
     /// The limits of submitters, and what counts against them.
     package static let limits = "/v1/limits"
@@ -36,10 +36,9 @@ package enum APIPaths {
     package static let tokens = "/v1/tokens"
     /// Tokens for this API: `POST` makes one.
     package static let apiTokens = "/v1/api-tokens"
-    /// What whoever asks may do.
+    /// The caller's permissions.
     package static let access = "/v1/access"
-    /// Names of images: `GET` lists, `POST ?name=` imports what the body holds, `DELETE ?name=`
-    /// takes a name away.
+    /// Images: `GET` lists, `POST ?name=` imports the body, `DELETE ?name=` removes a name.
     package static let images = "/v1/images"
     /// The most bytes that an import may have.
     package static let importSizeBytesMax = 32 << 30
@@ -54,11 +53,11 @@ package enum APIPaths {
     package static let trees = "/v1/trees"
     /// `POST`: the node hands back its tasks and leaves the cluster.
     package static let leave = "/v1/leave"
-    /// `POST`: the node begins the lock anew, for a majority of its voters is lost for good.
+    /// `POST`: forces a new quorum after a majority of voters is lost for good.
     package static let lockRecovery = "/v1/lock/recover"
-    /// `POST`: the node speaks under a new key from now on.
+    /// `POST`: rotates the node's key.
     package static let keyRotation = "/v1/key/rotate"
-    /// Whether the process works.
+    /// The liveness probe.
     package static let health = "/healthz"
     /// Whether work can start in the cluster, and what is wrong with it.
     package static let clusterHealth = "/v1/health"
@@ -70,13 +69,13 @@ package enum APIPaths {
     /// The API's description in the format of OpenAPI.
     package static let description = "/openapi.json"
 
-    /// One task; `fragment` is its ID, or a beginning or end of it that only it has.
+    /// One task; `fragment` is its ID, or a unique prefix or suffix.
     package static func task(_ fragment: String) -> String { "\(tasks)/\(fragment)" }
-    /// A path of a task, for one of its ranks if one is named.
+    /// Adds the `rank` query parameter, if any, to a task's path.
     package static func path(_ path: String, rank: Int?) -> String {
         rank.map { "\(path)\(path.contains("?") ? "&" : "?")rank=\($0)" } ?? path
     }
-    /// `POST`: cancels all unfinished tasks with some names and labels.
+    /// `POST`: cancels all unfinished tasks matching the given names and labels.
     package static let bulkCancel = "/v1/tasks/cancel"
     /// The chunks of an array that have ended, and its progress.
     package static func chunks(_ array: String) -> String { "\(task(array))/chunks" }
@@ -90,13 +89,13 @@ package enum APIPaths {
     package static func schedule(_ name: String) -> String { "\(schedules)/\(name)" }
     /// `GET ?cron=&time_zone=`: checks an expression, and lists its next times.
     package static let cron = "/v1/cron"
-    /// One call: `POST` to `/input` and `/resize` below it.
+    /// An exec or attach session: `POST` to `/input` and `/resize` below it.
     package static func execSession(_ id: String) -> String { "/v1/calls/\(id)" }
     /// The media type of log frames, one JSON object a line.
     package static let frames = "application/x-ndjson"
-    /// How often a node says something to whoever follows frames or events, though nothing happens.
+    /// The keepalive interval of idle frame and event streams.
     ///
-    /// An empty line, or a comment: who hears nothing for several times as long has lost the node.
+    /// A keepalive is an empty line or a comment. Missing several means the node is lost.
     package static let silenceMax: Duration = .seconds(10)
     /// The largest body of a request, in bytes.
     package static let bodySizeBytesMax = 1 << 20

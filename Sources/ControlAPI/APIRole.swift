@@ -1,6 +1,6 @@
 /// What a caller of the API may do.
 ///
-/// The roles are not a ladder: `read` sees every task's output and starts nothing, while `user`
+/// The roles are not ordered: `read` sees every task's output and starts nothing, while `user`
 /// starts tasks and sees only its own output.
 package enum APIRole: String, Codable, CaseIterable, Sendable {
     /// See tasks with their specs and output, nodes, events and metrics.

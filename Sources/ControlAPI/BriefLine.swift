@@ -1,7 +1,7 @@
-/// Shortens a line of output for a glance at the end of a log.
+/// Shortens a long line of output for a log's tail.
 ///
-/// A progress bar can make one line of many megabytes. Shortening its parts, and then what they give
-/// together, has the same result as shortening the whole.
+/// A progress bar can make one line of many megabytes. Shortening the pieces and then their
+/// concatenation gives the same result as shortening the whole.
 package enum BriefLine {
     /// How much of each end of a long line stays.
     package static let edgeSizeBytes = 4 << 10
@@ -9,8 +9,9 @@ package enum BriefLine {
     private static let carriageReturn = UInt8(ascii: "\r")
     private static let ellipsis = Array("…".utf8)
 
-    /// A line, without its newline, from the last carriage return that text follows, and without its
-    /// middle if that is still long.
+    /// Drops the text that a carriage return overwrites, then the middle if still too long.
+    ///
+    /// `line` has no newline.
     package static func of(_ line: ArraySlice<UInt8>) -> [UInt8] {
         guard let last = line.lastIndex(where: { $0 != carriageReturn }) else {
             return Array(line.prefix(1))

@@ -1,6 +1,6 @@
 import Model
 
-/// The SHA-256 of a certificate, by which people and clients know a node's API.
+/// A certificate's SHA-256, which identifies a node's API.
 package struct CertificateFingerprint: Hashable, Sendable, CustomStringConvertible {
     private let digits: String
 
@@ -9,8 +9,7 @@ package struct CertificateFingerprint: Hashable, Sendable, CustomStringConvertib
     /// Takes the hash: 32 bytes.
     package init(sha256 bytes: some Sequence<UInt8>) { digits = bytes.hexadecimal }
 
-    /// Reads `sha256:` and 64 hexadecimal digits, of either case and with colons in between as
-    /// other programs write them; `nil` for anything else.
+    /// Parses `sha256:` and 64 hex digits, in either case and with optional colons.
     package init?(_ text: String) {
         var rest = Substring(text.lowercased())
         if rest.hasPrefix(CertificateFingerprint.prefix) {

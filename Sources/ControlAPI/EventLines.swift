@@ -4,7 +4,7 @@ package import Foundation
 package struct EventGap: Codable, Hashable, Sendable {
     /// `overrun`, `restart`, `other_node` or `unknown_id`.
     package var reason: String
-    /// The same for people.
+    /// The reason, human-readable.
     package var message: String
 
     /// The event's name.
@@ -21,15 +21,15 @@ package struct EventGap: Codable, Hashable, Sendable {
 package struct StreamEvent: Hashable, Sendable {
     /// `task`, `node` or `gap`.
     package let name: String
-    /// Its JSON.
+    /// The event's JSON.
     package let data: Data
 }
 
-/// Splits a stream of server-sent events, of which each has its data on one line, its last.
+/// Parses server-sent events whose data is a single, final line.
 ///
 /// Source: HTML Living Standard, "Server-sent events".
 package struct EventLines: Sendable {
-    /// The ID to resume after: that of the last whole event or keep-alive.
+    /// The ID of the last complete event or keep-alive, for resuming.
     package private(set) var lastID: String?
 
     private var lines = LineSplitter()
@@ -40,10 +40,10 @@ package struct EventLines: Sendable {
     /// The request header that resumes a stream.
     package static let resumeHeader = "last-event-id"
 
-    /// Begins at the first byte of a stream.
+    /// Makes an empty parser.
     package init() {}
 
-    /// Takes in what came next; returns the events that are whole now.
+    /// Appends bytes; returns the events they complete.
     ///
     /// - Throws: `LineFailure` when a line is too long.
     package mutating func take(_ bytes: some Sequence<UInt8>) throws(LineFailure) -> [StreamEvent] {

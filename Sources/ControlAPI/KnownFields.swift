@@ -1,30 +1,30 @@
 import Foundation
 
-/// What a request's body, or a part of it, is read as; any other field in it is refused.
+/// A request body, or part of one, that rejects unknown fields.
 package protocol KnownFields: Codable, Sendable {
-    /// The names of all fields, as they are written.
+    /// The JSON names of all fields.
     static var fieldNames: Set<String> { get }
-    /// The fields that have fields of their own.
+    /// The fields that are nested objects.
     static var parts: [String: any KnownFields.Type] { get }
     /// The fields that are lists of objects.
     static var lists: [String: any KnownFields.Type] { get }
 }
 
 extension KnownFields {
-    /// None, as of most.
+    /// None by default.
     package static var parts: [String: any KnownFields.Type] { [:] }
-    /// None, as of most.
+    /// None by default.
     package static var lists: [String: any KnownFields.Type] { [:] }
 }
 
-/// Fields of a request that no version of the API so far knows.
+/// The fields of a request that this API does not know.
 ///
-/// They are refused: a limit whose name is misspelt must not silently be no limit.
+/// They are rejected, so that a misspelt limit is not silently ignored.
 package struct UnknownFields: DecodableWithConfiguration, Sendable {
-    /// The fields, with the path to them, sorted.
+    /// The fields' paths, sorted.
     package var names: [String]
 
-    /// Looks at the fields of a body; never fails on what it does not know.
+    /// Collects a body's unknown fields without failing on them.
     package init(from decoder: any Decoder, configuration body: any KnownFields.Type) throws {
         let fields = try decoder.container(keyedBy: JSONKey.self)
         let known = body.fieldNames
@@ -46,75 +46,75 @@ package struct UnknownFields: DecodableWithConfiguration, Sendable {
     }
 }
 
-// MARK: What requests bring
+// MARK: Request bodies
 
 extension SubmitRequest: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
-    /// Those with fields of their own.
+    /// The nested objects.
     package static var parts: [String: any KnownFields.Type] { ["spec": SpecView.self] }
 }
 
 extension SpecView: KnownFields {
-    /// Those with fields of their own.
+    /// The nested objects.
     package static var parts: [String: any KnownFields.Type] {
         [
             "terminal": TerminalView.self, "files": FilesView.self, "software": SoftwareView.self,
             "array": ArrayView.self,
         ]
     }
-    /// Those that are lists of objects.
+    /// The lists of objects.
     package static var lists: [String: any KnownFields.Type] {
         ["dependencies": DependencyView.self]
     }
 }
 
 extension ExecRequest: KnownFields {
-    /// Those with fields of their own.
+    /// The nested objects.
     package static var parts: [String: any KnownFields.Type] { ["terminal": TerminalView.self] }
 }
 
 extension TerminalView: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["rows", "columns"] }
 }
 
 extension SignalRequest: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["signal"] }
 }
 
 extension BlobList: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["digests", "software"] }
 }
 
 extension TreeCopyRequest: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["ack"] }
 }
 
 extension SnapshotRequest: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["path", "attempt"] }
 }
 
 extension PullRequest: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
 }
 
 extension EvictRequest: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["cascade"] }
 }
 
 extension TokenRequest: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
 }
 
 extension APITokenRequest: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
 }

@@ -1,11 +1,11 @@
-/// Merges one stream of several ranks, so that no line has output of two.
+/// Merges several ranks' output so that no line mixes two ranks.
 ///
-/// It adds a line's end only where another rank follows an unfinished line. So the output of a single
-/// rank passes unchanged, also if it is binary.
+/// A newline is added only when another rank interrupts an unfinished line. So a single rank's
+/// output passes unchanged, even if binary.
 package struct RankLines: Sendable {
-    /// The start of each rank's unfinished line, and what goes before it.
+    /// Each rank's buffered partial line, and its prefix.
     private var held: [Int: (prefix: String, bytes: [UInt8])] = [:]
-    /// The rank whose line was passed on in part.
+    /// The rank whose line is partly emitted.
     private var openRank: Int?
 
     /// How much of an unfinished line is held back, in bytes.
@@ -39,7 +39,7 @@ package struct RankLines: Sendable {
         return shown
     }
 
-    /// Returns the unfinished lines when an attempt is over; `endsLine` if another one follows.
+    /// Flushes partial lines after an attempt; set `endsLine` if another attempt follows.
     package mutating func finish(endsLine: Bool = false) -> [UInt8] {
         var shown: [UInt8] = []
         if let rank = openRank, let line = held.removeValue(forKey: rank) {

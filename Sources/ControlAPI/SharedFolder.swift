@@ -1,13 +1,13 @@
-/// A folder that nodes have in common, at the same path: an allowed volume, and a label that says so.
+/// A folder at the same path on several nodes: an allowed volume plus a node label.
 ///
-/// The label tells it from a local folder of the same name, which a node may allow as a volume too.
+/// The label distinguishes it from a local folder that is allowed as a volume at that path.
 package enum SharedFolder {
     private static let key = "shared-dir"
 
     /// The label of the nodes that share a folder.
     package static func label(for path: String) -> String { "\(key)=\(path)" }
 
-    /// The folders that some labels name.
+    /// The shared folders named in `labels`.
     package static func paths(in labels: [String]) -> [String] {
         labels.compactMap(\.keyAndValue).filter { $0.key == key }.map(\.value)
     }

@@ -1,11 +1,11 @@
 package import Foundation
 
-/// Why a stream of lines can't be read on.
+/// An error in a stream of lines.
 package enum LineFailure: Error, Equatable, Sendable, CustomStringConvertible {
     /// A line has no end within `LineSplitter.sizeBytesMax`.
     case endless
 
-    /// The sentence for people.
+    /// The error message.
     package var description: String {
         "the node sent a line of more than \(LineSplitter.sizeBytesMax) bytes"
     }
@@ -14,16 +14,16 @@ package enum LineFailure: Error, Equatable, Sendable, CustomStringConvertible {
 /// Cuts a stream of bytes into lines.
 package struct LineSplitter: Sendable {
     private var rest: [UInt8] = []
-    /// How many bytes of `rest` hold no line's end.
+    /// How many bytes of `rest` were already searched for a newline.
     private var searched = 0
 
-    /// The longest line, in bytes: more than any frame or event of a node takes.
+    /// The line length limit; larger than any frame or event.
     package static let sizeBytesMax = 16 << 20
 
-    /// Begins at the first byte of a stream.
+    /// Makes an empty splitter.
     package init() {}
 
-    /// Takes in what came next; returns the lines that are whole now, without their ends.
+    /// Appends bytes; returns the lines they complete, without newlines.
     ///
     /// - Throws: `LineFailure.endless` when a line is too long.
     package mutating func take(_ bytes: some Sequence<UInt8>) throws(LineFailure) -> [Data] {
@@ -45,12 +45,12 @@ package struct LineSplitter: Sendable {
 package struct FrameLines<Frame: Decodable> {
     private var lines = LineSplitter()
 
-    /// Begins at the first byte of a stream.
+    /// Makes an empty parser.
     package init() {}
 
-    /// Takes in what came next; returns the frames that are whole now.
+    /// Appends bytes; returns the frames they complete.
     ///
-    /// - Throws: `DecodingError` when a line is no frame, `LineFailure` when it is too long.
+    /// - Throws: `DecodingError` for an invalid frame, `LineFailure` for an overlong line.
     package mutating func take(_ bytes: some Sequence<UInt8>) throws -> [Frame] {
         try lines.take(bytes).filter { !$0.isEmpty }.map { line in
             try JSONDecoder().decode(Frame.self, from: line)

@@ -4,9 +4,9 @@ package import Model
 package struct TaskWindow: Hashable, Sendable {
     /// What makes one task newer than another.
     package enum Recency: String, Sendable {
-        /// A later submission.
+        /// Order by submission time.
         case submitted
-        /// A later end; unfinished tasks are the newest.
+        /// Order by end time; unfinished tasks are newest.
         case ended
     }
 
@@ -17,7 +17,7 @@ package struct TaskWindow: Hashable, Sendable {
     /// Which tasks `limit` keeps.
     package var newest: Recency
 
-    /// The valid values of `limit`; a node takes no more tasks than that.
+    /// The valid values of `limit`; the maximum is a node's task limit.
     package static let limits = 1...1_000_000
     /// The response header that counts the matching tasks outside the window.
     package static let omittedHeader = "magpie-omitted"

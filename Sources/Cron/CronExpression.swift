@@ -7,7 +7,7 @@ package import Model
 ///
 /// Source: Debian's crontab(5).
 package struct CronExpression: Hashable, Sendable {
-    // Each is a set with bit `n` for value `n`.
+    // Each field is a bit set, with bit `n` for value `n`.
     private let minutes: UInt64
     private let hours: UInt64
     private let daysOfMonth: UInt64
@@ -78,7 +78,7 @@ package struct CronExpression: Hashable, Sendable {
 
     /// The `number`-th match after a time, counted from 1.
     package func match(_ number: UInt64, after start: LocalMinute) -> LocalMinute? {
-        // A removed schedule asks for a number past the end, which must not cost a walk to 9999.
+        // Fail fast: a removed schedule asks past the end, which would scan to year 9999.
         let end = LocalMinute.values.upperBound
         guard number > 0, number <= end - start.value.clamped(to: -1...end) else { return nil }
         var (month, index) = position(after: start)
@@ -168,7 +168,7 @@ package struct CronExpression: Hashable, Sendable {
     }
 }
 
-/// A set of numbers below 64.
+/// Treats the integer as a bit set.
 extension UInt64 {
     fileprivate func has(_ member: Int) -> Bool { self >> member & 1 == 1 }
 

@@ -1,8 +1,8 @@
 package import Model
 
-/// The due times of a cron expression in a time zone, in the order in which they come.
+/// The due times of a cron expression in a time zone, in order.
 ///
-/// The matches of a repeated hour may be due twice: all of them once, and then all of them again.
+/// When clocks go back, the repeated hour's matches may be due twice, once in each pass.
 package struct Timetable: Sendable {
     private let expression: CronExpression
     private let zone: ZoneRules
@@ -15,7 +15,7 @@ package struct Timetable: Sendable {
         self.repeatsAfter = repeatsAfter
     }
 
-    /// Whether clocks are put back over a match, some time from now on.
+    /// Whether a future clock change repeats a matching time.
     package func hasRepeatedMatch(after time: WallTime) -> Bool {
         let now = zone.latestDue(at: time)
         return zone.folds.contains {
@@ -36,7 +36,7 @@ package struct Timetable: Sendable {
         }
     }
 
-    /// The first and the last of the repeats that come directly before a match, if any do.
+    /// The range of matches repeated by a clock change directly before `match`, if any.
     package func repeats(before match: LocalMinute) -> ClosedRange<LocalMinute>? {
         guard repeatsAfter != nil,
             let last = expression.latest(atOrBefore: LocalMinute(match.value - 1)),
@@ -45,8 +45,9 @@ package struct Timetable: Sendable {
         return first.minute...last
     }
 
-    /// The last run that is due by a time, of those that follow `first` without a repeated hour
-    /// beginning or ending in between; `first` itself if none is.
+    /// The last run due by `time` in the series that starts at `first`, or else `first`.
+    ///
+    /// A series ends where a repeated hour begins or ends.
     package func lastInRow(from first: DueTime, at time: WallTime) -> DueTime {
         var last = zone.latestDue(at: time)
         if first.isRepeat {
@@ -63,7 +64,7 @@ package struct Timetable: Sendable {
         return DueTime(max(match, first.minute), isRepeat: first.isRepeat)
     }
 
-    /// What follows the first showing of a local time; repeats up to `time` do not count.
+    /// The due time after the first occurrence of `minute`, skipping repeats up to `time`.
     private func next(after minute: LocalMinute, repeatedAfter time: WallTime?) -> DueTime? {
         let match = expression.next(after: minute)
         if let repeatsAfter, let fold = zone.fold(containing: minute),

@@ -4,7 +4,7 @@ import Model
 ///
 /// Source: RFC 8536, section 3.3.
 struct YearlyRule {
-    /// Standard time from the beginning, and then the changes in `years`.
+    /// An initial transition to standard time, then the changes in `years`.
     private(set) var transitions: [ZoneRules.Transition] = []
     private var rest: ArraySlice<UInt8>
 

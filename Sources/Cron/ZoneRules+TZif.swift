@@ -36,7 +36,7 @@ private struct ZoneFile {
     struct Block {
         let times: [Int]
         let types: ArraySlice<UInt8>
-        /// By type; never empty.
+        /// The UTC offset of each local time type; never empty.
         let offsetsSeconds: [Int]
 
         func transitions() throws(CronError) -> [ZoneRules.Transition] {

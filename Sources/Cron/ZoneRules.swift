@@ -24,13 +24,13 @@ package struct ZoneRules: Hashable, Sendable {
     /// The local times that clocks show twice, because they are put back.
     struct Fold: Hashable, Sendable {
         let minutes: ClosedRange<LocalMinute>
-        /// The transition that puts them back.
+        /// The index of the transition that sets the clocks back.
         fileprivate let index: Int
     }
 
-    /// In order; the first lies at the beginning of time.
+    /// The offset changes in order; the first is at the minimum time.
     private let transitions: [Transition]
-    /// In order; no local time is in two of them.
+    /// The repeated local time ranges, in order and disjoint.
     let folds: [Fold]
 
     /// The zone without offset or transitions.
@@ -51,7 +51,7 @@ package struct ZoneRules: Hashable, Sendable {
     /// When a local time is due: the first time that clocks show it, or jump over it.
     package func instant(of minute: LocalMinute) -> WallTime { instant(of: minute, since: 0) }
 
-    /// The same for the second time; a repeat that these rules do not have counts as the first time.
+    /// When a due time occurs; a repeat unknown to these rules maps to the first occurrence.
     package func instant(of due: DueTime) -> WallTime {
         instant(of: due.minute, since: due.isRepeat ? fold(containing: due.minute)?.index ?? 0 : 0)
     }
@@ -59,19 +59,19 @@ package struct ZoneRules: Hashable, Sendable {
     /// The latest local time that is due; it stands still while clocks repeat an hour.
     package func latestDue(at time: WallTime) -> LocalMinute { latestDue(at: time, since: 0) }
 
-    /// The fold that has a local time.
+    /// The repeated range that contains a local time, if any.
     func fold(containing minute: LocalMinute) -> Fold? {
         folds.first { $0.minutes.contains(minute) }
     }
 
-    /// The latest time of a fold that is due for the second time; the one before it if none is.
+    /// The latest minute of a fold whose repeat is due; if none, the minute before the fold.
     func latestRepeat(in fold: Fold, at time: WallTime) -> LocalMinute {
         let before = LocalMinute(fold.minutes.lowerBound.value - 1)
         guard transitions[fold.index].at <= time else { return before }
         return latestDue(at: time, since: fold.index).clamped(to: before...fold.minutes.upperBound)
     }
 
-    /// Goes by the transitions from `first` on.
+    /// Like `instant(of:)`, ignoring transitions before `first`.
     private func instant(of minute: LocalMinute, since first: Int) -> WallTime {
         let clock = minute.value.clamped(to: LocalMinute.values) * 60_000
         var index = max(first, transitionIndex(at: clock - ZoneRules.offsetMillisecondsMax))
@@ -83,7 +83,7 @@ package struct ZoneRules: Hashable, Sendable {
         }
     }
 
-    /// Goes by the transitions from `first` on.
+    /// Like `latestDue(at:)`, ignoring transitions before `first`.
     private func latestDue(at time: WallTime, since first: Int) -> LocalMinute {
         let now = time.milliseconds.clamped(to: Int64.min / 2...Int64.max / 2)
         var index = transitionIndex(at: now)

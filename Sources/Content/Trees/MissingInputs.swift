@@ -1,19 +1,19 @@
 package import Model
 package import Table
 
-/// Says that a task waits because its inputs cannot be fetched.
+/// Builds the reason for a task whose inputs cannot be fetched.
 ///
-/// Each node that tries writes the cause into its attempt's row. So every node can show it.
+/// Each node that tries writes the cause into its attempt's row, so every node can show it.
 package enum MissingInputs {
     /// The reason of an attempt whose inputs could not be fetched.
     package static func text(_ cause: String) -> String {
         OutcomeReason.Cause.inputsMissing(cause).text
     }
 
-    /// How many characters of the end of a folder's path a reason has.
+    /// A reason includes at most this many trailing characters of a folder's path.
     private static let pathLengthMax = 128
 
-    /// Says what a missing tree is to a task, unless it is the task's own inputs.
+    /// Prefixes the cause with the missing tree's role, unless it is the task's own inputs.
     package static func cause(_ cause: String, of tree: BlobDigest, in spec: TaskSpec) -> String {
         if tree == spec.entries?.digest { return "the array's entries: \(cause)" }
         if tree == spec.checkpoint?.start?.tree.digest { return "its checkpoint: \(cause)" }
@@ -30,14 +30,14 @@ package enum MissingInputs {
         "\(text(cause)); gave up after \(Int(wait.seconds)) s; submit the task again"
     }
 
-    /// What a task that has not started lacks; `nil` when its inputs are not known to be missing.
+    /// The missing-inputs cause of the task's last finished attempt, if any.
     package static func obstacle(to record: TaskRecord) -> OutcomeReason.Cause? {
         record.attempts.last(where: \.phase.isTerminal).flatMap(lack)
     }
 
-    /// The sum of the backoffs that were due to the attempts before this one that lacked the inputs.
+    /// The total backoff of the earlier attempts that failed for missing inputs.
     ///
-    /// The attempts that a record shows add up to ten minutes.
+    /// The attempts that a record retains add up to ten minutes.
     package static func backoffs(before token: FencingToken, of record: TaskRecord?) -> Duration {
         let earlier = record?.attempts.filter { $0.token < token } ?? []
         let count = earlier.reversed().prefix { $0.started == nil }.count { lack(of: $0) != nil }

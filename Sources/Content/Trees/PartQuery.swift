@@ -1,13 +1,13 @@
 package import Model
 import Table
 
-/// What rank 0 asks of a rank in one round; repeated until it is answered.
+/// Rank 0's checkpoint request to another rank; resent until answered.
 package struct PartQuery: Equatable, Sendable {
     /// The round.
     package var round: UInt64
     /// The rank's container.
     package var container: ContainerID
-    /// Without it: read your folder. With it: has the folder changed since it gave this part?
+    /// If `nil`, the rank reads its folder; otherwise it confirms this digest is still current.
     package var part: BlobDigest?
 
     /// Makes a query.
@@ -20,7 +20,7 @@ package struct PartQuery: Equatable, Sendable {
 package struct PartAnswer: Equatable, Sendable {
     /// The query that this answers.
     package var query: PartQuery
-    /// The part that was read, or that is confirmed.
+    /// The rank's part of the checkpoint, newly read or confirmed.
     package var result: Result<FileTree, CheckpointFailure>
 
     /// Answers a query.

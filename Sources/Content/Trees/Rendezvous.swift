@@ -9,7 +9,7 @@ enum Rendezvous {
         ranked(members, seed: digest.bytes.prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) })
     }
 
-    /// The members in the order in which they should keep what comes from a node.
+    /// The members in order of preference for storing the given node's trees.
     static func ranked(_ members: [NodeID], for node: NodeID) -> [NodeID] {
         ranked(members, seed: node.value.high &+ node.value.low)
     }

@@ -2,29 +2,29 @@ import Messaging
 import Model
 import Table
 
-/// Makes room among unfetched results, when nothing else can (decision 106).
+/// Evicts unfetched results as a last resort to free space (decision 106).
 ///
-/// A copy goes once a peer has promised to keep the tree: first those that a peer has already, then
-/// those that a peer has room for. Last copies go only after the shortage has lasted: those of a schedule's
-/// older runs, then the largest, each after its task's record says so on this node's disk.
+/// A copy is dropped once a peer promises to keep the tree; trees that a peer already has come
+/// first. Last copies are removed only in a lasting shortage: a schedule's older runs, then the
+/// largest, each after the removal is durable in its task's record.
 struct ResultEviction: Sendable {
-    /// Last copies whose tasks are being told.
+    /// Last copies whose removal is being recorded in their tasks.
     private struct Removal: Sendable {
         var trees: [BlobDigest]
-        /// How many changes of the table must be on disk; `nil` until the marks are among them.
+        /// The table change count that must be durable first; `nil` until the marks are made.
         var changeCount: UInt64?
     }
 
     /// How many trees are handed over, or removed, in one step.
     private static let batchMax = 1_024
-    /// How many trees that no peer is known to have are offered before a last copy goes.
+    /// How many trees without a known replica are offered before removing a last copy.
     private static let offersMax = 32
 
     private let node: NodeID
     private let timing: BlobTiming
     private let mutation: NodeMutation?
     private var shortSince: Instant?
-    /// The trees that wait for a peer's promise.
+    /// The trees offered to peers and not yet answered.
     private var handing: Set<BlobDigest> = []
     /// The trees that were offered in this shortage, and how many of them had no known partner.
     private var offered: (trees: Set<BlobDigest>, unsharedCount: Int) = ([], 0)
@@ -34,10 +34,10 @@ struct ResultEviction: Sendable {
         (self.node, self.timing, self.mutation) = (node, timing, mutation)
     }
 
-    /// Whether it has to be asked again soon.
+    /// Whether a shortage is ongoing, so `step` must run again soon.
     var isActive: Bool { shortSince != nil }
 
-    /// Takes the next step; `trees` are those that may go, largest first.
+    /// Runs one eviction step; `trees` are the candidates, largest first.
     mutating func step(
         _ trees: [TreeRetention.Unfetched], _ passing: StoreRoom.Passing, _ room: StoreRoom,
         _ index: TreeIndex, _ repair: TreeRepair, _ table: TaskTable, at now: Instant
@@ -70,17 +70,17 @@ struct ResultEviction: Sendable {
         )
     }
 
-    /// There is no shortage.
+    /// Resets the state when a shortage ends.
     mutating func relax() { (shortSince, offered, removal) = (nil, ([], 0), nil) }
 
-    /// A peer has promised to keep a tree, or none has; returns whether this node may drop it.
+    /// Ends a tree's handover; returns whether this node may drop its copy.
     mutating func handedOver(_ tree: BlobDigest, isPromised: Bool) -> Bool {
         handing.remove(tree) != nil && isPromised
     }
 
-    /// Whether this node may promise a peer to keep a tree that it has; it then does not drop it.
+    /// Tries to promise a peer to keep a stored tree, cancelling its eviction here.
     ///
-    /// Of two nodes that hand a tree to each other, the earlier in rendezvous order keeps it.
+    /// If two nodes hand a tree to each other, the first in rendezvous order keeps it.
     mutating func promises(_ tree: BlobDigest, to peer: NodeID) -> Bool {
         guard !mutation.isOn(.dropsPromisedResults) else { return true }
         if handing.contains(tree), Rendezvous.ranked([node, peer], for: tree).first != node {
@@ -90,7 +90,7 @@ struct ResultEviction: Sendable {
         return true
     }
 
-    /// Somebody counts on a tree, so it does not go on the strength of what was known before.
+    /// Cancels any pending handover or removal of a tree that is needed again.
     mutating func keep(_ tree: BlobDigest) {
         handing.remove(tree)
         removal?.trees.removeAll { $0 == tree }

@@ -2,7 +2,7 @@ import Messaging
 import Model
 import Table
 
-/// Bounds what schedules that nobody fetches from leave on this node's disk.
+/// Limits the disk space used by unfetched results of schedules.
 enum ScheduleResults {
     private struct Run {
         let id: TaskID
@@ -10,12 +10,12 @@ enum ScheduleResults {
         var bytes: UInt64 = 0
     }
 
-    /// How many runs are outdated in one step.
+    /// The most runs marked as outdated in one step.
     private static let batchMax = 256
 
-    /// Outdates the oldest runs of the largest schedules until the rest fits; each keeps its newest.
+    /// Marks the oldest runs of the largest schedules as outdated until the rest fit.
     ///
-    /// With a shortage, at least that much goes.
+    /// Each schedule keeps its newest run. At least `shortage` bytes are freed.
     static func bound(
         _ trees: [TreeRetention.Unfetched], toBytes limit: UInt64, shortage: UInt64 = 0,
         _ table: TaskTable

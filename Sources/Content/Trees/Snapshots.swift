@@ -3,7 +3,7 @@ package import Messaging
 package import Model
 package import Table
 
-/// Has a task's files stored as they are now, on the task's node, for a client of any node.
+/// Snapshots a task's current files on its node, for a client of any node.
 ///
 /// A snapshot may take minutes. So the client's node repeats its query, and gives up only when the
 /// task's node stops answering.
@@ -14,7 +14,7 @@ package struct Snapshots: Sendable {
         let container: ContainerID
         let holder: NodeID
         let path: String?
-        /// Whether it is about a kept folder.
+        /// Whether the query reads a kept folder in place, without storing it.
         let isLending: Bool
         let end: Instant
         var lastHeard: Instant
@@ -60,7 +60,7 @@ package struct Snapshots: Sendable {
         return try start(query, files, membership, &counter, at: now)
     }
 
-    /// Has the holder of a kept folder lend its files to a client.
+    /// Asks the node with a kept folder to serve its files in place to a client.
     package mutating func lend(
         _ container: ContainerID, at holder: NodeID, path: String?, for request: RequestID,
         _ table: TaskTable, _ membership: Membership, _ counter: inout QueryCounter, at now: Instant
@@ -118,7 +118,7 @@ package struct Snapshots: Sendable {
         }
     }
 
-    /// Repeats a query, or gives up on it.
+    /// Resends a query when its timer fires, or fails it.
     mutating func expired(_ id: SnapshotID, _ membership: Membership, at now: Instant) -> [Action] {
         guard let query = queries.clientQuery(id), now < query.end else {
             let text =
@@ -138,7 +138,7 @@ package struct Snapshots: Sendable {
                     : "does not answer; try again later")
             return finish(id, .failure(Refusal(.unavailable, text)))
         }
-        // An older node stores the files, if it has them and the room.
+        // An older node cannot lend, so it snapshots the files if it has them and the space.
         let message: BlobMessage =
             query.isLending && holder.metadata.features >= .release6
             ? .lendQuery(id, query.container, path: query.path)
@@ -173,7 +173,7 @@ package struct Snapshots: Sendable {
         return [.timer(.snapshot(id), due: now + timeMax), .store(command)]
     }
 
-    /// A chunk's folder may outlive its row, and then has no patterns.
+    /// The task's file patterns; empty if a chunk's folder has outlived its row.
     private static func files(toLend container: ContainerID, _ table: TaskTable) -> TaskFiles {
         table.record(container.task)?.spec.files ?? TaskFiles(inputs: nil)
     }

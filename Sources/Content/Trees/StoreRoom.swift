@@ -1,6 +1,6 @@
 /// How much room the disk of a blob store has.
 package struct DiskRoom: Hashable, Sendable {
-    /// How much can still be written.
+    /// The free space.
     package var freeBytes: UInt64
     /// The size of the file system.
     package var totalBytes: UInt64
@@ -8,11 +8,11 @@ package struct DiskRoom: Hashable, Sendable {
     package var floorBytes: UInt64
     /// With less than this free, no task can run.
     package var leastBytes: UInt64
-    /// Files that take less than this together make no difference to tasks.
+    /// Files totalling less than this are too small to affect tasks.
     package var significantBytes: UInt64
-    /// Whether the operator has set the store's budget, so that it holds for unfetched results too.
+    /// Whether the operator set the store's budget, so it also covers unfetched results.
     package var isBudgetStrict: Bool
-    /// Whether it has too few inodes left for a task.
+    /// Whether the disk has too few free inodes for a task.
     package var lacksInodes = false
 
     /// Describes a disk.
@@ -26,13 +26,13 @@ package struct DiskRoom: Hashable, Sendable {
     }
 }
 
-/// How full a blob store and its disk are, and how much has to go (decision 106).
+/// The usage of a blob store and its disk, and how much to evict (decision 106).
 package struct StoreRoom: Sendable {
-    /// What the stored trees take that will not stay for long.
+    /// The space used by trees that are stored only temporarily.
     struct Passing {
-        /// Those that may be evicted once their grace period is over.
+        /// The size of trees that may be evicted after their grace period.
         var evictableBytes: UInt64 = 0
-        /// Those that open tasks need.
+        /// The size of trees that unfinished tasks need.
         var pinnedBytes: UInt64 = 0
         /// Unfetched results so new that their owner may be fetching them.
         var newBytes: UInt64 = 0
@@ -46,14 +46,14 @@ package struct StoreRoom: Sendable {
     private static let sparePercent: UInt64 = 75
     /// The unfetched results of schedules may take this share.
     private static let schedulesPercent: UInt64 = 50
-    /// The most room that unfetched results leave to tasks, above the disk's floor.
+    /// The cap on working space reserved for tasks, above the disk's minimum free space.
     private static let workingBytesMax: UInt64 = 64 << 30
 
     /// The space that the trees take.
     package internal(set) var usedBytes: UInt64 = 0
-    /// The space that they may take; `nil` until the store has said.
+    /// The store's size limit; `nil` until the store reports it.
     package internal(set) var budgetBytes: UInt64?
-    /// `nil` until the driver has said, and where the file system states no size.
+    /// The disk's state; `nil` until reported, or if the file system reports no size.
     package internal(set) var disk: DiskRoom?
     /// The sum of the unfetched trees, which may share blobs.
     var unfetchedSum: UInt64 = 0
@@ -61,13 +61,13 @@ package struct StoreRoom: Sendable {
     /// The space that unfetched results take.
     package var unfetchedBytes: UInt64 { min(unfetchedSum, usedBytes) }
 
-    /// What does not count against the budget.
+    /// The bytes that do not count against the budget.
     var exemptBytes: UInt64 { disk?.isBudgetStrict == true ? 0 : unfetchedBytes }
 
     /// Whether the store takes more than its budget.
     package var isOverBudget: Bool { budgetedBytes > share(100) }
 
-    /// Whether unfetched results will have to go if the store or the disk gets much fuller.
+    /// Whether unfetched results will be evicted if the store or disk gets much fuller.
     package var endangersResults: Bool {
         guard let disk else { return false }
         if disk.isBudgetStrict, unfetchedBytes > share(StoreRoom.lowPercent) { return true }
@@ -89,9 +89,9 @@ package struct StoreRoom: Sendable {
         return budgetedBytes <= limit && bytes <= limit - budgetedBytes
     }
 
-    /// Whether a tree that a task needs fits without stopping a task or removing an unfetched result.
+    /// Whether a needed tree fits without stopping a task or evicting an unfetched result.
     ///
-    /// A small one always does, so that a full disk stops no submission.
+    /// Small trees always fit, so that a full disk blocks no submission.
     func canMakeRoom(for bytes: UInt64, after promisedBytes: UInt64) -> Bool {
         guard let disk, bytes >= disk.significantBytes else { return true }
         let free = disk.freeBytes + usedBytes - unfetchedBytes
@@ -99,20 +99,20 @@ package struct StoreRoom: Sendable {
             <= free.less(promisedBytes).less(disk.floorBytes + working(disk, unfetchedBytes))
     }
 
-    /// How much has to go of the trees that are not unfetched.
+    /// How many bytes to evict from trees other than unfetched results.
     var excessBytes: UInt64 {
         let isNearlyFull = budgetedBytes > share(StoreRoom.highPercent)
         return max(isNearlyFull ? budgetedBytes - share(StoreRoom.lowPercent) : 0, diskExcessBytes)
     }
 
-    /// The same for the disk's sake alone; they go a little before unfetched results would.
+    /// The excess due to low disk space alone; it starts before unfetched results are at risk.
     var diskExcessBytes: UInt64 {
         guard let disk, usedBytes >= disk.significantBytes else { return 0 }
         let working = working(disk, unfetchedBytes)
         return (disk.floorBytes + disk.floorBytes / 8 + working + working / 4).less(disk.freeBytes)
     }
 
-    /// How much has to go of the unfetched results, for a budget that the operator has set.
+    /// How many bytes of unfetched results exceed an operator-set budget.
     func budgetShortage(_ passing: Passing) -> UInt64 {
         disk?.isBudgetStrict == true ? unfetchedBytes.less(passing.newBytes).less(share(100)) : 0
     }
@@ -120,31 +120,31 @@ package struct StoreRoom: Sendable {
     /// Whether tasks are being stopped for lack of room.
     var isBelowFloor: Bool { disk.map { $0.freeBytes < $0.floorBytes } ?? false }
 
-    /// How much has to go of the unfetched results, so that tasks have room; none goes in vain.
+    /// How many bytes of unfetched results to evict for tasks; zero if it would not help.
     func diskShortage(_ passing: Passing) -> UInt64 {
         guard let disk, unfetchedBytes >= disk.significantBytes else { return 0 }
         var free = disk.freeBytes + passing.evictableBytes
-        // While any task can run, inputs are room that tasks are using: here, and once more unpacked.
+        // While tasks can run, their inputs count as working space twice: stored and unpacked.
         if disk.freeBytes >= disk.leastBytes { free += 2 * passing.pinnedBytes }
         if !isBelowFloor { free += passing.newBytes }
         let floor = [disk.floorBytes, disk.leastBytes].first { free + unfetchedBytes > $0 }
         guard let floor else { return 0 }
-        // What goes both frees room, and lowers the need for it.
+        // Evicting a result frees space and also shrinks the required working space.
         let byShare = (floor + unfetchedBytes / 4).less(free) / 5 * 4
         return min(byShare, (floor + working(disk, .max)).less(free))
     }
 
-    /// How much more has to be free, or unfetched results will be the next to go.
+    /// How many more bytes must be freed to avoid evicting unfetched results.
     var workingShortage: UInt64 {
         disk.map { ($0.floorBytes + working($0, unfetchedBytes)).less($0.freeBytes) } ?? 0
     }
 
-    /// How much should be free, so that no unfetched result has to go.
+    /// The target free space, at which no unfetched result is evicted.
     var wantedFreeBytes: UInt64 { disk.map { comfortable($0, adding: 0) } ?? 0 }
 
     private var budgetedBytes: UInt64 { usedBytes - exemptBytes }
 
-    /// The room that results leave to tasks: the more they take, the more such tasks write.
+    /// The working space reserved for tasks; larger results suggest that tasks write more.
     private func working(_ disk: DiskRoom, _ unfetched: UInt64) -> UInt64 {
         min(unfetched / 4, disk.totalBytes / 10, StoreRoom.workingBytesMax)
     }

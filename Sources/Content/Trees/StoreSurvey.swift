@@ -1,7 +1,7 @@
 package import Messaging
 package import Model
 
-/// Asks the members how full their blob stores are, for the clients that wait.
+/// Polls the members for their blob store usage, on behalf of waiting clients.
 package struct StoreSurvey: Sendable {
     private struct Round: Sendable {
         let id: UInt64
@@ -12,7 +12,7 @@ package struct StoreSurvey: Sendable {
 
     /// How long peers have to answer; a silent one is left out.
     private static let answerWait: Duration = .milliseconds(500)
-    /// How many clients may wait for one round; a further one learns what is known so far.
+    /// How many clients may wait for one round; further ones get the partial result.
     private static let requestsMax = 1_024
 
     private var round: Round?
@@ -62,7 +62,7 @@ package struct StoreSurvey: Sendable {
 }
 
 extension StoreRoom {
-    /// What other nodes and clients are told.
+    /// The usage reported to peers and clients.
     package var use: StoreUse {
         StoreUse(
             usedBytes: usedBytes, unfetchedBytes: unfetchedBytes, budgetBytes: budgetBytes ?? 0,

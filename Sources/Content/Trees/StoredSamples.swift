@@ -1,22 +1,22 @@
 package import Model
 
-/// The sketches of the trees on this node, which tell how much of another tree is here already.
+/// The stored trees' sketches, used to estimate how much of another tree is already here.
 package struct StoredSamples: Sendable {
     private var sketches: [BlobDigest: [UInt32]] = [:]
-    /// How often each sample occurs in them.
+    /// How often each sample occurs in the sketches.
     private var counts: [UInt32: Int] = [:]
 
     /// How many trees have a sketch.
     var count: Int { sketches.count }
 
-    /// A stored tree has this sketch; a repeat changes nothing.
+    /// Records a stored tree's sketch; idempotent.
     mutating func add(_ sketch: TreeSketch) {
         guard sketches[sketch.tree] == nil else { return }
         sketches[sketch.tree] = sketch.samples
         for sample in sketch.samples { counts[sample, default: 0] += 1 }
     }
 
-    /// A tree is no longer stored.
+    /// Forgets the sketch of a tree that is no longer stored.
     mutating func remove(_ tree: BlobDigest) {
         for sample in sketches.removeValue(forKey: tree) ?? [] {
             counts[sample] = counts[sample].flatMap { $0 > 1 ? $0 - 1 : nil }

@@ -1,12 +1,12 @@
 package import Messaging
 package import Model
 
-/// The waits until other nodes have a file tree of this node on disk.
+/// Replicates local file trees to peers, and waits until the copies are on disk.
 ///
 /// A wait asks as few peers as it needs, and one more whenever one refuses, is silent or stalls. A
-/// peer answers as soon as it is done; the request is repeated against loss, and to see progress.
+/// peer answers when done; the request is resent to survive loss and to poll progress.
 package struct TreeCopies: Sendable {
-    /// Who waits.
+    /// What the copy is for.
     package enum Owner: Sendable {
         case client(RequestID)
         case submission(RequestID)
@@ -21,7 +21,7 @@ package struct TreeCopies: Sendable {
         let node: NodeID
         var lastHeard: Instant
         var lastProgress: Instant
-        /// What it has received in its current transfer, and in all of them.
+        /// The bytes that the peer received in its current transfer, and in total.
         var transferBytes: UInt64 = 0
         var totalBytes: UInt64 = 0
         var interruptions = 0
@@ -42,7 +42,7 @@ package struct TreeCopies: Sendable {
 
     /// How many waits there may be.
     static let countMax = 4_096
-    /// How many more peers than it needs one wait may ask.
+    /// How many extra peers one wait may ask, beyond the copies it needs.
     private static let sparePeersMax = 8
     /// How often a peer's transfer may break off before it counts as a refusal.
     private static let interruptionsMax = 3
@@ -61,12 +61,12 @@ package struct TreeCopies: Sendable {
 
     var count: Int { waits.count }
 
-    /// Whether no other wait finds room.
+    /// Whether the limit on concurrent waits is reached.
     var isFull: Bool { waits.count >= TreeCopies.countMax }
 
     func isCopying(_ tree: BlobDigest) -> Bool { waitCounts[tree] != nil }
 
-    /// What the peers of the most advanced wait for this tree have received.
+    /// The bytes of this tree that peers have received, in the most advanced wait.
     func copiedBytes(of tree: BlobDigest) -> UInt64 {
         waits.values.filter { $0.request.tree == tree }
             .map { $0.asked.reduce(UInt64(0)) { $0 &+ $1.totalBytes } }.max() ?? 0
@@ -98,7 +98,7 @@ package struct TreeCopies: Sendable {
         return [.timer(.trees(.copy(id)), due: now + TreeCopies.pollInterval)] + repeats + actions
     }
 
-    /// Takes a peer's answer; one to a wait that has ended changes nothing.
+    /// Handles a peer's answer; ignored if the wait has ended.
     mutating func answered(
         _ id: UInt64, by node: NodeID, _ state: BlobMessage.KeepState, receivedBytes: UInt64,
         peers: [NodeID], at now: Instant
@@ -151,7 +151,7 @@ package struct TreeCopies: Sendable {
         return added.map { .send(blobs: .keep(id, wait.request), to: $0) }
     }
 
-    /// Large uploads and checkpoints come in versions that share most blobs, so all go to the same peers.
+    /// Orders the peers; large uploads and checkpoints go to the same ones, to share blobs.
     private func ranked(_ peers: [NodeID], for wait: Wait) -> [NodeID] {
         let hasVersions =
             switch wait.owner {

@@ -8,7 +8,7 @@ struct TreeFetches: Sendable {
         let wait: UInt64
     }
 
-    /// Who waits for one tree.
+    /// The requesters of one tree.
     private struct Demand: Sendable {
         /// Whether this node wants the tree itself, and so looks for it on all peers.
         var isOwn = false
@@ -16,7 +16,7 @@ struct TreeFetches: Sendable {
         var diskBytes: UInt64 = 0
     }
 
-    /// How many waits for one tree are answered unasked; the others learn the result when they repeat.
+    /// How many waiting peers are notified per tree; the rest learn the result by polling.
     private static let askersMax = 64
 
     private var queue = FetchQueue()
@@ -77,7 +77,7 @@ struct TreeFetches: Sendable {
         queue.progress(.tree(tree), receivedBytes: receivedBytes)
     }
 
-    /// A tree is on disk, however it got there.
+    /// Notifies the requesters that a tree is on disk, however it arrived.
     mutating func stored(_ tree: BlobDigest) -> [Action] {
         guard let demand = demands.removeValue(forKey: tree) else { return [] }
         let answers = answer(demand, .stored, receivedBytes: queue[.tree(tree)]?.receivedBytes ?? 0)

@@ -1,44 +1,44 @@
 package import Model
 import Table
 
-/// Which file trees the task table names, and what for; kept up with every change of a record.
+/// Indexes which file trees the task table references, and why; updated on every change.
 package struct TreeIndex: Sendable {
-    /// What all tasks together need a tree for.
+    /// The combined references of all tasks to one tree.
     package struct Use: Sendable {
         fileprivate var count: Int32 = 0
         fileprivate var pinCount: Int32 = 0
         fileprivate var outputCount: Int32 = 0
         fileprivate var unfetchedCount: Int32 = 0
         fileprivate var fetchedCount: Int32 = 0
-        /// The task or array that last named it as unfetched.
+        /// The task or array that last referenced the tree as unfetched.
         fileprivate(set) var owner: TaskID?
-        /// When the newest of those tasks ended, or else was submitted.
+        /// When the newest referencing task ended, or else was submitted.
         fileprivate(set) var time: WallTime
         /// The node that last made or used the tree, and so is likely to have it.
         fileprivate(set) var likelyHolder: NodeID?
-        /// Its sketch, if one of the tasks has brought one.
+        /// The tree's sketch, if a task supplied one.
         package fileprivate(set) var sketch: TreeSketch?
 
         /// Whether the tree must not be evicted.
         package var isPinned: Bool { pinCount > 0 }
-        /// Whether it is the outputs or the log of some task, and not only inputs.
+        /// Whether the tree is some task's output or log, not only an input.
         var isOutput: Bool { outputCount > 0 }
-        /// Whether the owner of some task may still come for it.
+        /// Whether some task's owner may still fetch the tree.
         package var isUnfetched: Bool { unfetchedCount > 0 }
-        /// Whether all that it is an output of has been fetched or given up.
+        /// Whether the tree is an output that all its tasks' owners have fetched or given up.
         var isFetched: Bool { isOutput && fetchedCount == outputCount }
     }
 
     /// The trees that one record names.
     private struct Entry: Sendable {
-        /// The task or array whose trees they are.
+        /// The task or array that the trees belong to.
         let owner: TaskID
-        /// The record's number in that array, if it is a chunk.
+        /// The chunk number, if the record is a chunk.
         let chunk: Int?
-        /// The result page that it is, or on which its marks are.
+        /// The number of the result page that is this record, or holds this chunk's marks.
         let page: Int?
         let references: [TreeReference]
-        /// Who submitted the owner.
+        /// The submitter of the owning task.
         var submitter: String?
     }
 
@@ -62,10 +62,10 @@ package struct TreeIndex: Sendable {
     private var release4Tasks: Set<TaskID> = []
     /// How often each submitter's records name each tree.
     private var claims: [Claim: Int32] = [:]
-    /// The arrays whose result pages, which have no submitter, came before their own record.
+    /// The arrays whose result pages arrived first, so their submitter is still unknown.
     private var unclaimed: Set<TaskID> = []
     private(set) var uses: [BlobDigest: Use] = [:]
-    /// The trees that have begun or ceased to be unfetched since `takeRerated`.
+    /// The trees whose unfetched status changed since `takeRerated`.
     private var rerated: [BlobDigest] = []
 
     init(mutation: NodeMutation?) {
@@ -88,7 +88,7 @@ package struct TreeIndex: Sendable {
         claims[Claim(tree: tree, submitter: submitter)] != nil
     }
 
-    /// The tasks and arrays that wait to be fetched, by their trees of files; visits all records.
+    /// The tasks and arrays with unfetched files, by tree; scans all records.
     package var awaitedFiles: [BlobDigest: [TaskID]] {
         var owners: [BlobDigest: [TaskID]] = [:]
         for entry in entries.values {
@@ -105,7 +105,7 @@ package struct TreeIndex: Sendable {
         entries[task]?.references.filter(\.isCheckpoint).map(\.tree) ?? []
     }
 
-    /// What tells every task with one of these unfetched trees that it was removed; visits all records.
+    /// The marks that record these unfetched trees' removal in their tasks; scans all records.
     func markings(ofRemoving trees: Set<BlobDigest>, because cause: ResultRemoval.Cause)
         -> [ResultMarking]
     {
@@ -124,15 +124,15 @@ package struct TreeIndex: Sendable {
 
     // MARK: Events
 
-    /// The trees that have begun or ceased to be unfetched since the last call.
+    /// The trees whose unfetched status changed since the last call.
     mutating func takeRerated() -> [BlobDigest] {
         defer { rerated = [] }
         return rerated
     }
 
-    /// Takes a record that has changed.
+    /// Indexes a changed record.
     ///
-    /// - Returns: The trees that the table has begun or ceased to name.
+    /// - Returns: The trees that became referenced or unreferenced.
     mutating func update(_ record: TaskRecord, _ table: TaskTable) -> [BlobDigest] {
         let (task, spec) = (record.id, record.spec)
         if spec.files != nil { tasksWithFiles.insert(task) }
@@ -144,7 +144,7 @@ package struct TreeIndex: Sendable {
         var changed = name(in: record, table)
         for sketch in spec.sketches { uses[sketch.tree]?.sketch = sketch }
         guard case .results(let array, let page) = spec.arrayRole else { return changed }
-        // The rows that stay beside their page go by its marks.
+        // Reindex the page's remaining chunk rows: they depend on its marks.
         for row in table.chunkRows(withResultsOn: record, page: page, of: array) {
             changed += name(in: row, table)
         }
@@ -157,9 +157,10 @@ package struct TreeIndex: Sendable {
         return changed
     }
 
-    /// A record was collected; returns the trees that the table has ceased to name.
+    /// Removes a collected record; returns the trees that are no longer referenced.
     ///
-    /// Repair sends `collected` before records, so a chunk may go before the page with its result comes.
+    /// Repair sends `collected` before records, so a chunk may be removed before its result page
+    /// arrives.
     mutating func remove(_ task: TaskID, _ table: TaskTable) -> [BlobDigest] {
         tasksWithFiles.remove(task)
         arraysAndDependents.remove(task)
@@ -283,7 +284,7 @@ extension TaskSpec {
             + (checkpoint?.startTrees ?? [])
     }
 
-    /// Their digests.
+    /// The digests of `uploads`.
     package var submittedTrees: [BlobDigest] { uploads.map(\.digest) }
 
     /// All trees that the task's container is made from.

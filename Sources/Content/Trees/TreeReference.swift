@@ -3,24 +3,24 @@ import Table
 
 /// One use of a file tree by a record.
 struct TreeReference: Equatable, Sendable {
-    /// What the tree is to the task.
+    /// The tree's role in the task.
     enum Role: Sendable {
         /// The inputs or entries of a task that has not ended, its checkpoints, or outputs whose close is pending.
         case pinned
         /// The inputs of a task that has ended.
         case inputs
-        /// Any other outputs; they are pinned while an open task takes them as inputs.
+        /// Outputs not covered by `pinned`; still pinned while an unfinished task imports them.
         case files
-        /// Any other log.
+        /// A log not covered by `pinned`.
         case log
     }
 
-    /// Whether the task's owner may still come for the tree.
+    /// Whether the task's owner may still fetch the tree.
     enum Demand: Sendable {
         case unknown
-        /// It is a result that nobody has fetched, or goes with one, as its log does.
+        /// An unfetched result, or a tree that belongs to one, such as its log.
         case unfetched
-        /// The task's results are at home, or given up.
+        /// The task's results were fetched or given up.
         case over
     }
 
@@ -32,7 +32,7 @@ struct TreeReference: Equatable, Sendable {
     var isCheckpoint = false
     var demand = Demand.unknown
 
-    /// All that a record names.
+    /// All tree references in a record.
     static func all(in record: TaskRecord, _ table: TaskTable) -> [Found] {
         guard !record.isResultPage else {
             return record.results.entries.flatMap { position, result in
@@ -49,7 +49,7 @@ struct TreeReference: Equatable, Sendable {
             let reference = TreeReference(tree: tree, role: outcome == nil ? .pinned : .inputs)
             return (reference, attempts.last { $0.started != nil }?.node, nil)
         }
-        // Those of an ended task, and folders that are set aside, are kept like its outputs.
+        // An ended task's checkpoints, and set-aside folders, are retained like its outputs.
         let kept = record.checkpoints.prefix(CheckpointRegister.countMax)
         let checkpoints =
             (kept + (record.finalPart.map { [$0] } ?? [])).map { ($0, outcome == nil) }
@@ -78,7 +78,7 @@ struct TreeReference: Equatable, Sendable {
         }
     }
 
-    /// Logs, marks and the files of earlier attempts stay while any result is awaited.
+    /// Sets each demand; logs, marks and earlier attempts' files stay while a result is awaited.
     private static func rate(_ found: [Found], by results: [KeptResult]) -> [Found] {
         guard !results.isEmpty else { return found }
         let isAwaited = results.contains(where: \.fate.isAwaited)

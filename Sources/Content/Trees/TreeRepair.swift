@@ -1,12 +1,12 @@
 import Model
 
-/// Keeps every named file tree of this node on a second reachable node.
+/// Replicates every referenced local file tree to a second reachable node.
 ///
-/// For each tree it remembers one other holder, the partner. A tree is checked when it has none or
-/// that one is unreachable, and at every audit. It is copied only if no peer has it, so new members
-/// cause no traffic. Checks run in batches, and a few copies at a time.
+/// Each tree has one known other holder, its partner. A tree is checked when its partner is missing
+/// or unreachable, and at every audit. It is copied only if no peer has it, so new members cause no
+/// traffic. Checks run in batches, and a few copies at a time.
 package struct TreeRepair: Sendable {
-    /// How far a leaving node is with putting its trees on other nodes.
+    /// A leaving node's progress in copying its trees to other nodes.
     private enum Handover: Equatable, Sendable {
         case none
         case running(lastProgress: Instant, end: Instant)
@@ -37,7 +37,7 @@ package struct TreeRepair: Sendable {
 
     /// The time between two batches of checks, and the pause after a copy has failed.
     private static let batchInterval: Duration = .seconds(1)
-    /// The same while the node is leaving.
+    /// Replaces `batchInterval` while the node is leaving.
     private static let handoverInterval: Duration = .milliseconds(10)
     /// How many copies run at a time.
     private static let copiesMax = FetchQueue.backgroundMax
@@ -49,7 +49,7 @@ package struct TreeRepair: Sendable {
     private var lacking = Backlog()
     private var isChecking = false
     private var copyCount = 0
-    /// Whether the peers have changed since all partners were looked through.
+    /// Whether the peers have changed since the last scan of all partners.
     private var needsScan = false
     private var nextAudit: Instant?
     private var handover = Handover.none
@@ -81,13 +81,13 @@ package struct TreeRepair: Sendable {
     /// Records another holder of a stored tree; `nil` when the tree is gone from here.
     mutating func setPartner(_ peer: NodeID?, of tree: BlobDigest) { partners[tree] = peer }
 
-    /// A tree is both stored here and named, and may not have been so before.
+    /// Schedules a check of a tree that may be newly both stored and referenced.
     mutating func watch(_ tree: BlobDigest, isPinned: Bool, at now: Instant) -> [Action] {
         if partners[tree] == nil { unchecked.add(tree, isPinned: isPinned) }
         return alarm.set(now + timing.repairDelay)
     }
 
-    /// Partners may have gone, or there may be room for trees that have none.
+    /// Schedules a scan, because partners may be gone or peers may have new space.
     mutating func rescan(at now: Instant) -> [Action] {
         needsScan = true
         return alarm.set(now + (isHandingOver ? interval : timing.repairDelay))
@@ -99,7 +99,7 @@ package struct TreeRepair: Sendable {
     ) -> [Action] {
         guard alarm.rings(at: now) else { return [] }
         guard !peers.isEmpty else {
-            // The first peer causes a scan.
+            // A new scan starts when a peer appears.
             abandonBacklog()
             if isHandingOver { handover = .over }
             return []
@@ -147,7 +147,7 @@ package struct TreeRepair: Sendable {
         return scheduleNext(hasTrees: true, at: now) + copies
     }
 
-    /// The node is leaving: checks and copies all its trees without pause, unless that has begun.
+    /// Starts checking and copying all trees at full speed before leaving; idempotent.
     mutating func startHandover(hasTrees: Bool, at now: Instant) -> [Action] {
         guard handover == .none else { return [] }
         guard hasTrees else {
@@ -155,12 +155,12 @@ package struct TreeRepair: Sendable {
             return []
         }
         handover = .running(lastProgress: now, end: now + timing.copyTimeMax)
-        // What peers had earlier does not count: they may have lost it since.
+        // Forget known replicas: peers may have lost them since.
         partners = [:]
         return rescan(at: now)
     }
 
-    /// The node stays after all.
+    /// Cancels the handover when the node no longer leaves.
     mutating func cancelHandover() { handover = .none }
 
     // MARK: Steps

@@ -1,11 +1,10 @@
 package import Model
 
-/// Knows the file trees on this node's disk, and decides which ones to drop.
+/// Tracks the file trees on this node's disk, and decides which to drop.
 ///
-/// A tree that no task names is dropped after a grace period, which is short for an old
-/// checkpoint. When the store or its disk is nearly full, the order is: such trees, inputs of ended
-/// tasks, fetched outputs, and then logs and other outputs, oldest first. Unfetched results are for
-/// `ResultEviction` to drop.
+/// An unreferenced tree is dropped after a grace period, which is short for an old checkpoint. When
+/// space is low, the order is: unreferenced trees, inputs of ended tasks, fetched outputs, then
+/// logs and other outputs, oldest first. `ResultEviction` handles unfetched results.
 package struct TreeRetention: Sendable {
     private struct Entry: Sendable {
         let stored: StoredTree
@@ -13,16 +12,16 @@ package struct TreeRetention: Sendable {
         let arrived: Instant
         /// When the tree was last stored, or promised to a client or a peer.
         var promised: Instant
-        /// Whether it is an old checkpoint that nobody has asked for since.
+        /// Whether the tree is a replaced checkpoint that nobody has requested since.
         var isSuperseded = false
         var isUnfetched = false
     }
 
-    /// A stored tree that its task's owner may still come for, and that no open task needs.
+    /// A stored result that its owner may still fetch, and no unfinished task needs.
     struct Unfetched {
         let stored: StoredTree
         let use: TreeIndex.Use
-        /// Whether it has arrived within the grace period.
+        /// Whether the tree arrived within the grace period.
         let isNew: Bool
     }
 
@@ -31,21 +30,21 @@ package struct TreeRetention: Sendable {
 
     private let timing: BlobTiming
     private var trees: [BlobDigest: Entry] = [:]
-    /// Since when no task has named each of these stored trees.
+    /// The stored trees that no task references, and since when.
     private var unnamed: [BlobDigest: Instant] = [:]
-    /// Those that lack some blobs; they are kept like the others, but count as no copy.
+    /// The trees with missing blobs; they are retained, but do not count as copies.
     private(set) var damaged: Set<BlobDigest> = []
-    /// What those of the trees hold that a task has described.
+    /// The sketches of the stored trees, where a task supplied one.
     package private(set) var samples = StoredSamples()
     /// How full the store and its disk are.
     package private(set) var room = StoreRoom()
-    /// What the store was last told not to count against its budget.
+    /// The last budget exemption sent to the store.
     private var toldExemptBytes: UInt64 = 0
     /// Whether the store has reported its usage since the last drop.
     private var isUsageCurrent = true
-    /// Since when the node has held a lease without a break, and so has been in touch with the cluster.
+    /// Since when the node has held a lease, and so cluster contact, without a break.
     private var inTouchSince: Instant?
-    /// Whether the task table has been equal to a peer's since then.
+    /// Whether the task table has matched a peer's since `inTouchSince`.
     private var hasTableAgreed = false
     private var alarm = Alarm(.sweep)
 
@@ -65,7 +64,7 @@ package struct TreeRetention: Sendable {
         damaged.contains(tree) ? nil : trees[tree]?.stored
     }
 
-    /// The unfetched trees that may go, largest first, and what will make room without them.
+    /// The evictable unfetched trees, largest first, and the space in temporary use.
     func unfetched(_ index: TreeIndex, isInUse: (BlobDigest) -> Bool, at now: Instant) -> (
         trees: [Unfetched], passing: StoreRoom.Passing
     ) {
@@ -92,15 +91,15 @@ package struct TreeRetention: Sendable {
         return (found, passing)
     }
 
-    /// Whether sweeps have to make room, or to look at what schedules have left.
+    /// Whether the store must free space, or schedules' results exceed their share.
     var isUnderPressure: Bool {
         room.excessBytes > 0 || room.unfetchedBytes > room.schedulesBytesMax
     }
 
     /// How long to wait for the next sweep under pressure.
     ///
-    /// The wait lets an earlier drop take effect, so that not more is evicted than necessary. It is
-    /// short when uploads and outputs are about to be refused, but grows with the work of a sweep.
+    /// The wait lets an earlier drop take effect, to avoid evicting too much. It is short when
+    /// uploads and outputs are about to be refused, but grows with the cost of a sweep.
     var pause: Duration {
         guard room.diskExcessBytes > 0 || room.isOverBudget else { return timing.repairDelay }
         return min(.milliseconds(500) + .microseconds(50) * trees.count, timing.repairDelay)
@@ -108,7 +107,7 @@ package struct TreeRetention: Sendable {
 
     // MARK: Events
 
-    /// A tree is on disk; its grace period starts again.
+    /// Records a stored tree and restarts its grace period.
     mutating func add(_ tree: StoredTree, isNamed: Bool, isDamaged: Bool = false, at now: Instant)
         -> [Action]
     {
@@ -118,7 +117,7 @@ package struct TreeRetention: Sendable {
         return setNamed(tree.digest, isNamed, at: now)
     }
 
-    /// A tree is no longer on disk.
+    /// Forgets a tree that is no longer on disk.
     mutating func remove(_ tree: BlobDigest) {
         setUnfetched(tree, false)
         trees[tree] = nil
@@ -127,25 +126,25 @@ package struct TreeRetention: Sendable {
         samples.remove(tree)
     }
 
-    /// A task has a sketch of a tree, which may be on disk.
+    /// Records a task's sketch of a tree, if the tree is stored.
     mutating func describe(_ sketch: TreeSketch) {
         if self[sketch.tree] != nil { samples.add(sketch) }
     }
 
-    /// A client or a peer counts on a stored tree; its grace period starts again.
+    /// Restarts the grace period of a tree that a client or peer relies on.
     mutating func promise(_ tree: BlobDigest, at now: Instant) {
         trees[tree]?.promised = now
         trees[tree]?.isSuperseded = false
     }
 
-    /// A tree was a checkpoint, so no task that names it is likely to be on its way.
+    /// Shortens a replaced checkpoint's grace period: a new reference is unlikely.
     mutating func supersede(_ tree: BlobDigest, at now: Instant) -> [Action] {
         guard unnamed[tree] != nil else { return [] }
         trees[tree]?.isSuperseded = true
         return alarm.set(now + timing.supersededGrace)
     }
 
-    /// The table has begun or ceased to name a tree.
+    /// Records whether the task table references a tree.
     mutating func setNamed(_ tree: BlobDigest, _ isNamed: Bool, at now: Instant) -> [Action] {
         guard trees[tree] != nil else { return [] }
         unnamed[tree] = isNamed ? nil : now
@@ -153,7 +152,7 @@ package struct TreeRetention: Sendable {
         return isNamed ? [] : alarm.set(now + timing.evictionGrace)
     }
 
-    /// A tree has begun or ceased to be an unfetched result.
+    /// Records whether a tree is an unfetched result.
     mutating func setUnfetched(_ tree: BlobDigest, _ isUnfetched: Bool) {
         guard let entry = trees[tree], entry.isUnfetched != isUnfetched else { return }
         trees[tree]?.isUnfetched = isUnfetched
@@ -164,16 +163,16 @@ package struct TreeRetention: Sendable {
         }
     }
 
-    /// The store reports how full it is.
+    /// Records the store's reported usage.
     mutating func usage(usedBytes: UInt64, budgetBytes: UInt64) {
         (room.usedBytes, room.budgetBytes) = (usedBytes, budgetBytes)
         isUsageCurrent = true
     }
 
-    /// The driver reports how full the disk is.
+    /// Records the disk's reported usage.
     mutating func measured(_ disk: DiskRoom) { room.disk = disk }
 
-    /// Acts on a change of `room`.
+    /// Schedules a sweep and updates the store's exemption after `room` changes.
     mutating func review(at now: Instant) -> [Action] {
         var actions = isUnderPressure ? alarm.set(now + pause) : []
         let exempt = room.exemptBytes
@@ -186,13 +185,13 @@ package struct TreeRetention: Sendable {
         return actions
     }
 
-    /// The node has got a lease, or has lost it.
+    /// Records that the node gained or lost its lease.
     mutating func setInTouch(_ isInTouch: Bool, at now: Instant) {
         inTouchSince = isInTouch ? inTouchSince ?? now : nil
         if !isInTouch { hasTableAgreed = false }
     }
 
-    /// A peer's task table is equal to this node's.
+    /// Records that a peer's task table matched this node's.
     mutating func tableAgreed() { hasTableAgreed = true }
 
     /// Chooses the trees to drop; `isInUse` protects those that are being copied.
@@ -219,7 +218,7 @@ package struct TreeRetention: Sendable {
         return (Array(chosen.prefix(TreeRetention.droppedMax)), isSettled, actions)
     }
 
-    /// Has the next sweep come soon.
+    /// Schedules an early sweep.
     mutating func sweepSoon(at now: Instant) -> [Action] { alarm.set(now + pause) }
 
     /// Forgets trees that the store is to drop, and returns them.
@@ -232,9 +231,9 @@ package struct TreeRetention: Sendable {
 
     // MARK: Rules
 
-    /// Whether the table can be trusted to have every task that names a tree here.
+    /// Whether the table is recent enough to include every task that references a local tree.
     ///
-    /// Under constant load two tables may never be equal, so a long time in touch counts as well.
+    /// Under constant load two tables may never match, so a long-held lease also counts.
     private func isTableCurrent(hasPeers: Bool, at now: Instant) -> Bool {
         guard let inTouchSince else { return false }
         let wait = hasTableAgreed || !hasPeers ? timing.evictionGrace : timing.unnamedGrace
@@ -249,7 +248,7 @@ package struct TreeRetention: Sendable {
         }.sorted()
     }
 
-    /// Fetched outputs are at home, so they wait neither for their grace period nor for the table.
+    /// Picks trees to evict; fetched outputs need no grace period and no current table.
     private func evictions(
         _ index: TreeIndex, isTableCurrent: Bool, isInUse: (BlobDigest) -> Bool, at now: Instant
     ) -> [BlobDigest] {
@@ -273,7 +272,7 @@ package struct TreeRetention: Sendable {
 }
 
 extension Sequence {
-    /// The first elements, as many as it takes for their sizes to reach a sum.
+    /// The shortest prefix whose sizes add up to at least `bytes`.
     func taking(_ bytes: UInt64, size: (Element) -> UInt64) -> [Element] {
         var lacking = bytes
         return prefix { element in

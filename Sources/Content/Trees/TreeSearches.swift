@@ -3,17 +3,17 @@ package import Model
 
 /// Finds the peers that store file trees: asks the likely holders first, then the others in waves.
 package struct TreeSearches: Sendable {
-    /// Who gets the result.
+    /// What the search is for.
     package enum Owner: Equatable, Sendable {
         case client(RequestID)
         /// A repeated submission whose inputs are not on this node.
         case submission(RequestID)
         case fetch(tried: [NodeID])
-        /// The same for a damaged tree that no peer has whole; it asks by `damagedName`.
+        /// A search, by `damagedName`, for partial copies of a tree that no peer has intact.
         case mending
         /// A client that counts copies.
         case census(RequestID)
-        /// Repair counts no leaving peer, and rather makes another copy than ask a large cluster.
+        /// A repair check, which ignores leaving peers and asks only part of a large cluster.
         case repair
 
         var isCensus: Bool { if case .census = self { true } else { false } }
@@ -29,7 +29,7 @@ package struct TreeSearches: Sendable {
 
     private struct Search: Sendable {
         var findings: Findings
-        /// The trees for which one holder is not enough.
+        /// The trees that need two holders.
         let twice: Set<BlobDigest>
         /// The peers that are excluded, or were asked for every tree that is still missing.
         var covered: Set<NodeID>
@@ -79,7 +79,7 @@ package struct TreeSearches: Sendable {
         return beginWave(id, search, at: now)
     }
 
-    /// Takes a peer's answer, also a late one.
+    /// Handles a peer's answer, even a late one.
     mutating func answered(
         _ id: UInt64, by peer: NodeID, holding trees: [BlobDigest], isLeaving: Bool,
         peers: [NodeID], at now: Instant

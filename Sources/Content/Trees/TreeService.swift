@@ -2,12 +2,12 @@ package import Messaging
 package import Model
 package import Table
 
-/// Keeps file trees where they are needed: fetches, finds, copies, repairs and drops them.
+/// Fetches, locates, copies, repairs and evicts file trees.
 ///
-/// The rules are in its parts, which this type connects. A node without trees sets no timer and sends
-/// nothing. Only peers with `FeatureLevel.files` are ever asked.
+/// This type connects the components that hold the rules. A node without trees sets no timer and
+/// sends nothing. Only peers with `FeatureLevel.files` are asked.
 package struct TreeService: Sendable {
-    /// What other components, and its own parts, can ask for.
+    /// A request to the service, from other components or its own parts.
     package enum Command {
         /// Get a tree onto this node; ends with `Action.treeArrived` or `.treeUnavailable`.
         case need(BlobDigest)
@@ -21,11 +21,11 @@ package struct TreeService: Sendable {
         case pinOutputs(of: TaskID, Bool)
         /// Drop a checkpoint soon unless a task names it: a newer one has taken its place.
         case supersede(BlobDigest)
-        /// Put every tree on another node, and if possible on none of these; see `startHandover`.
+        /// Copy every tree to a peer, avoiding the given ones if possible; see `startHandover`.
         case handOver(avoiding: [NodeID])
         case findSources(BlobDigest, excluding: [NodeID])
         case check([BlobDigest])
-        /// Fetch what the damaged trees lack.
+        /// Fetch the missing blobs of damaged trees.
         case mend
         /// Tell a client how many reachable nodes store each of these trees, up to two.
         case count([BlobDigest], for: RequestID)
@@ -33,7 +33,7 @@ package struct TreeService: Sendable {
         case copied(BlobDigest, for: TreeCopies.Owner, holders: [NodeID])
     }
 
-    /// The deadlines of its parts.
+    /// The service's timers.
     package enum Timer: Sendable {
         case search(UInt64)
         case copy(UInt64)
@@ -54,7 +54,7 @@ package struct TreeService: Sendable {
     private(set) var fetches = TreeFetches()
     private(set) var searches = TreeSearches()
     private(set) var copies: TreeCopies
-    /// Which of those lack copies.
+    /// Tracks which stored trees lack a second copy.
     package private(set) var repair: TreeRepair
     private var eviction: ResultEviction
     /// The reachable peers that have `FeatureLevel.files`.
@@ -63,7 +63,7 @@ package struct TreeService: Sendable {
     private var avoided: [NodeID] = []
     private var hints: [(tree: BlobDigest, holder: NodeID)] = []
     private var counter: QueryCounter
-    /// Whether the store has said which trees it has; until then peers get no answer.
+    /// Whether the store has listed its trees; until then peers get no answer.
     package private(set) var hasInventory = false
 
     init(
@@ -112,7 +112,7 @@ package struct TreeService: Sendable {
         }
     }
 
-    /// A task's record has changed, or was collected.
+    /// Reindexes a task whose record changed or was collected.
     package mutating func taskChanged(_ task: TaskID, _ table: TaskTable, at now: Instant)
         -> [Action]
     {
@@ -131,27 +131,27 @@ package struct TreeService: Sendable {
             }
     }
 
-    /// These peers are reachable and have `FeatureLevel.files`.
+    /// Sets the reachable peers that have `FeatureLevel.files`.
     mutating func peersChanged(_ peers: [NodeID], at now: Instant) -> [Action] {
         guard peers != self.peers else { return [] }
         self.peers = peers
         return stored.count > 0 ? repair.rescan(at: now) : []
     }
 
-    /// The node has got a lease, or has lost it.
+    /// Records that the node gained or lost its lease.
     package mutating func setInTouch(_ isInTouch: Bool, at now: Instant) {
         stored.setInTouch(isInTouch, at: now)
     }
 
-    /// A peer's task table is equal to this node's.
+    /// Records that a peer's task table matched this node's.
     package mutating func tableAgreed() { stored.tableAgreed() }
 
-    /// The node is leaving or draining; `repair.isHandoverOver` says when it may go on.
+    /// Copies the trees to peers for a leave or drain; done at `repair.isHandoverOver`.
     package mutating func startHandover(at now: Instant) -> [Action] {
         repair.startHandover(hasTrees: stored.count > 0, at: now)
     }
 
-    /// The handover is over, or the node stays after all.
+    /// Resets the handover once it is finished or cancelled.
     package mutating func cancelHandover() {
         avoided = []
         repair.cancelHandover()
@@ -165,7 +165,7 @@ package struct TreeService: Sendable {
         avoided.isEmpty ? peers : peers.filter { !avoided.contains($0) }
     }
 
-    /// What the table needs those stored trees for that no other node is known to have.
+    /// The uses of the stored trees that have no known copy on another node.
     package var unshared: [TreeIndex.Use] {
         stored.digests.compactMap { repair.partner(of: $0) == nil ? index[$0] : nil }
     }
@@ -260,7 +260,7 @@ package struct TreeService: Sendable {
         return refetch(tree)
     }
 
-    /// A damaged tree that a task names is fetched again, since its other holders may count on it.
+    /// Refetches a damaged tree that is referenced; other holders may rely on this copy.
     private mutating func refetch(_ tree: BlobDigest) -> [Action] {
         guard index[tree] != nil, !mutation.isOn(.skipsRepair) else { return [] }
         return fetches.need(tree, isNeeded: false, peers: peers)
@@ -349,7 +349,7 @@ package struct TreeService: Sendable {
         case .client(let request): return [.replyHolders(request, holders)]
         case .submission(let request): return [.inputsCopied(request, copies: holders.count)]
         case .fetch(let tried) where holders.isEmpty && stored.damaged.contains(tree):
-            // Another damaged copy is likely to lack other blobs.
+            // Another damaged copy probably has the blobs missing here.
             return search([tree.damagedName], for: .mending, excluding: tried, at: now)
         case .fetch: return fetches.found(holders.filter(peers.contains), of: tree, peers: peers)
         case .mending:

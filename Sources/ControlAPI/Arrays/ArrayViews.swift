@@ -1,20 +1,20 @@
-/// How far an array has come.
+/// An array's progress.
 package struct ArrayProgressView: Codable, Hashable, Sendable {
-    /// How many members it has.
+    /// The number of members.
     package var members: Int
-    /// How many chunks it has.
+    /// The number of chunks.
     package var chunks: Int
     /// How many members are in each state; every state has a key, and they add up to `members`.
     package var counts: [String: Int]
-    /// The members that failed or were lost, as ranges; only where one task is looked at.
+    /// The failed or lost members, as ranges; only in single-task replies.
     package var failedIndices: String?
-    /// The nodes and GPUs on which they failed, for people; likewise.
+    /// The nodes and GPUs where members failed, as text; only in single-task replies.
     package var failedOn: String?
     /// Why no more chunks start, if the array was stopped before its last one.
     package var stopReason: String?
-    /// The arrays whose complete members give their files to this retry, oldest first.
+    /// The earlier arrays whose complete members' files this retry reuses, oldest first.
     package var retryOf: [String]?
-    /// How many members of the first of those are neither complete nor in this retry, if any.
+    /// How many members of the original array are neither complete nor retried, if any.
     package var omittedMembers: Int?
 
     enum CodingKeys: String, CodingKey {
@@ -50,7 +50,7 @@ package struct MemberView: Codable, Hashable, Sendable {
     package var index: UInt32
     /// The number of its chunk, from 0.
     package var chunk: Int
-    /// Its entry; absent if the array has none, or no reachable node stores them.
+    /// The member's entry; absent if the array has none, or no reachable node stores it.
     package var entry: String?
 
     /// Makes a view.
@@ -66,11 +66,11 @@ package struct MemberView: Codable, Hashable, Sendable {
 package struct MemberEndView: Codable, Hashable, Sendable {
     /// `complete`, `failed`, `canceled` or `lost`.
     package var state: RunState
-    /// Its exit code, if it has one.
+    /// The member's exit code, if any.
     package var exitCode: Int32?
-    /// Why it ended so, when there is more to say.
+    /// Details on why the member ended, if any.
     package var reason: String
-    /// What its texts say, for programs; absent without a text, and from nodes before 0.5.0.
+    /// `reason` in machine-readable form; absent if it is empty, or before 0.5.0.
     package var causes: [TaskCause]?
 
     enum CodingKeys: String, CodingKey {
@@ -89,27 +89,27 @@ package struct MemberEndView: Codable, Hashable, Sendable {
 
 /// A chunk that has ended.
 package struct ChunkView: Codable, Hashable, Sendable {
-    /// Its number in the array, from 0.
+    /// The chunk's number, from 0.
     package var number: Int
-    /// Its members, as ranges.
+    /// The chunk's members, as ranges.
     package var indices: String
     /// `complete`, `failed`, `canceled` or `lost`.
     package var state: RunState
     /// The members that failed or were lost, as ranges.
     package var failedIndices: String?
-    /// Its container's exit code, if it has one.
+    /// The container's exit code, if any.
     package var exitCode: Int32?
-    /// Why it ended so, when there is more to say.
+    /// Details on why the chunk ended, if any.
     package var reason = ""
-    /// The name of the node that ran it.
+    /// The node that ran the chunk, by name.
     package var node: String?
-    /// What it has left in the blob store.
+    /// The chunk's stored outputs.
     package var outputs: OutputsView?
-    /// What has become of its results; absent while nothing has.
+    /// Whether the results were fetched or removed; absent until then.
     package var results: ResultsView?
-    /// False if its log is known to have nothing to show, so that nobody needs to ask for it.
+    /// False if the log is known to be empty, so clients can skip requesting it.
     package var hasOutput = true
-    /// The number of its last attempt, unless that is its first.
+    /// The last attempt's number; absent for a first attempt.
     package var attempt: Int?
 
     enum CodingKeys: String, CodingKey {
@@ -133,9 +133,9 @@ package struct ChunkFrame: Codable, Hashable, Sendable {
     package var chunk: ChunkView?
     /// The array's counts.
     package var progress: ArrayProgressView?
-    /// What the array waits for, beside `progress`.
+    /// What the array waits for; sent with `progress`.
     package var waitsFor: String?
-    /// The array as it ended; in the last frame alone.
+    /// The array's final state; only in the last frame.
     package var end: TaskView?
 
     enum CodingKeys: String, CodingKey {

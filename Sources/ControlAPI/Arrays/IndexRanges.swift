@@ -1,8 +1,8 @@
 package import Model
 
-/// The members of an array as users write them: `1-1000:2,7`, with Slurm's `%N` at the end if wanted.
+/// An array's indices as users write them: `1-1000:2,7`, optionally with Slurm's `%N`.
 ///
-/// The ranges may come in any order, and an index that several have counts once.
+/// Ranges may come in any order, and may overlap.
 package struct IndexRanges: Hashable, Sendable {
     /// Every `step`-th number from `first` up to `last`.
     private struct Stride {
@@ -16,7 +16,7 @@ package struct IndexRanges: Hashable, Sendable {
     /// The number after `%`: how many chunks may run at once.
     package var parallelMax: Int?
 
-    /// The most work for ranges whose indices alternate; all other ranges cost one step each.
+    /// The step limit for merging interleaved ranges; other ranges cost one step each.
     private static let mergeStepsMax = 1 << 22
     private static let forms = "use INDEX, FIRST-LAST or FIRST-LAST:STEP, separated by commas"
 
@@ -93,7 +93,7 @@ package struct IndexRanges: Hashable, Sendable {
 
     // MARK: Merging
 
-    /// Takes from the lowest range until another one begins, so a range alone is one step.
+    /// Merges the ranges in ascending order; a range that overlaps no other takes one step.
     private static func union(of strides: [Stride]) throws(InvalidInput) -> MemberIndices {
         var indices = MemberIndices()
         var open = strides.sorted { $0.first > $1.first }

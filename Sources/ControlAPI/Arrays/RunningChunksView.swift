@@ -9,7 +9,7 @@ package struct RunningChunksView: Codable, Hashable, Sendable {
 
     var attempts: [Attempt]
 
-    /// The first member of each running chunk of some arrays, by array and index.
+    /// The first member of each running chunk of the given arrays, sorted.
     package func firstMembers(of arrays: Set<String>) -> [MemberID] {
         attempts.filter { $0.state == .running && arrays.contains($0.task) }
             .compactMap { attempt in attempt.member.map { (attempt.task, $0) } }

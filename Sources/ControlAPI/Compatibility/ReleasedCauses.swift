@@ -1,7 +1,7 @@
 import Model
 
 extension TaskCause {
-    /// Reads the texts that task records hold, and that nodes before 0.5.0 send in place of causes.
+    /// Parses causes from the reason text of task records, and of nodes before 0.5.0.
     ///
     /// The result is `nil` if there is no text.
     package static func all(in reason: String, exitCode: Int32?, waitsFor: String? = nil) -> [Self]?
@@ -24,12 +24,12 @@ extension TaskCause {
 }
 
 extension TaskView {
-    /// The reason, apart from the remark on unenforced limits, which is never the cause of an end.
+    /// Splits the reason into the cause and any remark on unenforced limits.
     package var reasonParts: (cause: String, remark: String?) {
         AttemptFact.limitsUnenforced.separated(from: reason, exitCode: exitCode)
     }
 
-    /// Whether this is among its causes, whatever the node's release.
+    /// Whether the task has this cause, whatever the node's release.
     package func has(_ cause: TaskCause) -> Bool {
         (causes ?? TaskCause.all(in: reason, exitCode: exitCode, waitsFor: waitsFor) ?? [])
             .contains(cause)

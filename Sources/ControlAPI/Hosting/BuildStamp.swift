@@ -1,16 +1,16 @@
-/// What identifies a portable build: the line `VERSION COMMIT_TIME CONTENT_HASH` of its file `BUILD`.
+/// Identifies a portable build by its `BUILD` file: `VERSION COMMIT_TIME CONTENT_HASH`.
 package struct BuildStamp: Codable, Hashable, Sendable, CustomStringConvertible {
     private let version: String
     private let time: UInt64
     private let hash: String
 
-    /// How many characters of the hash a name has.
+    /// How many hash characters a build's name shows.
     private static let hashSizeShown = 12
 
     /// A build of which only the version is known; no build of that version is older.
     package init(version: String) { (self.version, time, hash) = (version, 0, "") }
 
-    /// Reads such a line, or a version alone.
+    /// Parses a `BUILD` line, or a bare version.
     package init?(line: String) {
         let words = line.split(whereSeparator: \.isWhitespace).map(String.init)
         guard words.joined().allSatisfy({ $0.isASCII && ($0.isHexDigit || $0 == ".") }),
@@ -20,10 +20,10 @@ package struct BuildStamp: Codable, Hashable, Sendable, CustomStringConvertible 
         (version, self.time, hash) = (words[0], time, words.count == 3 ? words[2] : "")
     }
 
-    /// What `init(line:)` reads.
+    /// The stamp as a `BUILD` line.
     package var line: String { hash.isEmpty ? version : "\(version) \(time) \(hash)" }
 
-    /// The build's name, which its folder on a host has too.
+    /// The build's name, also used for its folder on a host.
     package var description: String {
         hash.isEmpty ? version : "\(version)-\(hash.prefix(Self.hashSizeShown))"
     }

@@ -1,27 +1,27 @@
 import Foundation
 
-/// Values of daemon options by name; in a change, an option without values gets its default.
+/// Daemon option values by name; in a change, an empty list restores the default.
 package typealias HostOptions = [String: [String]]
 
-/// What `client cluster` asks of `daemon host`, which answers each with a `HostReply`.
+/// A request from `client cluster` to its agent, `daemon host`; answered by a `HostReply`.
 ///
-/// `status` and `down` may meet the agent of another build: add only cases and optional fields.
+/// `status` and `down` may reach another build's agent: add only cases and optional fields.
 package enum HostRequest: Codable, Sendable {
-    /// Checks an option, as far as that does not depend on the machine.
+    /// Validates an option, skipping machine-specific checks.
     case check(option: String, values: [String])
-    /// Keeps other runs away from this node until the agent ends.
+    /// Locks the node against other runs until the agent exits.
     case lock
-    /// Describes the node, and how it would be with these options; later requests use them.
+    /// Reports the node's state and the effect of these options, which later requests use.
     case inspect(HostOptions)
-    /// Makes a short-lived join token for so many nodes.
+    /// Makes a short-lived join token for `count` nodes.
     case invite(count: Int)
-    /// Revokes that token.
+    /// Revokes the token from `invite`.
     case revokeInvitation
-    /// Runs the node from the agent's build; a node that then fails gets its former options back.
+    /// Starts the node from the agent's build; restores its old options if it fails.
     case start(HostEntry)
-    /// Stops the node and its tasks, also for later boots; `leaves` first hands its work over.
+    /// Stops and disables the node and its tasks; with `leaves`, hands its work over first.
     ///
-    /// Without `losesTasks`, a task that may not run again makes it fail.
+    /// Without `losesTasks`, the request fails if a task cannot be rerun.
     case stop(leaves: Bool, losesTasks: Bool)
     /// Deletes a stopped node's data, options and service.
     case delete
@@ -33,13 +33,13 @@ package enum HostRequest: Codable, Sendable {
     case evictPredecessors
 }
 
-/// How a node that is started gets into its cluster.
+/// How a starting node enters its cluster.
 package enum HostEntry: Codable, Equatable, Sendable {
-    /// It bootstraps the cluster.
+    /// Bootstraps the cluster.
     case found
-    /// It joins through a member.
+    /// Joins through a member.
     case join(seed: String, token: String)
-    /// It is a member; `needsQuorum` makes it count as healthy only once it has reached the lock.
+    /// Restarts as a member; with `needsQuorum`, healthy only once it reaches the lock.
     case resume(needsQuorum: Bool)
 }
 
@@ -53,7 +53,7 @@ package struct HostReply: Codable, Sendable {
     package var entry: HostEntry?
     /// The answer to `dial`: the addresses that could not be reached.
     package var blocked: [String]?
-    /// What was replaced, dropped or kept on the way.
+    /// Notes on what the request replaced, dropped or kept.
     package var notes: [String] = []
 
     /// Makes a reply that says "done".
@@ -68,9 +68,9 @@ package struct HostReport: Codable, Sendable {
     package var nodeID: String?
     /// Where the node's data is, or would be.
     package var dataDirectory = ""
-    /// What the host calls itself.
+    /// The machine's hostname.
     package var hostName = ""
-    /// The hosts, or else the directories, of other nodes that it sees, as in a shared home folder.
+    /// Other nodes whose data is visible here (a shared home), by host or else directory.
     package var otherNodes: [String] = []
     /// The newest build that has opened the data.
     package var build: BuildStamp?
@@ -78,23 +78,23 @@ package struct HostReport: Codable, Sendable {
     package var isRunning = false
     /// Whether `up` has set the node up.
     package var isManaged = false
-    /// Whether it runs the agent's build, under the best service that the host offers.
+    /// Whether the node runs the agent's build, under the host's best service manager.
     package var isCurrent = false
-    /// The options that differ from those that it runs with.
+    /// The requested options that differ from the current ones.
     package var changes: HostOptions = [:]
-    /// The options that it has before those changes.
+    /// The node's options before `changes`.
     package var options: HostOptions?
     /// Why the node cannot run here with these options.
     package var obstacle: String?
-    /// The members that it knows; none if it does not answer.
+    /// The node's member list; empty if it does not answer.
     package var members: [NodeView] = []
-    /// The cluster's health as it sees it.
+    /// The cluster's health as the node sees it.
     package var health: HealthView?
-    /// What starts it after a reboot.
+    /// What starts the node at boot.
     package var service: String?
-    /// The limits that it enforces, such as `memory`.
+    /// The limits the node enforces, such as `memory`.
     package var enforced: [String] = []
-    /// What it lacks, each with its remedy.
+    /// What the host lacks, each with its remedy.
     package var remedies: [String] = []
 
     /// What to do on the host if other nodes cannot connect to its node.
@@ -102,7 +102,7 @@ package struct HostReport: Codable, Sendable {
     /// The host's IPv4 addresses.
     package var addresses: [String]?
 
-    /// The port that is dialled to find out whether those of ranks are open.
+    /// The port probed to check that ranks' ports are open.
     package static let rankPort: UInt16 = 29_999
 
     /// Makes the report of an empty host.
@@ -111,22 +111,22 @@ package struct HostReport: Codable, Sendable {
     /// The node as it sees itself.
     package var node: NodeView? { members.first { $0.id == nodeID } }
 
-    /// Whether it may run tasks on several nodes.
+    /// Whether the node may run multi-node tasks.
     package var allowsRanks: Bool {
         ["true", "yes", "on", "1"].contains(options?["allow-host-network"]?.last?.lowercased())
     }
-    /// Whether it answers, and sees a majority of the voters.
+    /// Whether the node answers and sees a majority of voters.
     package var hasQuorum: Bool { health.map { $0.voters > 0 && $0.quorumMargin >= 0 } ?? false }
 }
 
-/// Requests and replies travel as lines of JSON.
+/// Encodes requests and replies as JSON lines.
 package enum HostLine {
-    /// The line, without its end.
+    /// The JSON, without a newline.
     package static func encode(_ value: some Encodable) throws -> String {
         String(decoding: try JSONEncoder().encode(value), as: UTF8.self)
     }
 
-    /// `nil` for a line that is something else.
+    /// `nil` if the line is not a `Value`.
     package static func decode<Value: Decodable>(_ line: String) -> Value? {
         try? JSONDecoder().decode(Value.self, from: Data(line.utf8))
     }

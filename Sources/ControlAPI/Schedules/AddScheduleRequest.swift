@@ -2,7 +2,7 @@ package import Model
 
 /// The body of `POST /v1/schedules`.
 package struct AddScheduleRequest: Codable, Hashable, Sendable {
-    /// The schedule's ID (UUID of version 7), if the client chose it so that it may ask again.
+    /// An optional client-chosen ID (UUIDv7), which makes retries safe.
     package var id: String?
     /// The cron expression.
     package var cron: String
@@ -10,14 +10,14 @@ package struct AddScheduleRequest: Codable, Hashable, Sendable {
     package var timeZone: String?
     /// `forbid` or `allow`; `forbid` when absent.
     package var overlap: String?
-    /// How late a run may start; until the next one is due when absent.
+    /// How late a run may start; by default, until the next is due.
     package var deadlineSeconds: Double?
     /// What each run does; its name is the schedule's.
     package var spec: SpecView
     /// How many disks must hold the schedule, as in a submission.
     package var ack: String?
 
-    /// The deadlines that are accepted; nodes' clocks may differ by as much as the shortest.
+    /// The accepted deadlines; the minimum allows for clock skew between nodes.
     package static let deadlinesSeconds = 10.0...1e9
 
     enum CodingKeys: String, CodingKey, CaseIterable {
@@ -50,9 +50,9 @@ package struct AddScheduleRequest: Codable, Hashable, Sendable {
 }
 
 extension AddScheduleRequest: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
-    /// Those with fields of their own.
+    /// The nested objects.
     package static var parts: [String: any KnownFields.Type] { ["spec": SpecView.self] }
 }
 

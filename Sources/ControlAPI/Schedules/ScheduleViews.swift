@@ -4,7 +4,7 @@ package import Model
 package struct ScheduleView: Codable, Hashable, Sendable {
     /// The schedule's ID.
     package var id: String
-    /// Its name, which its runs have too.
+    /// The name of the schedule and its runs.
     package var name: String
     /// `active`, `paused` or `removed`.
     package var state = "active"
@@ -14,13 +14,13 @@ package struct ScheduleView: Codable, Hashable, Sendable {
     package var timeZone: String
     /// `forbid` or `allow`.
     package var overlap: String
-    /// How late a run may start; absent for until the next one is due.
+    /// How late a run may start; if absent, until the next is due.
     package var deadlineSeconds: Double?
     /// The program and its arguments.
     package var command: [String]
-    /// Who added it, and submits its runs.
+    /// The submitter of the schedule and its runs.
     package var submitter: String?
-    /// When it was added.
+    /// When the schedule was added.
     package var submitted: String
     /// When the next run is due; absent unless it is active.
     package var nextRun: String?
@@ -30,7 +30,7 @@ package struct ScheduleView: Codable, Hashable, Sendable {
     package var openRuns: [String] = []
     /// Why no run can start now, apart from a pause.
     package var waitsFor: String?
-    /// What each run does; only where one schedule is looked at.
+    /// What each run does; only in single-schedule replies.
     package var spec: SpecView?
 
     enum CodingKeys: String, CodingKey {
@@ -54,9 +54,9 @@ package struct ScheduleView: Codable, Hashable, Sendable {
 
 /// One run of a schedule, or several in a row that were skipped.
 package struct ScheduleRunView: Codable, Hashable, Sendable {
-    /// When it was due, or when a user asked for it; absent if the node lacks the time zone.
+    /// When the run was due or requested; absent if the node lacks the time zone.
     package var due: String?
-    /// Whether a user asked for it.
+    /// Whether a user started the run.
     package var manual: Bool
     /// `skipped`, or the task's state; absent when that is no longer known.
     package var state: RunState?
@@ -78,7 +78,7 @@ package struct ScheduleRunView: Codable, Hashable, Sendable {
 package struct AddScheduleReply: Codable, Hashable, Sendable {
     /// The new schedule.
     package var schedule: ScheduleView
-    /// How many disks hold it.
+    /// How many disks hold the schedule.
     package var copies: Int
     /// What the user should know, as for a submission.
     package var notice: String?

@@ -1,10 +1,10 @@
 package import Model
 
-/// What makes a task an array, as the API takes and shows it.
+/// A task's array options in the API.
 package struct ArrayView: Codable, Hashable, Sendable {
     /// The members, as `IndexRanges` reads them.
     package var indices: String
-    /// One text for each member; a request needs the digest, and a shown task never has it.
+    /// One text per member; the digest is required in requests and omitted in replies.
     package var entries: TreeView?
     /// How many members run in one container, one after another.
     package var chunk: Int?
@@ -18,7 +18,7 @@ package struct ArrayView: Codable, Hashable, Sendable {
         case maxParallel = "max_parallel"
         case maxFailures = "max_failures"
 
-        /// The name in an error.
+        /// The field's path in error messages.
         var field: String { "array.\(rawValue)" }
     }
 
@@ -91,14 +91,14 @@ package struct ArrayView: Codable, Hashable, Sendable {
 }
 
 extension ArrayView: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
-    /// Those with fields of their own.
+    /// The nested objects.
     package static var parts: [String: any KnownFields.Type] { ["entries": TreeView.self] }
 }
 
 extension OptionType<ArrayView, ArraySpec> {
-    /// An object in JSON, with no flag: `client run` builds it from several.
+    /// A JSON object that `client run` builds from several flags.
     static let array = Self(
         schema: [##""$ref": "#/components/schemas/ArraySpec""##],
         parse: { ArrayView(indices: $0[0]) }, format: { _ in [] },

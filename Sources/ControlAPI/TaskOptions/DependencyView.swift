@@ -36,7 +36,7 @@ package struct DependencyView: Codable, Hashable, Sendable {
     }
 }
 
-/// What one of a task's dependencies has come to.
+/// The status of one of a task's dependencies.
 package struct DependencyStatusView: Codable, Hashable, Sendable {
     /// The parent's ID.
     package var task: String
@@ -68,7 +68,7 @@ package struct DependencyStatusView: Codable, Hashable, Sendable {
 }
 
 extension Dependency.Condition {
-    /// The word for it in JSON.
+    /// The condition's name in JSON.
     package var name: String {
         switch self {
         case .success: "success"
@@ -81,12 +81,12 @@ extension Dependency.Condition {
 }
 
 extension DependencyView: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["task", "condition", "upload"] }
 }
 
 extension OptionType<[DependencyView], [Dependency]> {
-    /// A list of objects in JSON, with no flag: `client run` builds it from several.
+    /// A list of JSON objects that `client run` builds from several flags.
     static let dependencies = Self(
         schema: [
             #""type": "array""#, #""maxItems": \#(Dependency.countMax)"#,

@@ -2,7 +2,7 @@ package import Model
 
 /// A task's files as the API takes and shows them; with no field set, `/work` starts empty.
 package struct FilesView: Codable, Hashable, Sendable {
-    /// What `/work` holds at the start; a request needs the digest, and a shown task never has it.
+    /// The initial `/work`; the digest is required in requests and omitted in replies.
     package var inputs: TreeView?
     /// Glob patterns, relative to `/work`, of the files to keep; absent for all new and changed ones.
     package var download: [String]?
@@ -55,14 +55,14 @@ package struct FilesView: Codable, Hashable, Sendable {
 }
 
 extension FilesView: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["inputs", "download", "program"] }
-    /// Those with fields of their own.
+    /// The nested objects.
     package static var parts: [String: any KnownFields.Type] { ["inputs": TreeView.self] }
 }
 
 extension TreeView: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["digest", "size_bytes", "entries"] }
 
     /// Shows a tree with its digest.
@@ -84,7 +84,7 @@ extension TreeView: KnownFields {
 }
 
 extension OptionType<FilesView, TaskFiles> {
-    /// An object in JSON, with no flag: `client run` builds it from several, after the upload.
+    /// A JSON object that `client run` builds from several flags, after the upload.
     static let files = Self(
         schema: [
             #""type": "object""#,

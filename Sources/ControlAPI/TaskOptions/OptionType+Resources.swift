@@ -4,7 +4,7 @@ extension Quantities {
     /// The most of one resource that a task requests, or a node offers.
     package static let resourceCountMax: UInt32 = 1_000_000_000
 
-    /// Names that have options of their own, for tasks and for nodes.
+    /// Reserved resource names, and the option to use for each.
     fileprivate static let builtInResources = [
         "cpu": "--cpus", "cpus": "--cpus", "mem": "--memory", "memory": "--memory",
         "gpus": "gpu=COUNT",
@@ -83,13 +83,13 @@ extension OptionType<UInt32, UInt32> {
 }
 
 extension TaskSpec {
-    /// What the option `gpus` sets.
+    /// The value of the `gpus` option.
     var gpuCount: UInt32 {
         get { resources.counts[ResourceCounts.gpu] }
         set { resources.counts[ResourceCounts.gpu] = newValue }
     }
 
-    /// What the option `resources` sets: it may name GPUs too, but never shows or clears them.
+    /// The `resources` option; it can set GPUs, but never shows or clears them.
     var otherCounts: ResourceCounts {
         get { resources.counts.left(after: ResourceCounts([ResourceCounts.gpu: .max])) }
         set {

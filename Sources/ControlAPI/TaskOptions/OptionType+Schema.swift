@@ -7,31 +7,31 @@ extension OptionType {
     /// The members of the JSON schema for requests.
     var requestSchema: [String] { stricterSchema ?? schema }
 
-    /// The same type with a bound, in responses and requests.
+    /// Adds a bound to the response and request schemas.
     func documenting(_ keyword: String, _ bound: Int) -> Self {
         var type = accepting(keyword, bound)
         type.schema.append(#""\#(keyword)": \#(bound)"#)
         return type
     }
 
-    /// The same type with a schema member for requests, whose value is given as JSON.
+    /// Adds a keyword with a JSON value to the request schema.
     func accepting(_ keyword: String, _ value: some CustomStringConvertible) -> Self {
         let others = requestSchema.filter { !$0.hasPrefix(#""\#(keyword)":"#) }
         return accepting(only: others + [#""\#(keyword)": \#(value)"#])
     }
 
-    /// The same type for requests that match a regular expression, and not a second one.
+    /// Adds a pattern to the request schema, and optionally one to exclude.
     func accepting(pattern: String, except excluded: String? = nil) -> Self {
         let type = accepting("pattern", pattern.jsonLiteral)
         return excluded.map { type.accepting("not", #"{"pattern": \#($0.jsonLiteral)}"#) } ?? type
     }
 
-    /// The same type, for which requests follow a schema in `openapi.json`.
+    /// Uses a component of `openapi.json` as the request schema.
     func accepting(component name: String) -> Self {
         accepting(only: [##""$ref": "#/components/schemas/\##(name)""##])
     }
 
-    /// The same type with another schema for requests.
+    /// Replaces the request schema.
     func accepting(only members: [String]) -> Self {
         var type = self
         type.stricterSchema = members

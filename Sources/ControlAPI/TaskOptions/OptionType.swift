@@ -4,9 +4,9 @@ import Model
 ///
 /// A value has three forms: words on the command line, `JSON` in `SpecView`, and `Value` in `TaskSpec`.
 struct OptionType<JSON, Value>: Sendable where JSON: Codable & Sendable {
-    /// The members of its JSON schema, as JSON text.
+    /// The members of the type's JSON schema, as JSON text.
     var schema: [String]
-    /// The same for requests, where they differ.
+    /// The request schema, if it differs from `schema`.
     var stricterSchema: [String]?
     /// Appended to the option's text in `--help`.
     var flagNote = ""
@@ -16,12 +16,12 @@ struct OptionType<JSON, Value>: Sendable where JSON: Codable & Sendable {
     var parse: @Sendable ([String]) throws(InvalidInput) -> JSON
     /// The words after each occurrence of the flag.
     var format: @Sendable (JSON) -> [[String]]
-    /// Validates and converts for a spec.
+    /// Validates a JSON value and converts it for a spec.
     var read: @Sendable (JSON) throws(InvalidInput) -> Value
-    /// Converts back; `nil` omits the key.
+    /// Converts a spec's value to JSON; `nil` omits the key.
     var show: @Sendable (Value) -> JSON?
 
-    /// The same spelling, with a further conversion.
+    /// Chains a further conversion, keeping the flag and JSON syntax.
     func converted<New>(
         read next: @escaping @Sendable (Value) throws(InvalidInput) -> New,
         show back: @escaping @Sendable (New) -> Value?
@@ -33,7 +33,7 @@ struct OptionType<JSON, Value>: Sendable where JSON: Codable & Sendable {
             show: { back($0).flatMap(show) })
     }
 
-    /// The same type with one more rule; `problem` explains a value that breaks it.
+    /// Adds a validation rule; `problem` gives the error message.
     func requiring(
         _ isValid: @escaping @Sendable (Value) -> Bool,
         else problem: @escaping @Sendable (Value) -> String

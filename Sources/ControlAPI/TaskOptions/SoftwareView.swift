@@ -4,17 +4,17 @@ package import Model
 package struct SoftwareView: Codable, Hashable, Sendable {
     /// A tree that is mounted read-only.
     package struct Folder: Codable, Hashable, Sendable {
-        /// Its absolute path in the container.
+        /// The mount path in the container.
         package var path: String
-        /// Its content; a request needs the digest, and a shown task never has it.
+        /// The content; the digest is required in requests and omitted in replies.
         package var tree: TreeView
     }
 
     /// A symbolic link that is made in the container.
     package struct Link: Codable, Hashable, Sendable {
-        /// Its absolute path.
+        /// The link's absolute path.
         package var path: String
-        /// The absolute path that it points to.
+        /// The link's absolute target.
         package var target: String
     }
 
@@ -26,7 +26,7 @@ package struct SoftwareView: Codable, Hashable, Sendable {
     package var searchPath: [String]?
     /// The machine that the programs were built for, as `uname -m` prints it.
     package var architecture: String?
-    /// Files that the container must have of its own.
+    /// Files that the container's root file system must provide.
     package var systemFiles: [String]?
 
     enum CodingKeys: String, CodingKey, CaseIterable {
@@ -119,28 +119,28 @@ extension SoftwareView.Link {
 }
 
 extension SoftwareView: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
-    /// Those that are lists of objects.
+    /// The lists of objects.
     package static var lists: [String: any KnownFields.Type] {
         ["folders": Folder.self, "links": Link.self]
     }
 }
 
 extension SoftwareView.Folder: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["path", "tree"] }
-    /// Those with fields of their own.
+    /// The nested objects.
     package static var parts: [String: any KnownFields.Type] { ["tree": TreeView.self] }
 }
 
 extension SoftwareView.Link: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["path", "target"] }
 }
 
 extension OptionType<SoftwareView, TaskSoftware> {
-    /// An object in JSON, with no flag: `client run` builds it from several, after the upload.
+    /// A JSON object that `client run` builds from several flags, after the upload.
     static let software = Self(
         schema: [##""$ref": "#/components/schemas/Software""##],
         parse: { _ in SoftwareView(TaskSoftware()) }, format: { _ in [] },

@@ -2,7 +2,7 @@ import Model
 
 /// The options that let a task keep its progress.
 extension SpecView {
-    /// The first folder comes first and the interval last, since each row adds to those before it.
+    /// Order matters: `checkpoint` creates the value, and later options modify it.
     static let checkpointOptions: [TaskOption] = [
         TaskOption(
             "checkpoint", .init("checkpoint", value: "dir"),
@@ -43,7 +43,7 @@ extension SpecView {
         (checkpoint.map { [$0] } ?? []) + (moreCheckpoints ?? [])
     }
 
-    /// Checks the checkpoint options against the others, of which `spec` was made.
+    /// Checks the checkpoint options for conflicts with the rest of `spec`.
     func checkCheckpoints(in spec: TaskSpec) throws(InvalidInput) {
         guard checkpoint != nil || checkpointFolders.isEmpty else {
             throw InvalidInput(
@@ -110,7 +110,7 @@ extension TaskSpec {
 }
 
 extension String {
-    /// The names of a path, without `.`.
+    /// The path's components, without `.`.
     fileprivate var pathNames: [String] {
         utf8.split(separator: UInt8(ascii: "/")).map { String(decoding: $0, as: UTF8.self) }
             .filter { $0 != "." }
@@ -118,12 +118,12 @@ extension String {
 }
 
 extension OptionType<String, String> {
-    /// The longest name in a path, as in Linux.
+    /// The longest path component, as in Linux.
     private static let nameSizeBytesMax = 255
-    /// The most names in the path; a tree must have room for those below it.
+    /// The most path components; leaves depth in a tree for the folder's contents.
     private static let depthMax = 64
 
-    /// A relative path, or one that begins with `/work`; the spec has its plain form.
+    /// A relative path, or one under `/work`; the spec stores it normalised.
     fileprivate static let checkpointFolder = parsed(folder, show: { $0 })
         .accepting("maxLength", TaskFiles.pathSizeBytesMax)
         .accepting(

@@ -44,7 +44,7 @@ extension SpecView {
 
     /// Removes the limits that `unnamedLimits` lists and that still have their default.
     ///
-    /// A view that was read from the API and then edited still lists the limit: the edit counts.
+    /// If a user edits a listed limit in a view read from the API, the edited value wins.
     private func withoutDefaultLimits() -> SpecView {
         let listed = unnamedLimits ?? []
         let defaults = Resources.defaultRequest

@@ -2,7 +2,7 @@ import Model
 
 /// The options that run one task on several nodes.
 extension SpecView {
-    /// `nodes` comes first, since `launcher` changes what it has set.
+    /// `nodes` comes first, since `launcher` modifies its value.
     static let rankOptions: [TaskOption] = [
         TaskOption(
             "nodes", .init("nodes", value: "count"), view: \.nodes, spec: \.ranks, type: .ranks,
@@ -14,7 +14,7 @@ extension SpecView {
                 + "mpirun does, and its exit ends them."),
     ]
 
-    /// Checks the options that exclude several nodes, before a client has sent any file.
+    /// Rejects options that conflict with `--nodes`, before any file is uploaded.
     func checkRanks(in spec: TaskSpec) throws(InvalidInput) {
         guard spec.ranks != nil else {
             guard launcher == true else { return }

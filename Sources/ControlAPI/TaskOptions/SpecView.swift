@@ -20,7 +20,7 @@ package struct SpecView: Hashable, Sendable {
     package var memory: UInt64?
     /// The limit on processes and threads.
     package var pids: UInt32?
-    /// Those of `cpus`, `memory` and `pids` that show a default, because the user set no value.
+    /// Which of `cpus`, `memory` and `pids` show a default because the user set none.
     package var unnamedLimits: [String]?
     /// The name of an image of the cluster.
     package var image: String?
@@ -38,7 +38,7 @@ package struct SpecView: Hashable, Sendable {
     package var maxAttempts: UInt32?
     /// `pause`, `rerun` or `wait`.
     package var onPartition: String?
-    /// Seconds for which the cluster waits at most for a paused attempt.
+    /// The most seconds to wait for a paused attempt.
     package var patienceSeconds: Double?
     /// Seconds for which the finished task is kept.
     package var retainSeconds: Double?
@@ -54,13 +54,13 @@ package struct SpecView: Hashable, Sendable {
     package var localPaths: [String]?
     /// The submitter's home folder.
     package var localHome: String?
-    /// Those settings of `environment` that the client chose.
+    /// The `environment` entries that the client added itself.
     package var localVariables: [String]?
-    /// The folder from which it was submitted.
+    /// The folder the task was submitted from.
     package var localFolder: String?
-    /// The options that chose its files there.
+    /// The options that selected files in `localFolder`.
     package var localOptions: [String]?
-    /// Whether the inputs that the task deletes are removed from that folder too.
+    /// Whether inputs that the task deletes are also removed from `localFolder`.
     package var delete: Bool?
     /// Whether each argument that is exactly `{}` becomes a member's index.
     package var indexArgument: Bool?
@@ -70,9 +70,9 @@ package struct SpecView: Hashable, Sendable {
     package var grid: [String]?
     /// The folder of `/work` that is stored, and put back for the next attempt.
     package var checkpoint: String?
-    /// Further such folders.
+    /// Additional checkpoint folders.
     package var moreCheckpoints: [String]?
-    /// Whether the rest of `/work` is stored too, file by file.
+    /// Whether live sync stores the rest of `/work` too, file by file.
     package var desk: Bool?
     /// Seconds between two checkpoints.
     package var checkpointEverySeconds: Double?
@@ -92,11 +92,11 @@ package struct SpecView: Hashable, Sendable {
     package var resources: [String]?
     /// Tasks with a higher priority start first.
     package var priority: Int32?
-    /// Whether it may be stopped for a task that comes before it.
+    /// Whether the task may be stopped for one ahead of it in the queue.
     package var preemptible: Bool?
     /// The earliest start, as RFC 3339.
     package var notBefore: String?
-    /// The container's options; in JSON their keys are beside the others.
+    /// The container's options, flattened into this object in JSON.
     package var container = ContainerView()
 
     /// Makes the view of a task that runs `command` with defaults.
@@ -239,7 +239,7 @@ package struct SpecView: Hashable, Sendable {
 // MARK: Types that only these options use
 
 extension TaskSpec {
-    /// Shows the limit that applies, which is not `pidsMax` when the user set none.
+    /// The process limit in effect: the default if the user set none.
     fileprivate var effectivePids: UInt32 {
         get { pidsLimit }
         set { pidsMax = newValue }

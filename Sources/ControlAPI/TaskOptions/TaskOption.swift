@@ -2,9 +2,9 @@ import Model
 
 /// One option of a task, described once for the HTTP API and the command line.
 ///
-/// From this row follow the JSON encoding of `SpecView`, the keys that a request may have, the
-/// conversion to and from `TaskSpec` with its validation, the schema in the OpenAPI document, the flag
-/// and help of `client run`, and the command line that `client status` prints.
+/// It defines the JSON encoding of `SpecView`, the keys that a request may have, validation and
+/// conversion to and from `TaskSpec`, the OpenAPI schema, the flag and help of `client run`, and
+/// the command line that `client status` prints.
 package struct TaskOption: Sendable {
     /// All options, in the order in which `client status` prints them.
     package static let all =
@@ -42,7 +42,7 @@ package struct TaskOption: Sendable {
     /// Sets the option from the values of its flag; a switch has none.
     package fileprivate(set) var parse:
         @Sendable ([String], inout SpecView) throws(InvalidInput) -> Void
-    /// The command-line words that set the option as a view has it.
+    /// The command-line arguments that reproduce the option's value in a view.
     package let arguments: @Sendable (SpecView) -> [String]
 
     private let field: any PartialKeyPath<SpecView> & Sendable
@@ -121,7 +121,7 @@ package struct TaskOption: Sendable {
     /// The option as a member of `properties` in a JSON schema.
     var schemaProperty: String { property(schemaMembers) }
 
-    /// The same for requests, where `null` counts as absent.
+    /// Like `schemaProperty`, for requests, where `null` counts as absent.
     var requestProperty: String {
         property([#""anyOf": [{\#(requestMembers.joined(separator: ", "))}, {"type": "null"}]"#])
     }
@@ -133,7 +133,7 @@ package struct TaskOption: Sendable {
 }
 
 extension TaskOption {
-    /// The same option, whose flag also takes `MODEL:COUNT` and makes the model a constraint.
+    /// Extends the flag to take `MODEL:COUNT`, turning the model into a constraint.
     var takingGPUModel: TaskOption {
         var option = self
         option.parse = { [parse] (values, view) throws(InvalidInput) in

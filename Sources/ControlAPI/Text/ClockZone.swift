@@ -3,10 +3,10 @@ package import Model
 
 /// A time zone in which people read and write times.
 package struct ClockZone: Sendable {
-    /// The seconds east of UTC at a number of seconds since 1970.
+    /// Maps a Unix time to the offset in seconds east of UTC.
     private let offset: @Sendable (Int64) -> Int64
 
-    /// Makes a zone from its offset in seconds east of UTC, by seconds since 1970.
+    /// Makes a zone from a function that maps Unix time to seconds east of UTC.
     package init(offset: @escaping @Sendable (Int64) -> Int64) {
         self.offset = offset
     }
@@ -37,7 +37,7 @@ package struct ClockZone: Sendable {
         return text(time, showsMilliseconds: showsMilliseconds)
     }
 
-    /// The times at which clocks here show a reading, earliest first.
+    /// The instants that match a local clock time, earliest first.
     ///
     /// There is none in the hour that daylight saving time skips, and two in the one it repeats.
     func times(showing clockMilliseconds: Int64) -> [WallTime] {
@@ -47,7 +47,7 @@ package struct ClockZone: Sendable {
             .map { WallTime(milliseconds: clockMilliseconds - $0 * 1_000) }.sorted()
     }
 
-    /// When clocks here next show a time of day; `nil` if daylight saving time skips that occurrence.
+    /// The next occurrence of a local time of day; `nil` if daylight saving skips it.
     func next(timeOfDay milliseconds: Int64, after now: WallTime) -> WallTime? {
         let day: Int64 = 86_400_000
         let shown = now.milliseconds + offset(now.milliseconds / 1_000) * 1_000
@@ -56,7 +56,7 @@ package struct ClockZone: Sendable {
         return today > shown ? nil : times(showing: today + day).first
     }
 
-    /// When a day begins here, also where daylight saving time skips or repeats midnight.
+    /// The start of a local day, even if daylight saving skips or repeats midnight.
     func start(ofDayAt clockMilliseconds: Int64) -> WallTime {
         let before = offset(clockMilliseconds / 1_000 - 86_400)
         return times(showing: clockMilliseconds).first

@@ -14,14 +14,14 @@ extension Quantities {
             return WallTime(milliseconds: Int64(seconds * 1_000))
         }
         if let written = WrittenTime(word) { return try onlyTime(of: written, text, in: zone) }
-        // Of Slurm's durations, 09:00 looks like a time of day, and 2026-03 like a month.
+        // Reject ambiguous Slurm durations: 09:00 looks like a time, 2026-03 like a month.
         guard word.contains("-") == word.contains(":"), let seconds = try? seconds(word) else {
             throw noTime(text)
         }
         return WallTime(milliseconds: now.milliseconds - Int64(seconds * 1_000))
     }
 
-    /// The time that is meant, unless daylight saving time skips or repeats it.
+    /// Resolves a written time; throws if daylight saving skips or repeats it.
     static func onlyTime(
         of written: WrittenTime, _ text: String, in zone: ClockZone
     ) throws(InvalidInput) -> WallTime {

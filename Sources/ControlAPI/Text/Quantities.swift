@@ -2,7 +2,7 @@ package import Model
 
 /// Reads the quantities that people write on command lines.
 package enum Quantities {
-    /// The most restarts that `on-failure:N` may ask for, and attempts that `max_attempts` may.
+    /// The upper bound for `on-failure:N` and `max_attempts`.
     package static let restartsMax: UInt32 = 1_000_000
     /// The longest that an ended task may be kept, in seconds: ten years.
     package static let retainSecondsMax = 3_650.0 * 86_400

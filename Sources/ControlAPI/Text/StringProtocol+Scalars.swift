@@ -22,7 +22,7 @@ extension StringProtocol {
     /// Whether it starts with `/`.
     package var isAbsolutePath: Bool { unicodeScalars.first == "/" }
 
-    /// Whether it is the path of `folder` or one below that; both must be normalised.
+    /// Whether this path is `folder` or below it; both must be normalised.
     package func lies(in folder: String) -> Bool {
         guard utf8.starts(with: folder.utf8) else { return false }
         let next = utf8.dropFirst(folder.utf8.count).first
@@ -34,14 +34,14 @@ extension Collection {
     /// `nil` in place of an empty list or text.
     package var nonEmpty: Self? { isEmpty ? nil : self }
 
-    /// The first of `total` items, as in `a, b and 3 more`.
+    /// Joins the items and counts the rest of `total`, as in `a, b and 3 more`.
     package func listed(of total: Int) -> String where Element == String {
         joined(separator: ", ") + (total > count ? " and \(total - count) more" : "")
     }
 }
 
 extension [String] {
-    /// The first of each, in order.
+    /// The elements without duplicates, in order.
     package var distinct: [String] {
         var seen: Set<String> = []
         return filter { seen.insert($0).inserted }

@@ -8,12 +8,12 @@ package enum TerminalText {
         replacing(in: text, where: isUnsafe, with: escape)
     }
 
-    /// The same for a message of several lines: line feeds stay.
+    /// Like `escaped`, but keeps line feeds.
     package static func escapedLines(_ text: String) -> String {
         replacing(in: text, where: { $0 != "\n" && isUnsafe($0) }, with: escape)
     }
 
-    /// Encoded JSON with the same value, and escapes for what encoders leave raw.
+    /// Escapes unsafe characters that JSON encoders leave raw, without changing the value.
     package static func escapedJSON(_ json: String) -> String {
         replacing(in: json, where: { $0.value >= 0x20 && isUnsafe($0) }) { "\\u" + hex($0, 4) }
     }

@@ -2,7 +2,7 @@ import Model
 
 /// A date with an optional time of day and offset, as in RFC 3339 and as `date` and `git` print it.
 struct WrittenTime {
-    /// Midnight of the date, in milliseconds since 1970 on a clock that shows UTC.
+    /// Midnight of the date, as if in UTC, in milliseconds since 1970.
     private let midnight: Int64
     /// The time of day in milliseconds; `nil` for a date alone.
     private var timeOfDay: Int64?
@@ -29,10 +29,10 @@ struct WrittenTime {
         guard timeOfDay != nil, offset != nil || zone.isEmpty else { return nil }
     }
 
-    /// The one time that it means in every zone; `nil` unless it has a time of day and an offset.
+    /// The zone-independent instant; `nil` without a time of day and an offset.
     var absolute: WallTime? { offset == nil ? nil : times(in: .utc).first }
 
-    /// The times that it can mean, earliest first; `zone` counts only when no offset is written.
+    /// The possible instants, earliest first; `zone` applies only without an offset.
     func times(in zone: ClockZone) -> [WallTime] {
         guard let timeOfDay else { return [zone.start(ofDayAt: midnight)] }
         guard let offset else { return zone.times(showing: midnight + timeOfDay) }

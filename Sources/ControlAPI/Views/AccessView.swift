@@ -1,10 +1,10 @@
 /// A request for an API token.
 package struct APITokenRequest: Codable, Hashable, Sendable {
-    /// What its holder may do.
+    /// The token's role.
     package var role: APIRole
-    /// How long it is to live, in seconds.
+    /// The token's lifetime in seconds.
     package var lifetimeSeconds: Int64
-    /// The submitter that its holder acts as; `nil` for the token's own ID.
+    /// The submitter name; `nil` to use the token's ID.
     package var name: String?
 
     enum CodingKeys: String, CodingKey, CaseIterable {
@@ -20,17 +20,17 @@ package struct APITokenRequest: Codable, Hashable, Sendable {
     }
 }
 
-/// An API token as the API shows it, once.
+/// A new API token, which is shown only once.
 package struct APITokenView: Codable, Hashable, Sendable {
-    /// The token's text: whoever has it may do what its role may.
+    /// The secret bearer token.
     package var token: String
-    /// The submitter that its holder acts as: the name that it was given, or else its ID.
+    /// The submitter name: the token's name, or else its ID.
     package var name: String
-    /// What tells it from other tokens of that name; `nil` from an older node.
+    /// Distinguishes tokens with the same name; `nil` from an older node.
     package var id: String?
-    /// Where the node's API speaks TLS, if it does.
+    /// The node's TLS API address, if any.
     package var address: String?
-    /// The fingerprint of the certificate that it shows there.
+    /// The fingerprint of the node's TLS certificate.
     package var fingerprint: String?
 
     /// Makes a view.
@@ -45,17 +45,17 @@ package struct APITokenView: Codable, Hashable, Sendable {
     }
 }
 
-/// What a node knows of an API token that it has made.
+/// An API token's status on the issuing node.
 package struct APITokenStatusView: Codable, Hashable, Sendable {
-    /// The submitter that its holder acts as: the name that it was given, or else its ID.
+    /// The submitter name: the token's name, or else its ID.
     package var name: String
-    /// What tells it from other tokens of that name; `nil` from an older node.
+    /// Distinguishes tokens with the same name; `nil` from an older node.
     package var id: String?
-    /// What its holder may do.
+    /// The token's role.
     package var role: APIRole
-    /// When it expires, as RFC 3339.
+    /// The expiry, as RFC 3339.
     package var expires: String
-    /// Whether it was taken back.
+    /// Whether the token was revoked.
     package var revoked: Bool
 
     /// Makes a view.
@@ -68,21 +68,21 @@ package struct APITokenStatusView: Codable, Hashable, Sendable {
     }
 }
 
-/// What whoever asks may do.
+/// The caller's identity and permissions.
 package struct AccessView: Codable, Hashable, Sendable {
-    /// Its role.
+    /// The caller's role.
     package var role: APIRole
-    /// The submitter that its tasks record; `nil` from an older node.
+    /// The caller's submitter name; `nil` from an older node.
     package var name: String?
-    /// The name of its token; left out where none is needed.
+    /// The name of the caller's token, if one was used.
     package var token: String?
-    /// When that expires, as RFC 3339.
+    /// The token's expiry, as RFC 3339.
     package var expires: String?
     /// The folders that the answering node shares with others; `nil` from an older node.
     package var sharedDirs: [String]?
-    /// Whether that node allows tasks its own network; `nil` from an older node.
+    /// Whether the node allows host networking; `nil` from an older node.
     package var hostNetwork: Bool?
-    /// Whether every member can give a task the client; `nil` from an older node.
+    /// Whether every member supports `--with-client`; `nil` from an older node.
     package var withClient: Bool?
 
     enum CodingKeys: String, CodingKey {

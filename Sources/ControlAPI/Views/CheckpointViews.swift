@@ -4,21 +4,21 @@ package struct CheckpointView: Codable, Hashable, Sendable {
     package var folder: String
     /// The folder and its content, with paths relative to `/work`.
     package var files: TreeView
-    /// When it was stored.
+    /// When the checkpoint was stored.
     package var time: String
-    /// Whether it was taken when its attempt ended.
+    /// Whether this was taken at the attempt's end.
     package var final: Bool
-    /// How long ago it was stored; only where one task is looked at.
+    /// The checkpoint's age; only in single-task replies.
     package var ageSeconds: Double?
-    /// The word by which `cp` and `retry` choose it; absent before version 0.4.0, as all that follows.
+    /// The name for `cp` and `retry`; absent before 0.4.0, like the fields below.
     package var name: String?
     /// All checkpoint folders; `.` stands for the changes in all of `/work`.
     package var folders: [String]?
-    /// The fencing token of the attempt that took it, which may be one of a retry's original.
+    /// The fencing token of the attempt that took it; for a retry, maybe the original task's.
     package var token: String?
-    /// Why it is set aside, if it is: `interrupted` or `unfetched`.
+    /// Why the checkpoint is set aside, if so: `interrupted` or `unfetched`.
     package var cause: String?
-    /// That cause, for people.
+    /// `cause`, human-readable.
     package var message: String?
 
     enum CodingKeys: String, CodingKey {
@@ -37,7 +37,7 @@ package struct CheckpointView: Codable, Hashable, Sendable {
 
 /// Why a task's latest checkpoint was not stored, or what is amiss with one that was.
 package struct CheckpointWarningView: Codable, Hashable, Sendable {
-    /// A fixed word for programs: a `CheckpointFailure.Cause` or a `CheckpointRemark.Cause`.
+    /// A stable code: a `CheckpointFailure.Cause` or a `CheckpointRemark.Cause`.
     package var cause: String
     /// What went wrong and what to do, for people.
     package var message: String
@@ -49,15 +49,15 @@ package struct CheckpointWarningView: Codable, Hashable, Sendable {
     }
 }
 
-/// Where an attempt of a task with checkpoints began.
+/// The checkpoint that an attempt started from.
 package struct AttemptStartView: Codable, Hashable, Sendable {
-    /// The time of the checkpoint that was put in place; absent when there was none.
+    /// The time of the restored checkpoint, if any.
     package var checkpoint: String?
-    /// Why it may have begun behind the task's progress: a `CheckpointStart.Caveat`.
+    /// Why the attempt may have lost earlier progress: a `CheckpointStart.Caveat`.
     package var caveat: String?
-    /// The caveat, for people.
+    /// `caveat`, human-readable.
     package var message: String?
-    /// Whether the attempt has ended with no newer checkpoint than that one.
+    /// Whether the attempt ended without a newer checkpoint.
     package var unchanged: Bool?
 
     /// Makes a view.

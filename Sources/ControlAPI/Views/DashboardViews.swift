@@ -31,7 +31,7 @@ package struct OverviewView: Codable, Hashable, Sendable {
     package var members: [String: Int]
     /// How many single tasks and array members wait.
     package var queued: Int
-    /// How many are claimed or running.
+    /// How many tasks and members are claimed or running.
     package var running: Int
     /// The nodes by name, with their measured use.
     package var nodes: [NodeView]
@@ -79,13 +79,13 @@ package struct QueueHistoryView: Codable, Hashable, Sendable {
     }
 }
 
-/// The peak of the queue in one interval; an array counts with each of its members.
+/// The queue's peak in one interval; each array member counts as a task.
 package struct QueueSampleView: Codable, Hashable, Sendable {
     /// The interval's start, in milliseconds since 1970.
     package var timeMilliseconds: Int64
     /// How many tasks waited.
     package var queued: Int
-    /// How many were claimed or running.
+    /// How many tasks were claimed or running.
     package var running: Int
 
     enum CodingKeys: String, CodingKey {
@@ -101,17 +101,17 @@ package struct QueueSampleView: Codable, Hashable, Sendable {
     }
 }
 
-/// One submitter in the reply to `GET /v1/shares`; an array counts with each of its members.
+/// One submitter in the reply to `GET /v1/shares`; each array member counts as a task.
 package struct ShareView: Codable, Hashable, Sendable {
-    /// The submitter; absent for the tasks that an earlier version took in.
+    /// The submitter; absent for tasks from an earlier version.
     package var submitter: String?
-    /// How many of its tasks wait.
+    /// How many tasks are queued.
     package var queued: Int
-    /// How many are claimed or running.
+    /// How many tasks are claimed or running.
     package var running: Int
-    /// What those reserve.
+    /// What the running tasks reserve.
     package var reserved: AmountView
-    /// The largest fraction of any resource of the cluster that they reserve, from 0 to 1.
+    /// The submitter's dominant share, from 0 to 1.
     package var share: Double
 
     /// Makes a view.

@@ -1,13 +1,13 @@
-/// What `POST /v1/nodes/{id}/drain` takes; a node that drains already keeps what is left out.
+/// The body of `POST /v1/nodes/{id}/drain`; omitted fields keep an ongoing drain's values.
 package struct DrainRequest: KnownFields, Hashable {
     /// After how many seconds the node moves its running tasks; without it, they may finish.
     package var deadlineSeconds: Double?
-    /// Whether the deadline also stops the tasks that may not run again, or would lose their checkpoints.
+    /// Whether the deadline also stops tasks that cannot rerun or would lose checkpoints.
     package var force: Bool?
     /// Why the node is drained, for other operators.
     package var reason: String?
 
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
 
     /// Makes a request.
@@ -27,13 +27,13 @@ package struct DrainRequest: KnownFields, Hashable {
 package struct DrainView: Codable, Hashable, Sendable {
     /// `draining` or `drained`.
     package var state: NodeState
-    /// The operator's text.
+    /// The operator's reason.
     package var reason: String?
     /// When the drain began.
     package var since: String?
     /// When running tasks are moved.
     package var deadline: String?
-    /// Whether the deadline also stops the tasks that may not run again, or would lose their checkpoints.
+    /// Whether the deadline also stops tasks that cannot rerun or would lose checkpoints.
     package var force: Bool
 
     /// Makes a view.
@@ -49,7 +49,7 @@ package struct DrainView: Codable, Hashable, Sendable {
     }
 }
 
-/// How far a node has come with its drain, as that node reports it.
+/// A drain's progress, as the draining node reports it.
 package struct DrainStatusView: Codable, Hashable, Sendable {
     /// A task that the deadline does not stop, because its checkpoint would be lost.
     package struct Unsaved: Codable, Hashable, Sendable {
@@ -57,7 +57,7 @@ package struct DrainStatusView: Codable, Hashable, Sendable {
         package var task: String
         /// Why its checkpoint cannot be stored or copied, as a code.
         package var cause: String
-        /// The same for people, with a remedy.
+        /// `cause`, human-readable and with a remedy.
         package var message: String
 
         /// Makes a view.
@@ -70,25 +70,25 @@ package struct DrainStatusView: Codable, Hashable, Sendable {
     package var node: String
     /// `active`, `draining` or `drained`.
     package var state: NodeState
-    /// The operator's text.
+    /// The operator's reason.
     package var reason: String?
     /// When the drain began.
     package var since: String?
     /// When running tasks are moved.
     package var deadline: String?
-    /// The time until then; 0 once it has passed.
+    /// The time until `deadline`; 0 once past.
     package var secondsLeft: Double?
     /// How many tasks run on the node.
     package var running = 0
-    /// The IDs of some of them that the deadline does not stop: they may not run again, or are unsaved.
+    /// IDs of some tasks that the deadline spares: they cannot rerun, or are `unsaved`.
     package var unmovable: [String] = []
-    /// Those of `unmovable` that are unsaved, if there are any.
+    /// The unmovable tasks whose checkpoints would be lost, if any.
     package var unsaved: [Unsaved]?
-    /// With `unsaved`: whether the node has tried for long enough to save them.
+    /// Whether checkpointing the `unsaved` tasks has been failing for too long.
     package var stalled: Bool?
     /// `tasks`, `results`, `quorum`, `files`, `task_table`, `leadership` or `gossip`, while draining.
     package var waitingFor: String?
-    /// What switching the node off would cost.
+    /// The consequences of switching the node off.
     package var warnings: [String] = []
 
     /// Makes a view.

@@ -1,6 +1,6 @@
-/// What `POST /v1/nodes/{id}/evict` takes.
+/// The body of `POST /v1/nodes/{id}/evict`.
 package struct EvictRequest: Codable, Hashable, Sendable {
-    /// Whether those are evicted, too, whom the node has let in, directly or by way of others.
+    /// Whether to also evict the nodes it sponsored, transitively.
     package var cascade: Bool
 
     /// Makes a request.
@@ -9,9 +9,9 @@ package struct EvictRequest: Codable, Hashable, Sendable {
     }
 }
 
-/// What it answers.
+/// The reply to an eviction.
 package struct EvictionView: Codable, Hashable, Sendable {
-    /// The names of those who are shut out, or else their IDs; the one that was named comes first.
+    /// The evicted nodes' names, or else IDs; the requested node is first.
     package var evicted: [String]
 
     /// Makes an answer.

@@ -8,30 +8,30 @@ package struct ExecRequest: Codable, Hashable, Sendable {
     package var command: [String]
     /// `KEY=VALUE` settings on top of the task's own.
     package var environment: [String]?
-    /// Where it starts; the task's own place when absent.
+    /// The working directory; the task's by default.
     package var workdir: String?
     /// `USER[:GROUP]`; the task's own when absent.
     package var user: String?
-    /// Whether it reads what is sent to `/input`.
+    /// Whether stdin is read from `/input`.
     package var stdin: Bool?
-    /// Its terminal's size; without one it has no terminal.
+    /// The terminal size; absent for no terminal.
     package var terminal: TerminalView?
 
     enum CodingKeys: String, CodingKey, CaseIterable {
         case command, environment, workdir, user, stdin, terminal
     }
 
-    /// The names of all fields, as they are written.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
 
-    /// Makes a request that asks for nothing but a program.
+    /// Makes a request with default options.
     package init(command: [String]) {
         self.command = command
     }
 
-    /// The program that this means.
+    /// Validates and converts the request.
     ///
-    /// - Throws: `InvalidInput` naming the field and what it takes.
+    /// - Throws: `InvalidInput` naming the field and its valid values.
     package func program() throws(InvalidInput) -> ExecProgram {
         guard let first = command.first, !first.isEmpty else {
             throw InvalidInput(field: "command", "specify a program to run")
@@ -74,11 +74,11 @@ package struct TerminalView: Codable, Hashable, Sendable {
     }
 }
 
-/// One line of what a call gives.
+/// One line of an exec or attach session's output.
 package struct ExecSessionFrame: Codable, Hashable, Sendable {
-    /// The call's ID, for `/v1/calls/{id}`; in the first frame alone.
+    /// The session ID, for `/v1/calls/{id}`; only in the first frame.
     package var call: String?
-    /// The place from which input is taken; in the first frame alone.
+    /// The byte offset at which input starts; only in the first frame.
     package var inputAt: UInt64?
     /// `stdout` or `stderr`.
     package var stream: String?
@@ -86,7 +86,7 @@ package struct ExecSessionFrame: Codable, Hashable, Sendable {
     package var data: Data?
     /// The program's exit code, or 125…127 when it could not be started; in the last frame alone.
     package var exitCode: Int32?
-    /// Why it could not be started, or what became of the call, for people; in the last frame alone.
+    /// Why the program did not start or the session broke; only in the last frame.
     package var failure: String?
 
     enum CodingKeys: String, CodingKey {
@@ -109,9 +109,9 @@ package struct ExecSessionFrame: Codable, Hashable, Sendable {
     }
 }
 
-/// How much of a call's input was taken.
+/// How much of a session's input was accepted.
 package struct InputView: Codable, Hashable, Sendable {
-    /// The place up to which it was; what follows is to be sent again.
+    /// The offset accepted so far; later bytes must be resent.
     package var taken: UInt64
 
     /// Makes a view.

@@ -1,12 +1,12 @@
 /// A tree of files in the blob store, as the API takes and shows it.
 package struct TreeView: Codable, Hashable, Sendable {
-    /// `sha256:` and the hash of its manifest; absent from the inputs of a task that is shown.
+    /// `sha256:` and the manifest's hash; omitted for a task's inputs in replies.
     ///
     /// The digest gives access to the files, and inputs may hold secrets, as the environment does.
     package var digest: String?
-    /// The total size of its files.
+    /// The total size of the files.
     package var sizeBytes: UInt64
-    /// How many files, folders and links it has.
+    /// The number of files, folders and links.
     package var entries: UInt64
 
     enum CodingKeys: String, CodingKey {
@@ -30,16 +30,16 @@ package struct OutputsView: Codable, Hashable, Sendable {
     package var log: TreeView?
     /// Why the files could not be stored.
     package var error: String?
-    /// Whether no reachable node has the files; only where one task is looked at.
+    /// Whether no reachable node has the files; only in single-task replies.
     package var lost: Bool?
-    /// Which files were overwritten within a chunk, or met others of their name among the inputs.
+    /// Warnings about files overwritten within a chunk, or name clashes among inputs.
     package var notices: [String]?
-    /// Has an empty file below `deleted` for each input that is gone, and below `unchanged` for each
-    /// of `files` that is as it was sent.
+    /// Empty marker files: under `deleted` for each deleted input, and under `unchanged` for each
+    /// unmodified entry of `files`.
     package var marks: TreeView?
     /// What made the results differ from those of a local run; one for each cause.
     package var remarks: [RemarkView]?
-    /// The files that the attempt's node keeps without storing them.
+    /// The files left on the attempt's node, outside the blob store.
     package var kept: KeptFilesView?
 
     /// Makes a view.
@@ -57,15 +57,15 @@ package struct OutputsView: Codable, Hashable, Sendable {
 
 /// The new and changed files of an attempt, which are only on its node.
 package struct KeptFilesView: Codable, Hashable, Sendable {
-    /// What stands for them among the trees of a `FetchedRequest`.
+    /// The name that identifies these files in `FetchedRequest.trees`.
     package var name: String
-    /// The attempt's number, by which a `SnapshotRequest` asks for them.
+    /// The attempt's number, for a `SnapshotRequest`.
     package var attempt: Int
-    /// The name of that node.
+    /// The node with the files.
     package var node: String
-    /// `kept`; or why they are gone: `removed` for room, or `discarded`.
+    /// `kept`, `removed` (to free space) or `discarded`.
     package var state: String
-    /// Their size, without holes.
+    /// The files' size, without holes.
     package var sizeBytes: UInt64
     /// How many files and links there are.
     package var entries: UInt64
@@ -75,7 +75,7 @@ package struct KeptFilesView: Codable, Hashable, Sendable {
         case sizeBytes = "size_bytes"
     }
 
-    /// Whether the node still has them.
+    /// Whether the node still has the files.
     package var isThere: Bool { state == "kept" }
 
     /// Makes a view.
@@ -91,7 +91,7 @@ package struct KeptFilesView: Codable, Hashable, Sendable {
 package struct RemarkView: Codable, Hashable, Sendable {
     /// The raw value of an `OutputRemark.Cause`.
     package var cause: String
-    /// What has happened and what to do; for an array it begins with the members.
+    /// What happened and what to do; for an array, prefixed with the members.
     package var message: String
 
     /// Makes a view.
@@ -100,7 +100,7 @@ package struct RemarkView: Codable, Hashable, Sendable {
     }
 }
 
-/// The body of `POST /v1/blobs/missing`, and its reply: those of the blobs that the node lacks.
+/// The body of `POST /v1/blobs/missing`, and its reply: the blobs the node lacks.
 package struct BlobList: Codable, Hashable, Sendable {
     /// Each is `sha256:` and 64 hexadecimal digits.
     package var digests: [String]

@@ -1,20 +1,20 @@
 package import Model
 
-/// One GPU of a node; what its driver does not say is absent.
+/// One GPU of a node; values that its driver does not report are absent.
 package struct GPUView: Codable, Hashable, Sendable {
-    /// Its name on the node, such as `0`.
+    /// The GPU's name, such as `0`.
     package var name: String
-    /// Its model, such as `A100`.
+    /// The model, such as `A100`.
     package var model: String?
-    /// Bytes of memory that it has, and that are in use.
+    /// Total and used memory, in bytes.
     package var memory, used: UInt64?
-    /// The share of the time in which it computes, from 0 to 100.
+    /// Compute utilization, from 0 to 100.
     package var percent: UInt64?
-    /// The task or array member that has it.
+    /// The task or array member using the GPU.
     package var task: String?
-    /// The compute processes on it that are no tasks.
+    /// Compute processes that belong to no task.
     package var outside: String?
-    /// Whether those keep tasks away from it.
+    /// Whether outside processes make the GPU unavailable to tasks.
     package var busy: Bool
 
     /// Makes a view.
@@ -27,13 +27,13 @@ package struct GPUView: Codable, Hashable, Sendable {
     }
 }
 
-/// The GPUs of a task's newest attempt; the figures come with its end, if it was measured.
+/// The GPUs of a task's newest attempt; any measurements appear when it ends.
 package struct GPUUsageView: Codable, Hashable, Sendable {
-    /// Their names on the node.
+    /// The GPUs' names on the node.
     package var names: [String]
-    /// Their mean use, from 0 to 100.
+    /// Mean utilization, from 0 to 100.
     package var meanPercent: UInt64?
-    /// The most bytes that were in use on them together.
+    /// Peak memory use of all the GPUs together, in bytes.
     package var memoryPeak: UInt64?
 
     enum CodingKeys: String, CodingKey {

@@ -4,7 +4,7 @@ package struct HealthView: Codable, Hashable, Sendable {
     package var healthy: Bool
     /// Whether the lock can grant claims, and a node takes tasks.
     package var canStartWork: Bool
-    /// That as a sentence.
+    /// `canStartWork` as a sentence.
     package var summary: String
     /// How many more nodes may fail, as a sentence.
     package var tolerance: String
@@ -12,15 +12,15 @@ package struct HealthView: Codable, Hashable, Sendable {
     package var node: String
     /// How many members have not left and were not evicted.
     package var nodes = 0
-    /// How many of them are alive or suspect.
+    /// How many nodes are alive or suspect.
     package var alive = 0
-    /// How many of those take tasks.
+    /// How many live nodes accept tasks.
     package var accepting = 0
-    /// How many of those do not report their state; absent from a node of an earlier version.
+    /// How many accepting nodes do not report their state; absent from an older node.
     package var unconfirmed: Int?
     /// How many nodes vote in the lock.
     package var voters = 0
-    /// How many of them are alive or suspect, and can still vote.
+    /// How many voters are alive or suspect, and can still vote.
     package var reachableVoters = 0
     /// How many more voters may fail at once; negative without a quorum.
     package var quorumMargin = 0
@@ -51,13 +51,13 @@ package struct HealthView: Codable, Hashable, Sendable {
 package struct HealthFindingView: Codable, Hashable, Sendable {
     /// `failure` or `note`.
     package var severity: String
-    /// A fixed word for programs.
+    /// A stable machine-readable code.
     package var code: String
-    /// What is the case.
+    /// The description.
     package var message: String
     /// What to do about it.
     package var remedy: String?
-    /// The names of the nodes that it is about.
+    /// The affected nodes' names.
     package var nodes: [String]
     /// The daemon's option in which nodes differ, without its dashes.
     package var option: String?

@@ -1,22 +1,22 @@
-/// One name of an image, and what it stands for.
+/// An image name, and the image it refers to.
 package struct ImageView: Codable, Hashable, Sendable {
     /// The name, with its tag or its digest.
     package var name: String
     /// The image: `sha256:` and 64 digits.
     package var digest: String
-    /// The size of all its parts, in bytes.
+    /// The image's total size in bytes.
     package var size: UInt64
-    /// The node that gave it the name.
+    /// The node that named the image.
     package var node: String
-    /// The submitter who gave it the name; `nil` if an older version did.
+    /// The submitter who named the image; `nil` from an older version.
     package var owner: String?
-    /// When, as RFC 3339.
+    /// When the image was named, as RFC 3339.
     package var named: String
     /// Whether all of the image is on the node that was asked.
     package var present: Bool
-    /// After an import or a pull: how many disks are known to hold it.
+    /// After an import or a pull: how many disks are known to hold the image.
     package var copies: Int?
-    /// After an import or a pull: what the user should know, such as that only one disk holds it.
+    /// After an import or a pull: a warning, such as that there is only one copy.
     package var notice: String?
 
     /// Makes a view.
@@ -36,12 +36,11 @@ package struct ImageView: Codable, Hashable, Sendable {
 package struct PullRequest: Codable, Hashable, Sendable {
     /// `[HOST[:PORT]/]PATH[:TAG][@DIGEST]`.
     package var reference: String
-    /// The name that it gets; the reference's own when absent.
+    /// The name to give the image; the reference by default.
     package var name: String?
     /// User and password for the registry, separated by a colon.
     package var credentials: String?
-    /// The certificate of the authority that the registry's own is signed by, in PEM; the system's
-    /// authorities when absent.
+    /// The registry's CA certificate in PEM; the system's CAs by default.
     package var authority: String?
 
     enum CodingKeys: String, CodingKey, CaseIterable {
@@ -62,9 +61,9 @@ package struct PullRequest: Codable, Hashable, Sendable {
 
 /// Whether the cluster has an image of some name, and where a pull would get it.
 package struct ImageLookup: Codable, Hashable, Sendable {
-    /// The image that the name means in the cluster; absent when it means none.
+    /// The digest that the name resolves to in the cluster, if any.
     package var digest: String?
-    /// The registry that the node would ask, `HOST[:PORT]`: the one to send credentials for.
+    /// The registry the node would pull from, `HOST[:PORT]`, for choosing credentials.
     package var registry: String
 
     /// Makes a reply.
@@ -80,7 +79,7 @@ package struct PullFrame: Codable, Hashable, Sendable {
     package var bytes: UInt64?
     /// How large the image is, in bytes, where the registry says so.
     package var total: UInt64?
-    /// A message for people, such as a retry.
+    /// A notice, such as that the pull is retrying.
     package var notice: String?
     /// The image, once the pull has succeeded.
     package var image: ImageView?
@@ -100,11 +99,11 @@ package struct PullFrame: Codable, Hashable, Sendable {
     }
 }
 
-/// What was removed to make room.
+/// The result of pruning images.
 package struct PruneReply: Codable, Hashable, Sendable {
     /// The images, by digest.
     package var removed: [String]
-    /// How many bytes that gave back.
+    /// The bytes freed.
     package var bytes: UInt64
 
     /// Makes a reply.

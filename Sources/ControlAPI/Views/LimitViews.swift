@@ -1,6 +1,6 @@
 package import Model
 
-/// Amounts of what can be limited.
+/// An amount of each limitable resource.
 package struct LimitAmounts: KnownFields, Hashable {
     /// GPUs.
     package var gpus: UInt64?
@@ -11,23 +11,23 @@ package struct LimitAmounts: KnownFields, Hashable {
     /// Unfinished tasks.
     package var tasks: UInt64?
 
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(LimitKind.allCases.map(\.name)) }
 
     /// The largest limit of GPUs or tasks.
     private static let countMax: UInt64 = 1_000_000_000
     /// The largest limit of cores.
     private static let coresMax = 1_000_000.0
-    /// The least memory that a task can ask for; a smaller limit lacks its unit.
+    /// The least memory a task can request; a smaller limit must be missing its unit.
     private static let memoryBytesMin: UInt64 = 4 << 20
 
-    /// Shows amounts that are in the units of their kinds.
+    /// Converts from raw amounts, where CPUs are in millicores.
     package init(_ amounts: [LimitKind: UInt64] = [:]) {
         (gpus, memory, tasks) = (amounts[.gpus], amounts[.memory], amounts[.tasks])
         cpus = amounts[.cpus].map { Double($0) / 1_000 }
     }
 
-    /// One amount in the unit of its kind.
+    /// One raw amount; CPUs are in millicores.
     package subscript(kind: LimitKind) -> UInt64? {
         switch kind {
         case .gpus: gpus
@@ -54,7 +54,7 @@ package struct LimitAmounts: KnownFields, Hashable {
     }
 }
 
-/// What `POST /v1/limits/change` takes; limits that it does not name stay as they are.
+/// The body of `POST /v1/limits/change`; omitted limits are unchanged.
 package struct LimitRequest: KnownFields, Hashable {
     /// Whose limits change.
     package var submitter: String?
@@ -62,14 +62,14 @@ package struct LimitRequest: KnownFields, Hashable {
     package var isDefault: Bool?
     /// The new limits.
     package var limits: LimitAmounts?
-    /// The kinds that are to have no limit, whatever the default.
+    /// The limit kinds to make unlimited, overriding the default.
     package var unlimited: [String]?
-    /// The kinds that are to follow the default again.
+    /// The limit kinds to reset to the default.
     package var unset: [String]?
 
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { Set(CodingKeys.allCases.map(\.rawValue)) }
-    /// Those with fields of their own.
+    /// The nested objects.
     package static var parts: [String: any KnownFields.Type] { ["limits": LimitAmounts.self] }
 
     /// Makes a request that changes nothing yet; without a submitter, for the default.
@@ -78,7 +78,7 @@ package struct LimitRequest: KnownFields, Hashable {
         isDefault = submitter == nil ? true : nil
     }
 
-    /// The change that it asks for.
+    /// Validates and converts the request.
     package func change() throws(InvalidInput) -> LimitChange {
         guard (submitter == nil) == (isDefault == true) else {
             throw InvalidInput("give either a submitter or \"default\": true")
@@ -109,11 +109,11 @@ package struct LimitRequest: KnownFields, Hashable {
 package struct SubmitterLimitsView: Codable, Hashable, Sendable {
     /// The submitter; absent for tasks that record none.
     package var submitter: String?
-    /// The limits in force, its own or the default; absent where there is none.
+    /// The effective limits, own or default; absent where unlimited.
     package var limits: LimitAmounts
-    /// The kinds for which it does not follow the default.
+    /// The limit kinds that override the default.
     package var own: [String]
-    /// What counts against them now.
+    /// The submitter's current usage.
     package var used: LimitAmounts
 
     /// Makes a view.
@@ -129,7 +129,7 @@ package struct SubmitterLimitsView: Codable, Hashable, Sendable {
 package struct LimitsView: Codable, Hashable, Sendable {
     /// The limits of submitters that have none of their own.
     package var defaults: LimitAmounts
-    /// Those who have limits of their own or unfinished tasks; empty while nobody has a limit.
+    /// The submitters with own limits or unfinished tasks; empty if no limit is set.
     package var submitters: [SubmitterLimitsView]
     /// What the admin should know about a change.
     package var warnings: [String]?

@@ -8,21 +8,21 @@ package struct LogFrame: Codable, Hashable, Sendable {
     package var time: String?
     /// The output, in base 64.
     package var data: Data?
-    /// Where to go on after this frame: what `from` takes.
+    /// The `from` value that resumes after this frame.
     package var cursor: String?
-    /// The task as it ended; in the last frame alone.
+    /// The task's final state; only in the last frame.
     package var end: TaskView?
-    /// What a reader should know about the output that follows, in words for a person.
+    /// A human-readable notice about the output that follows.
     package var notice: String?
-    /// Whether output is missing between the frame before and the next one, or may be.
+    /// Whether output is, or may be, missing at this point.
     package var hasGap: Bool?
-    /// Whether the output that follows is that of a later attempt.
+    /// Whether the following output is from a later attempt.
     package var isNewAttempt: Bool?
     /// Whether all that `until`, `tail` or `attempt` asked for was sent; in the last frame alone.
     package var isPast: Bool?
     /// The index of the member that the frame is about, in the log of an array.
     package var member: UInt32?
-    /// How that member ended; it follows all its output.
+    /// How `member` ended; sent after all its output.
     package var memberEnd: MemberEndView?
     /// The number of a chunk, once all its members were sent.
     package var chunkEnd: Int?

@@ -1,7 +1,7 @@
 import Foundation
 
 extension NodeView {
-    /// The `problems` that lie with its machine or its network, so that no other option would cure them.
+    /// The `problems` caused by the machine or network, which no daemon option can fix.
     package static let machineProblems: Set = [
         "address_lost", "port_closed", "rank_ports_closed", "link_closed", "mount_missing",
         "gpu_lost", "gpu_driver_failing", "gpu_spec_outdated",
@@ -16,7 +16,7 @@ extension NodeView {
 }
 
 extension [NodeView] {
-    /// Without the former members whose names others have now, as after a host was installed again.
+    /// The nodes, minus former members whose names were reused, as after a reinstall.
     package var withoutReplaced: [NodeView] {
         let current = Set(filter(\.state.isMember).map(\.name))
         return filter { $0.state.isMember || !current.contains($0.name) }

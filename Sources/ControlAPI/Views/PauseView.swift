@@ -1,12 +1,12 @@
 /// The pause of a task whose node has no lease, as the API shows it.
 package struct PauseView: Codable, Hashable, Sendable {
-    /// The name of that node.
+    /// The task's node.
     package var node: String
     /// When the task was paused.
     package var since: String
     /// When its attempt is given up; absent if no time is set.
     package var until: String?
-    /// Whether the task starts over then, rather than being lost.
+    /// Whether the task restarts at `until`, rather than being lost.
     package var startsOver: Bool
 
     enum CodingKeys: String, CodingKey {

@@ -1,22 +1,22 @@
 /// One rank of a task that runs on several nodes, as the API shows it.
 package struct RankView: Codable, Hashable, Sendable {
-    /// Its number, from 0.
+    /// The rank number, from 0.
     package var rank: Int
     /// `waiting`, `claimed`, `ready`, `running`, `complete`, `failed`, `stopped` or `lost`.
     package var state: RunState
-    /// The name of its node, once it has one.
+    /// The rank's node, once assigned.
     package var node: String?
-    /// Its program's exit code; rank 0 has that of the whole attempt.
+    /// The exit code; rank 0 has the whole attempt's.
     package var exitCode: Int32?
-    /// When its program started.
+    /// When the program started.
     package var started: String?
-    /// When it ended.
+    /// When the rank ended.
     package var ended: String?
-    /// Why it ended so, when there is more to say.
+    /// Details on why the rank ended, if any.
     package var reason = ""
-    /// What it has used up, once it has ended.
+    /// Resource usage, once the rank ends.
     package var usage: UsageView?
-    /// What it has left in the blob store; absent from lists.
+    /// The rank's stored outputs; absent from lists.
     package var outputs: OutputsView?
 
     enum CodingKeys: String, CodingKey {

@@ -1,8 +1,8 @@
 /// How much of one countable resource a node has, as the API shows it.
 package struct ResourceView: Codable, Hashable, Sendable {
-    /// What its tasks reserve; more than `total` if the node was restarted with less.
+    /// The amount reserved; exceeds `total` if the node restarted with less.
     package var used: UInt32
-    /// What it offers.
+    /// The node's capacity.
     package var total: UInt32
 
     /// Makes a view.

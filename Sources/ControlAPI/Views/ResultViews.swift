@@ -1,18 +1,18 @@
-/// What has become of a task's results: its outputs, and its last checkpoint unless it completed.
+/// The status of a task's results: its outputs, and its last checkpoint unless it completed.
 package struct ResultsView: Codable, Hashable, Sendable {
-    /// `unfetched`, `removed`, `outdated`, `discarded` or `fetched`: the first that holds for any.
+    /// The first state that any result has: unfetched, removed, outdated, discarded, fetched.
     package var state: ResultState
     /// All results; each chunk and each rank has its own.
     package var total: Amount
-    /// Those that nobody has fetched, and that no node has removed.
+    /// The results that are neither fetched nor removed.
     package var unfetched: Amount
-    /// The latest removal, if a node has removed any before it was fetched.
+    /// The latest removal of an unfetched result, if any.
     package var removal: Removal?
-    /// The files that stand in for outputs, which a node keeps without storing them.
+    /// Files kept on a node, outside the blob store, in place of stored outputs.
     package var kept: KeptFilesView?
     /// The partial files that nodes keep of other attempts.
     package var earlier: [KeptFilesView]?
-    /// The names of the nodes that have yet to say which files the task has left there.
+    /// The nodes that have not yet reported which files the task left on them.
     package var unreported: [String]?
     /// The number of an earlier attempt that completed although the task did not; its files are the result.
     package var completeAttempt: Int?
@@ -22,15 +22,15 @@ package struct ResultsView: Codable, Hashable, Sendable {
         case completeAttempt = "complete_attempt"
     }
 
-    /// Some results together.
+    /// Totals for a set of results.
     package struct Amount: Codable, Hashable, Sendable {
-        /// How many there are.
+        /// The number of results.
         package var count: Int
-        /// How many of them are checkpoints.
+        /// How many results are checkpoints.
         package var checkpoints: Int
-        /// The size of their files.
+        /// The total file size.
         package var sizeBytes: UInt64
-        /// How many files, folders and links they have.
+        /// The number of files, folders and links.
         package var entries: UInt64
 
         enum CodingKeys: String, CodingKey {
@@ -45,11 +45,11 @@ package struct ResultsView: Codable, Hashable, Sendable {
         }
     }
 
-    /// When, where and why results went.
+    /// When, where and why results were removed.
     package struct Removal: Codable, Hashable, Sendable {
-        /// How many results are removed, by all removals together.
+        /// The total number of removed results.
         package var count: Int
-        /// When the latest was.
+        /// The latest removal's time.
         package var time: String
         /// The name of the node that had the last copy.
         package var node: String
@@ -62,7 +62,7 @@ package struct ResultsView: Codable, Hashable, Sendable {
         }
     }
 
-    /// Whether the owner may still come for any of them.
+    /// Whether the owner may still try to fetch a result.
     package var isAwaited: Bool { state == .unfetched || state == .removed }
 
     /// Makes a view.
@@ -75,7 +75,7 @@ package struct ResultsView: Codable, Hashable, Sendable {
 package struct FetchedRequest: Codable, Hashable, Sendable {
     /// The digests of the outputs and checkpoints that are whole on the caller's disk.
     package var trees: [String]
-    /// For an array, the numbers of the chunks that have left them.
+    /// For an array, the chunks that produced `trees`.
     package var chunks: [Int]?
 
     /// The most trees, and the most chunks, in one request.
@@ -88,7 +88,7 @@ package struct FetchedRequest: Codable, Hashable, Sendable {
 }
 
 extension FetchedRequest: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["trees", "chunks"] }
 }
 
@@ -96,11 +96,11 @@ extension FetchedRequest: KnownFields {
 package struct StoreView: Codable, Hashable, Sendable {
     /// The disk space that inputs, outputs, checkpoints and logs take.
     package var usedBytes: UInt64
-    /// How much of that nobody has fetched.
+    /// The space used by unfetched results.
     package var unfetchedBytes: UInt64
     /// The node's `--files-max`.
     package var budgetBytes: UInt64
-    /// What is free on its disk.
+    /// The disk's free space.
     package var freeBytes: UInt64
 
     enum CodingKeys: String, CodingKey {

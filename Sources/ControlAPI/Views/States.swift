@@ -1,12 +1,12 @@
-/// An enum that is a word in JSON, and keeps a word that only a later release knows.
+/// An enum encoded as a JSON string, which preserves values from later releases.
 package protocol OpenEnum: Codable, Hashable, Sendable, CustomStringConvertible {
-    /// The word for each known case.
+    /// The string for each known case.
     static var names: [Self: String] { get }
     static func unknown(_ name: String) -> Self
 }
 
 extension OpenEnum {
-    /// Reads a word.
+    /// Parses a name.
     package init(_ name: String) {
         self = Self.names.first { $0.value == name }?.key ?? .unknown(name)
     }
@@ -17,36 +17,36 @@ extension OpenEnum {
     /// Writes a JSON string.
     package func encode(to encoder: any Encoder) throws { try name.encode(to: encoder) }
 
-    /// The word in JSON.
+    /// The name in JSON.
     package var name: String {
         Self.names[self] ?? Mirror(reflecting: self).children.first?.value as? String ?? ""
     }
 
-    /// People read the same word.
+    /// The same as `name`.
     package var description: String { name }
 }
 
 /// The state of a task, or of one of its attempts, members, ranks or scheduled runs.
 package enum RunState: OpenEnum {
     case queued, claimed, running, complete, failed, canceled, lost
-    /// No task has these: an attempt may be starting, a run skipped, and a rank any of the others.
+    /// Not for tasks: `starting` is for attempts, `skipped` for runs, the rest for ranks.
     case starting, skipped, waiting, ready, stopped
     case unknown(String)
 
-    /// The words in JSON.
+    /// The names in JSON.
     package static let names: [Self: String] = [
         queued: "queued", claimed: "claimed", running: "running", complete: "complete",
         failed: "failed", canceled: "canceled", lost: "lost", starting: "starting",
         skipped: "skipped", waiting: "waiting", ready: "ready", stopped: "stopped",
     ]
-    /// Those of tasks that have not ended.
+    /// The states of unfinished tasks.
     package static let open = [queued, claimed, running]
-    /// Those of tasks that have ended.
+    /// The states of finished tasks.
     package static let finished = [complete, failed, canceled, lost]
 }
 
 extension [String: Int] {
-    /// One of the counts by state.
+    /// The count for a state, or zero.
     package subscript(state: RunState) -> Int { self[state.name] ?? 0 }
 }
 
@@ -56,7 +56,7 @@ package enum NodeState: OpenEnum {
     case active, draining, drained
     case unknown(String)
 
-    /// The words in JSON.
+    /// The names in JSON.
     package static let names: [Self: String] = [
         alive: "alive", suspect: "suspect", dead: "dead", left: "left", evicted: "evicted",
         active: "active", draining: "draining", drained: "drained",
@@ -64,7 +64,7 @@ package enum NodeState: OpenEnum {
 
     /// Whether the node answers.
     package var isUp: Bool { self == .alive || self == .suspect }
-    /// Whether it still belongs to the cluster.
+    /// Whether the node is still in the cluster.
     package var isMember: Bool { self != .left && self != .evicted }
 }
 
@@ -73,19 +73,19 @@ package enum ResultState: OpenEnum {
     case unfetched, removed, outdated, discarded, fetched
     case unknown(String)
 
-    /// The words in JSON.
+    /// The names in JSON.
     package static let names: [Self: String] = [
         unfetched: "unfetched", removed: "removed", outdated: "outdated", discarded: "discarded",
         fetched: "fetched",
     ]
 }
 
-/// What a task's `reason` or `waits_for` says, for programs.
+/// The machine-readable form of a task's `reason` or `waits_for`.
 package enum TaskCause: OpenEnum {
     case timedOut, nodeOutOfMemory, memberCanceled, programMissing, inputClosed, memberAway
     case unknown(String)
 
-    /// The words in JSON.
+    /// The names in JSON.
     package static let names: [Self: String] = [
         timedOut: "timed_out", nodeOutOfMemory: "node_out_of_memory",
         memberCanceled: "member_canceled", programMissing: "program_missing",

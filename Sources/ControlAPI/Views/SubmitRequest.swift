@@ -1,6 +1,6 @@
 /// A submission as the API takes it.
 package struct SubmitRequest: Codable, Hashable, Sendable {
-    /// An ID (UUID of version 7) that the client chose, so that it may repeat itself safely.
+    /// An optional client-chosen ID (UUIDv7), which makes retries safe.
     package var id: String?
     /// What to run.
     package var spec: SpecView
@@ -23,10 +23,9 @@ package struct SubmitRequest: Codable, Hashable, Sendable {
 package struct SubmitReply: Codable, Hashable, Sendable {
     /// The task.
     package var task: TaskView
-    /// How many disks hold it.
+    /// How many disks hold the task.
     package var copies: Int
-    /// What a person should know: too few disks, no lock quorum, no node that can run it; absent
-    /// when all is well.
+    /// A warning, if any: too few disks, no lock quorum, or no node can run the task.
     package var notice: String?
 
     /// Makes a reply.
@@ -37,17 +36,17 @@ package struct SubmitReply: Codable, Hashable, Sendable {
     }
 }
 
-/// Input that can't be understood: the field, the value and what it takes.
+/// An input error: the field, its value and the valid values.
 package struct InvalidInput: Error, Hashable, Sendable, CustomStringConvertible {
-    /// The field of a submission that holds it; `nil` when it stands elsewhere.
+    /// The submission field at fault, if any.
     package var field: String?
     /// The value, and what is wrong with it.
     package var cause: String
 
-    /// The whole sentence.
+    /// The full message.
     package var description: String { field.map { "\($0): \(cause)" } ?? cause }
 
-    /// Makes an error about no field of a submission.
+    /// Makes an error without a field.
     package init(_ cause: String) {
         self.cause = cause
     }

@@ -1,10 +1,10 @@
 /// The body of `POST /v1/tasks/{id}/retry`, whose reply is a `SubmitReply`.
 package struct RetryRequest: Codable, Hashable, Sendable {
-    /// The new task's ID (UUID of version 7), if the client chose it so that it may ask again.
+    /// An optional client-chosen ID (UUIDv7) for the new task, which makes resending safe.
     package var id: String?
     /// How many disks must hold the new task, as in a submission.
     package var ack: String?
-    /// Whether it starts without the checkpoints of the original.
+    /// Whether to ignore the original task's checkpoints.
     package var fresh: Bool?
     /// The name of the checkpoint or set-aside folder to start from, in place of the newest.
     package var from: String?
@@ -20,9 +20,9 @@ package struct RetryRequest: Codable, Hashable, Sendable {
 
 /// The body of `POST /v1/tasks/cancel`; it needs a name, a label or a submitter.
 package struct CancelRequest: Codable, Hashable, Sendable {
-    /// Any of these names.
+    /// Matches tasks with any of these names.
     package var names: [String]?
-    /// All of these labels: `KEY=VALUE`, or `KEY` whatever its value.
+    /// Matches tasks with all these labels: `KEY=VALUE`, or `KEY` for any value.
     package var labels: [String]?
     /// Only this submitter's tasks; for the role `user`, always its own.
     package var submitter: String?
@@ -56,11 +56,11 @@ package struct CancelFrame: Codable, Hashable, Sendable {
 }
 
 extension RetryRequest: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["id", "ack", "fresh", "from"] }
 }
 
 extension CancelRequest: KnownFields {
-    /// The names of its fields.
+    /// The accepted JSON keys.
     package static var fieldNames: Set<String> { ["names", "labels", "submitter"] }
 }

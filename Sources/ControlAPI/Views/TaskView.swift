@@ -6,78 +6,78 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var state: RunState
     /// The program and its arguments.
     package var command: [String]
-    /// What people call it.
+    /// The task's name.
     package var name: String?
-    /// `KEY=VALUE` by which people find it; absent from a node of an earlier version.
+    /// `KEY=VALUE` labels; absent from an older node.
     package var labels: [String]?
-    /// The name of the node that runs it, or ran its newest attempt.
+    /// The name of the newest attempt's node.
     package var node: String?
     /// The process's exit code, once there is one.
     package var exitCode: Int32?
-    /// Whether the kernel ended a process of it for lack of memory.
+    /// Whether the kernel OOM-killed one of the task's processes.
     package var outOfMemory: Bool
-    /// Counts its attempts.
+    /// The attempt count.
     package var attempt: Int
     /// The newest attempt's fencing token.
     package var token: String?
-    /// When it was submitted.
+    /// The submission time.
     package var submitted: String
-    /// When its program started.
+    /// When the program started.
     package var started: String?
-    /// When it ended.
+    /// When the task ended.
     package var ended: String?
-    /// Why it is in this state, when there is more to say.
+    /// Details on the task's state, if any.
     package var reason: String
-    /// What its texts say, for programs; absent without a text, and from nodes before 0.5.0.
+    /// `reason` and `waitsFor` in machine-readable form, if any; absent before 0.5.0.
     package var causes: [TaskCause]?
-    /// What it has used up, once it has ended.
+    /// Resource usage, once the task ends.
     package var usage: UsageView?
     /// The GPUs of its newest attempt.
     package var gpus: GPUUsageView?
-    /// Whether it has ended, but the lock has not confirmed the end yet.
+    /// Whether the task has ended, but the lock has not confirmed it yet.
     package var unconfirmed: Bool
-    /// Whether a user wishes it to end.
+    /// Whether a user asked to cancel.
     package var cancelRequested: Bool
 
     /// Its attempts, oldest first.
     package var attempts: [AttemptView]
-    /// What it waits for, while it has not ended and that is more than a node's turn.
+    /// What an unfinished task waits for, such as a quorum; absent for normal queueing.
     package var waitsFor: String?
-    /// Why it waits, with remedy and time left; only where one task is looked at.
+    /// Why the task waits, with remedy and time left; only in single-task replies.
     package var waiting: WaitView?
-    /// Present while it is paused; its state is then still `running`.
+    /// Present while the task is paused; `state` stays `running`.
     package var pause: PauseView?
     /// How long the cluster waits at most for a paused attempt; absent unless the task pauses.
     package var patienceSeconds: Double?
-    /// When it is run again: `never`, `on-node-loss`, `on-failure[:N]` or `always`.
+    /// The restart policy: `never`, `on-node-loss`, `on-failure[:N]` or `always`.
     package var restart: String
-    /// How many attempts it has at most, if that is limited.
+    /// The limit on attempts, if any.
     package var maxAttempts: UInt32?
-    /// How long it is kept once it has ended, in seconds; absent for the node's own setting.
+    /// Seconds to keep the finished task; absent for the node's default.
     package var retainSeconds: Double?
-    /// What was asked for, usual values included; only where one task is looked at.
+    /// The spec, including defaults; only in single-task replies.
     package var spec: SpecView?
-    /// What it has left in the blob store, once it has ended.
+    /// The stored outputs, once the task ends.
     package var outputs: OutputsView?
-    /// Until when it is kept, once its end is confirmed; absent from a node of an earlier version.
+    /// When retention expires, once the end is confirmed; absent from an older node.
     package var keptUntil: String?
-    /// Whether its results were fetched; absent while it has none.
+    /// Whether the results were fetched; absent without results.
     package var results: ResultsView?
-    /// How far its members have come, if it is an array.
+    /// The progress, if the task is an array.
     package var array: ArrayProgressView?
-    /// The ranks of its newest attempt, from 0, if it has `nodes`.
+    /// The newest attempt's ranks, in order, for a multi-node task.
     package var ranks: [RankView]?
-    /// What its dependencies have come to; only where one task is looked at.
+    /// The dependencies' status; only in single-task replies.
     package var dependencies: [DependencyStatusView]?
     /// Its place in an array, if it is a member.
     package var member: MemberView?
-    /// Who submitted it; `nil` if an earlier version took it in.
+    /// The submitter; `nil` for tasks from an earlier version.
     package var submitter: String?
-    /// The ID of the task that has submitted it, if one has.
+    /// The ID of the task that submitted this one, if any.
     package var headTask: String?
-    /// Its priority; absent from a node of an earlier version.
+    /// The priority; absent from an older node.
     package var priority: Int32?
-    /// The ID of the schedule that it is a run of.
+    /// The schedule's ID, if the task is a scheduled run.
     package var schedule: String?
     /// Its newest checkpoint; absent from lists.
     package var checkpoint: CheckpointView?
@@ -85,14 +85,14 @@ package struct TaskView: Codable, Hashable, Sendable {
     package var checkpointWarning: CheckpointWarningView?
     /// The checkpoint before the newest; absent from lists.
     package var previousCheckpoint: CheckpointView?
-    /// The folders that no attempt starts from by itself, newest first; absent from lists.
+    /// Checkpoints not resumed from automatically, newest first; absent from lists.
     ///
     /// From version 0.4.0 on, every task with checkpoints has this list.
     package var setAside: [CheckpointView]?
-    /// What is amiss with checkpoints that were stored; absent from lists.
+    /// A problem with the stored checkpoints; absent from lists.
     package var checkpointRemark: CheckpointWarningView?
 
-    /// Whether it has ended.
+    /// Whether the task has ended.
     package var isTerminal: Bool { RunState.finished.contains(state) }
 
     enum CodingKeys: String, CodingKey {
@@ -132,7 +132,7 @@ package struct TaskView: Codable, Hashable, Sendable {
         restart = "on-node-loss"
     }
 
-    /// Writes every field, absent ones as null, so that programs find the same keys always.
+    /// Writes every field, absent ones as null, so that the set of keys is stable.
     package func encode(to encoder: any Encoder) throws {
         var fields = encoder.container(keyedBy: CodingKeys.self)
         try fields.encode(id, forKey: .id)
@@ -184,36 +184,36 @@ package struct TaskView: Codable, Hashable, Sendable {
 
 /// One attempt at a task, as the API shows it.
 package struct AttemptView: Codable, Hashable, Sendable {
-    /// Counts the task's attempts from 1; one that never ran has the number of the one before.
+    /// The attempt number, from 1; an attempt that never ran repeats the previous number.
     package var attempt: Int
     /// Its fencing token.
     package var token: String
-    /// The name of the node that claimed it.
+    /// The name of the claiming node.
     package var node: String
     /// `claimed`, `starting`, `running`, `lost`, `canceled`, `failed` or `complete`.
     package var state: RunState
     /// The process's exit code, once there is one.
     package var exitCode: Int32?
-    /// When it was claimed.
+    /// The claim time.
     package var claimed: String?
-    /// When its program started.
+    /// When the program started.
     package var started: String?
-    /// When it ended.
+    /// When the attempt ended.
     package var ended: String?
-    /// Why it ended so, when there is more to say.
+    /// Details on why the attempt ended, if any.
     package var reason: String
-    /// Where it began, if the task has checkpoints and the program has started.
+    /// The checkpoint that the attempt started from, once the program has started.
     package var began: AttemptStartView?
-    /// The ID of the task or array for which it was stopped; its state is `lost` then.
+    /// The task or array that preempted this attempt; `state` is then `lost`.
     package var preemptedFor: String?
-    /// Whether its claim was given back before any program started; its state is `lost` then.
+    /// Whether the claim was released before the program started; `state` is then `lost`.
     package var abandoned: Bool?
-    /// The files that it has left, with an entry for each rank; only where one task is looked at.
+    /// The attempt's output files, one entry per rank; only in single-task replies.
     ///
     /// Absent until it has run and ended, and for a task without files.
     package var outputs: [OutputsView]?
 
-    /// The state for people, who tell these two ends from the loss of a node.
+    /// The displayed state, which shows `requeued` and `preempted` instead of `lost`.
     package var shownState: String {
         abandoned == true ? "requeued" : preemptedFor == nil ? state.name : "preempted"
     }
@@ -263,53 +263,53 @@ package struct AttemptView: Codable, Hashable, Sendable {
 package struct NodeView: Codable, Hashable, Sendable {
     /// The node's ID.
     package var id: String
-    /// Its name.
+    /// The node's name.
     package var name: String
-    /// Where it listens for gossip.
+    /// The gossip address.
     package var address: String
     /// `alive`, `suspect`, `dead`, `left` or `evicted`.
     package var state: NodeState
-    /// Whether it takes work.
+    /// Whether the node accepts tasks.
     package var eligible: Bool
-    /// Whether it votes in the lock.
+    /// Whether the node is a voter.
     package var voter: Bool
-    /// Whether it leads the lock.
+    /// Whether the node leads the lock.
     package var leader: Bool
-    /// How many tasks it runs or has claimed.
+    /// The node's running and claimed tasks.
     package var running: Int
-    /// Cores that it gives to tasks.
+    /// Cores offered to tasks.
     package var cpus: Double
-    /// Bytes of memory that it gives to tasks.
+    /// Bytes of memory offered to tasks.
     package var memory: UInt64
-    /// Its GPUs and other countable resources, by name; absent from a node of an earlier version.
+    /// GPUs and other countable resources, by name; absent from an older node.
     package var resources: [String: ResourceView]?
-    /// The largest reserved share of any of these.
+    /// The largest reserved share of any resource.
     package var load: Double
-    /// What its tasks reserve; absent from a node of an earlier version.
+    /// What the node's tasks reserve; absent from an older node.
     package var reserved: AmountView?
-    /// What its tasks use, as measured; only in an overview, and absent there when it is unknown.
+    /// The measured usage of the node's tasks; only in an overview, and if known.
     package var used: AmountView?
     /// The SWIM incarnation number.
     package var incarnation: UInt64
-    /// The version of its software.
+    /// The software version.
     package var version: String
-    /// Its labels.
+    /// The node's labels.
     package var labels: [String]
-    /// When it was evicted, by the clock of the member that was asked for it.
+    /// When the node was evicted, by the evicting member's clock.
     package var evicted: String?
-    /// The name of that member, or else its ID.
+    /// The evicting member's name, or else its ID.
     package var evictedBy: String?
-    /// Its drain; absent unless an operator has taken it out of service.
+    /// The node's drain, if an operator started one.
     package var drain: DrainView?
-    /// The codes of the failures that it finds in itself; absent when that is unknown.
+    /// The codes of the node's self-diagnosed failures; absent if unknown.
     package var problems: [String]?
-    /// How full its blob store is; only with `stores=true`, and absent if it has not answered.
+    /// Blob store usage; only with `stores=true`, and if the node answered.
     package var store: StoreView?
-    /// Whether its tasks can have an outbound network; absent if it runs none, or that is unknown.
+    /// Whether the node supports outbound networks; absent if unknown or it runs no tasks.
     package var outbound: Bool?
-    /// Whether it enforces limits on cores and memory; absent likewise.
+    /// Whether the node enforces CPU and memory limits; absent if unknown or it runs no tasks.
     package var limits: Bool?
-    /// Its GPUs; only in an overview and with `gpus=true`, and absent if it has none or has not answered.
+    /// The node's GPUs, if it reported any; only in an overview or with `gpus=true`.
     package var gpus: [GPUView]?
 
     /// Makes a view.
@@ -359,9 +359,9 @@ package struct WhyView: Codable, Hashable, Sendable {
 package struct ErrorBody: Codable, Hashable, Sendable {
     /// Code and message.
     package struct Content: Codable, Hashable, Sendable {
-        /// A fixed word for programs.
+        /// A stable machine-readable code.
         package var code: String
-        /// A finer word, or else `code` again; absent before version 0.3.0.
+        /// A more specific code, or else `code`; absent before 0.3.0.
         package var subcode: String?
         /// What is wrong and what to do, for people.
         package var message: String

@@ -1,8 +1,8 @@
-/// A join token as the API shows it, once.
+/// A new join token, which is shown only once.
 package struct TokenView: Codable, Hashable, Sendable {
-    /// The token's text: whoever has it may join.
+    /// The secret that lets a node join.
     package var token: String
-    /// What it is called by, to be taken back; not secret.
+    /// The token's name, used to revoke it; not secret.
     package var name: String
 
     /// Makes a view.
@@ -14,9 +14,9 @@ package struct TokenView: Codable, Hashable, Sendable {
 
 /// A request for a join token.
 package struct TokenRequest: Codable, Hashable, Sendable {
-    /// How long it is to live, in seconds.
+    /// The token's lifetime in seconds.
     package var lifetimeSeconds: Int64
-    /// How many nodes it lets in; any number when it is left out.
+    /// How many nodes may join with the token; unlimited if absent.
     package var uses: Int64?
 
     enum CodingKeys: String, CodingKey, CaseIterable {
@@ -31,17 +31,17 @@ package struct TokenRequest: Codable, Hashable, Sendable {
     }
 }
 
-/// What the node that made a token still knows of it.
+/// A join token's status on the issuing node.
 package struct TokenStatusView: Codable, Hashable, Sendable {
-    /// What it is called by.
+    /// The token's name.
     package var name: String
-    /// When it expires, as RFC 3339.
+    /// The expiry, as RFC 3339.
     package var expires: String
-    /// How many nodes have come in by it.
+    /// How many nodes joined with the token.
     package var uses: Int
-    /// How many may; any number when it is left out.
+    /// The limit on `uses`; unlimited if absent.
     package var usesMax: Int?
-    /// Whether it was taken back.
+    /// Whether the token was revoked.
     package var revoked: Bool
 
     enum CodingKeys: String, CodingKey {

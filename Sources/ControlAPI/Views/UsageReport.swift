@@ -1,4 +1,4 @@
-/// The reply to `GET /v1/usage`: what each submitter's tasks have taken of the cluster.
+/// The reply to `GET /v1/usage`: each submitter's resource usage.
 package struct UsageReport: Codable, Hashable, Sendable {
     /// The start of the period, if one was asked for.
     package var since: String?
@@ -6,7 +6,7 @@ package struct UsageReport: Codable, Hashable, Sendable {
     package var until: String
     /// When the oldest kept task was submitted; absent if there is none.
     package var oldestTask: String?
-    /// The submitters, by falling core-hours.
+    /// The submitters, most core-hours first.
     package var submitters: [SubmitterUsage]
 
     enum CodingKeys: String, CodingKey {
@@ -25,7 +25,7 @@ package struct UsageReport: Codable, Hashable, Sendable {
 
 /// One submitter's part of a `UsageReport`.
 package struct SubmitterUsage: Codable, Hashable, Sendable {
-    /// The submitter; absent for the tasks that an earlier version took in.
+    /// The submitter; absent for tasks from an earlier version.
     package var submitter: String?
     /// How many tasks and members of arrays are in each state.
     package var tasks: [String: Int] = [:]
@@ -41,11 +41,11 @@ package struct SubmitterUsage: Codable, Hashable, Sendable {
     package var reservedMemoryGiBHours = 0.0
     /// GPUs times run time.
     package var gpuHours = 0.0
-    /// The same for each other countable resource.
+    /// Count times run time, for each countable resource but GPUs.
     package var resourceHours: [String: Double] = [:]
-    /// How many attempts have no recorded end, and count up to their latest possible one.
+    /// How many attempts lack an end time, so their latest possible end is used.
     package var estimatedAttempts = 0
-    /// How many attempts are no longer kept, and count for nothing.
+    /// How many attempts are no longer kept, and so are not counted.
     package var missingAttempts = 0
 
     enum CodingKeys: String, CodingKey {

@@ -1,10 +1,10 @@
 package import Model
 
-/// What a task has used up, as the API shows it.
+/// A task's resource usage.
 package struct UsageView: Codable, Hashable, Sendable {
-    /// Seconds on processors.
+    /// CPU time in seconds.
     package var cpuSeconds: Double
-    /// The most memory that it had at a time, in bytes; 0 where the kernel does not tell.
+    /// Peak memory in bytes; 0 if the kernel does not report it.
     package var memoryPeak: UInt64
     /// Bytes read from disks.
     package var read: UInt64
@@ -30,23 +30,23 @@ package struct UsageView: Codable, Hashable, Sendable {
 package struct StatsView: Codable, Hashable, Sendable {
     /// The task's ID.
     package var id: String
-    /// The name of the node that runs it.
+    /// The name of the task's node.
     package var node: String?
     /// The rank that was measured, if the task runs on several nodes.
     package var rank: Int?
-    /// What it has used so far.
+    /// The usage so far.
     package var usage: UsageView
-    /// Bytes of memory that it has now.
+    /// Current memory use in bytes.
     package var memory: UInt64
-    /// Bytes of memory that it may have.
+    /// The memory limit in bytes.
     package var memoryLimit: UInt64
-    /// Cores that it may use.
+    /// The CPU limit in cores.
     package var cpus: Double
-    /// The limits that the user did not name; `memoryLimit` and `cpus` are reservations then.
+    /// The limits the user did not set; `memoryLimit` and `cpus` are then reservations.
     package var unnamedLimits: [String]?
     /// How many processes and threads there are.
     package var pids: UInt32
-    /// Its GPUs, as of their last reading.
+    /// The task's GPUs, as last sampled.
     package var gpus: [GPUView]?
 
     enum CodingKeys: String, CodingKey {

@@ -1,6 +1,6 @@
 /// Why a task waits, as the API shows it.
 package struct WaitView: Codable, Hashable, Sendable {
-    /// A fixed word for programs, such as `no_quorum`; later versions may add words.
+    /// A stable code, such as `no_quorum`; later versions may add more.
     package var kind: String
     /// The cause, for people.
     package var reason: String
@@ -8,7 +8,7 @@ package struct WaitView: Codable, Hashable, Sendable {
     package var remedy: String?
     /// How long the wait still lasts, where that is known.
     package var secondsLeft: Int?
-    /// When timeouts make the room free that is kept for the task.
+    /// When timeouts will have freed the room kept for the task.
     package var latestStart: String?
 
     enum CodingKeys: String, CodingKey {
@@ -53,11 +53,11 @@ package struct WaitView: Codable, Hashable, Sendable {
     }
 }
 
-/// What forcing a new quorum has done.
+/// The result of forcing a new quorum.
 package struct RecoveryView: Codable, Hashable, Sendable {
     /// The lock's new generation.
     package var generation: UInt32
-    /// How long the lock grants no task; absent if the node does not know.
+    /// How long until the lock grants claims again; absent if unknown.
     package var secondsLeft: Int?
     /// The names of the members that are dead.
     package var deadNodes: [String]

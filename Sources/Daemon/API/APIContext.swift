@@ -6,18 +6,18 @@ import NIOCore
 /// One request, as a controller sees it.
 struct APIContext: Sendable {
     let request: Request
-    /// What stands in the place of the route's `{id}`.
+    /// The route's `{id}` parameter.
     var id: String
-    /// Who sent it.
+    /// The request's sender.
     let caller: Caller
-    /// What the audit log will say of it.
+    /// The request's audit log entry.
     let audit: AuditEntry
-    /// The connection on which it arrived.
+    /// The request's connection.
     let connection: any NIOCore.Channel
 
     var query: Parameters { request.uri.queryParameters }
 
-    /// Reads the request's body; a field that it can't have is refused.
+    /// Decodes the request's body, rejecting unknown fields.
     ///
     /// With `empty`, the body may be left out.
     func decode<Body: KnownFields>(orEmpty empty: Body? = nil) async throws -> Body {
@@ -36,7 +36,7 @@ struct APIContext: Sendable {
         }
     }
 
-    /// The request's body; `nil` if it is larger.
+    /// The request's body; `nil` if over `sizeBytes`.
     func body(atMost sizeBytes: Int) async throws -> [UInt8]? {
         do {
             return Array(try await request.body.collect(upTo: sizeBytes).readableBytesView)
@@ -45,7 +45,7 @@ struct APIContext: Sendable {
         }
     }
 
-    /// What is wrong with a body, for people.
+    /// A readable message for a decoding error.
     private static func words(for error: DecodingError) -> String {
         func place(_ path: [any CodingKey]) -> String {
             path.map { $0.intValue.map { "[\($0)]" } ?? $0.stringValue }.joined(separator: ".")

@@ -1,6 +1,6 @@
 import Runner
 
-/// One controller for each resource of the API; all sockets share them, and so their bounds.
+/// One controller per API resource; all sockets share them and their limits.
 struct APIControllers: Sendable {
     let finder: TaskFinder
     let rules: SubmissionRules

@@ -6,7 +6,7 @@ import Model
 
 /// Rejects requests from other web sites, and turns errors into the API's status codes and error body.
 struct APIMiddleware: RouterMiddleware {
-    /// How the requests come in.
+    /// The listener that receives the requests.
     let listener: APIListener
 
     func handle(

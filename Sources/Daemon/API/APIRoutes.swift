@@ -8,9 +8,9 @@ struct APIRoute: Sendable {
     let method: HTTPRequest.Method
     /// The path as OpenAPI and the router write it, such as `/v1/tasks/{id}`.
     let path: String
-    /// Who may use it.
+    /// Who may use the route.
     let rule: AccessRule
-    /// Picks what answers it.
+    /// Selects the controller method.
     let handler: @Sendable (APIControllers) -> Handler
 
     init(
@@ -23,7 +23,7 @@ struct APIRoute: Sendable {
         self.handler = handler
     }
 
-    /// Whether a request for `other` means this path.
+    /// Whether a request path matches this route.
     func matches(_ other: String) -> Bool {
         let own = path.split(separator: "/")
         let asked = other.split(separator: "/")
@@ -36,7 +36,7 @@ extension APIRoute {
     private static let task = APIPaths.task("{id}")
     private static let schedule = APIPaths.schedule("{id}")
 
-    /// All that the API offers; `openapi.json` describes the same.
+    /// All API routes; `openapi.json` describes the same set.
     static let all: [APIRoute] = [
         APIRoute(.get, APIPaths.tasks, .everyRole) { $0.taskList.list },
         APIRoute(.post, APIPaths.tasks, .create) { $0.submissions.submit },

@@ -13,13 +13,13 @@ struct APIServer: Sendable {
     /// Records who did what.
     private let auditLog: AuditLog
 
-    /// How many connections one socket has at a time; more wait until others end.
+    /// The most concurrent connections per socket; further ones wait.
     ///
-    /// Over TLS each address has its share, and on the user socket each user (`ConnectionLimit`).
+    /// `ConnectionLimit` also caps each address over TLS, and each user on the user socket.
     static let connectionsMax = 4_096
-    /// How many connections the kernel holds that are not accepted yet.
+    /// The listen backlog.
     static let backlogMax = 256
-    /// A connection on which nobody asks for anything is closed after this.
+    /// The idle timeout of a connection.
     static let idleMax: TimeAmount = .seconds(90)
     /// How long requests in progress may continue at shutdown before they are canceled.
     private static let drainMax: Duration = .milliseconds(500)
@@ -61,7 +61,7 @@ struct APIServer: Sendable {
         }
     }
 
-    /// What serves the connections of a socket that the caller has opened.
+    /// The HTTP handler for connections on a socket that the caller opened.
     func channel(for listener: APIListener, logger: Logger) -> HTTP1Channel {
         let responder = router(for: listener).buildResponder()
         return HTTP1Channel(

@@ -1,11 +1,11 @@
 import Cluster
 import Hummingbird
 
-/// Answers a long request with its progress, one JSON frame a line; a client that leaves cancels it.
+/// Streams a long request's progress as JSON lines; a client's disconnect cancels the work.
 struct ProgressStream<Frame: Encodable & Sendable>: Sendable {
     /// How often `poll` is called.
     let interval: Duration
-    /// The progress so far; `nil` writes an empty line, since only a write shows that the client has left.
+    /// The progress so far; `nil` writes an empty line, to detect a disconnected client.
     var poll: @Sendable () async -> Frame? = { nil }
     /// Does the work, which may report frames of its own, and returns the last frame.
     let work: @Sendable (_ report: @escaping @Sendable (Frame) -> Void) async -> Frame

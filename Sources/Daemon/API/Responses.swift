@@ -9,7 +9,7 @@ extension ByteBuffer {
         return encoder
     }()
 
-    /// A value in JSON, with a line's end for people who look at it.
+    /// A value as JSON, with a trailing newline for readability.
     init(json value: some Encodable) throws {
         self.init()
         try write(json: value)
@@ -20,7 +20,7 @@ extension ByteBuffer {
         writeString(ending)
     }
 
-    /// Takes what was written; an empty line if nothing was, which shows whether anybody still listens.
+    /// Drains the buffer; if empty, returns a newline to detect a disconnected client.
     mutating func takeLines() -> ByteBuffer {
         defer { self = ByteBuffer() }
         return readableBytes > 0 ? self : ByteBuffer(string: "\n")

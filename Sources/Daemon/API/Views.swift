@@ -48,7 +48,7 @@ extension TaskView {
         headTask = task.spec.submittingTask?.description
         schedule = task.spec.owningSchedule?.description
         if !task.ranks.isEmpty { ranks = task.ranks.map(RankView.init) }
-        // A claim that was not counted has the number of the one before.
+        // An abandoned claim repeats the previous attempt's number.
         for (index, claim) in task.attempts.enumerated()
         where claim.phase == .lost && claim.started == nil {
             let before = index == 0 ? 0 : task.attempts[index - 1].number
@@ -56,7 +56,7 @@ extension TaskView {
         }
     }
 
-    /// The same, with its checkpoints, and the outputs of a task that has ended.
+    /// The list view, plus checkpoints and an ended task's outputs.
     init(_ task: TaskStatus) {
         self.init(listed: task)
         addCheckpoints(of: task)
@@ -67,7 +67,7 @@ extension TaskView {
         }
     }
 
-    /// The same, with what was asked for.
+    /// The full view, with spec and dependencies.
     init(whole task: TaskStatus) {
         self.init(task)
         spec = SpecView(withoutSecrets: task.spec)
@@ -78,7 +78,7 @@ extension TaskView {
 }
 
 extension SpecView {
-    /// Shows only the keys of the environment: who may look at tasks need not know their secrets.
+    /// Shows only the environment's keys, since its values may be secrets.
     init(withoutSecrets spec: TaskSpec) {
         self.init(spec)
         environment = environment?.map { $0.keyAndValue?.key ?? $0 }
@@ -151,7 +151,7 @@ extension NodeView {
 }
 
 extension TokenStatusView {
-    /// What the API shows of a token: nothing with which anybody could join.
+    /// A join token's status, without its secret.
     init(_ status: TokenStatus) {
         self.init(
             name: status.record.name, expires: Quantities.text(status.record.expiry),
@@ -186,7 +186,7 @@ struct AttemptCursor: Equatable {
         place = LogCursor(segment: segment, offset: offset)
     }
 
-    /// Whether it is that place or a later one; `false` while either has no attempt yet.
+    /// Whether this cursor is at or after `other`; `false` if either has no attempt.
     func isAtLeast(_ other: AttemptCursor) -> Bool {
         guard let attempt, let theirs = other.attempt else { return false }
         return (attempt, place) >= (theirs, other.place)

@@ -7,7 +7,7 @@ import NIOSSL
 import NodeIO
 import Secrets
 
-/// The certificate that a node's API shows, and its key.
+/// The API's TLS certificate and key.
 struct APICertificate: Sendable {
     let fingerprint: CertificateFingerprint
     let configuration: TLSConfiguration
@@ -19,12 +19,12 @@ struct APICertificate: Sendable {
             certificateChain: chain.map { .certificate($0) }, privateKey: .privateKey(key))
         configuration.minimumTLSVersion = .tlsv13
         configuration.applicationProtocols = ["http/1.1"]
-        // Whether key and certificate fit is found out now, and not by the first client.
+        // Detect a key and certificate mismatch now, not at the first connection.
         _ = try NIOSSLContext(configuration: configuration)
         self.configuration = configuration
     }
 
-    /// Those of the operator's own files.
+    /// Loads the operator's PEM files.
     static func load(certificate: String, key: String) throws -> APICertificate {
         guard let mode = Files.permissions(key) else {
             throw StartFailure("--api-key \(key): the file is missing or unreadable")
@@ -48,7 +48,7 @@ struct APICertificate: Sendable {
         Array(try TextFile(path: path).normalizedText.utf8)
     }
 
-    /// The one that is kept in the data directory; made when there is none.
+    /// Loads the data directory's self-signed certificate, or creates it.
     static func own(in directory: String, name: String, at address: PeerAddress) throws
         -> APICertificate
     {
@@ -72,7 +72,7 @@ struct APICertificate: Sendable {
         return try kept.opened()
     }
 
-    /// What the file in the data directory holds, each in DER.
+    /// The stored certificate and key, in DER.
     private struct Kept: Codable {
         var certificate: Data
         var key: Data

@@ -16,7 +16,7 @@ enum APIListener: Sendable {
     case openLoopback
     /// TLS: a request has the role of its token.
     case tls(APICertificate)
-    /// The socket in a container: its task's submitter, with the role `user`.
+    /// A container's socket: acts as the task's submitter, with the role `user`.
     case task(TaskSocket)
 
     /// Finds out who sent a request, but not whether it is allowed.
@@ -35,19 +35,19 @@ enum APIListener: Sendable {
             return try await socket.caller()
         case .socket:
             let peer = try await context.peer()
-            // In a rootless daemon's namespace its own user is 0; only root can also open the socket.
+            // A rootless daemon's own user is UID 0 here; any other peer must be the host's root.
             let user = RootlessUser.current.map { peer.user == 0 ? $0.hostUser : 0 } ?? peer.user
             return Caller(name: try await UserDatabase.name(ofUser: user), role: .admin)
         }
     }
 }
 
-/// What the router knows of a request: where it comes from.
+/// The router's per-request context: the request's origin.
 struct RoutingContext: RequestContext {
     var coreContext: CoreRequestContextStorage
-    /// Without its port; of IPv6 the network; `nil` on the local socket.
+    /// The client's IP address (for IPv6, its network); `nil` on a local socket.
     let source: PeerAddress?
-    /// The connection on which it arrived.
+    /// The request's connection.
     let connection: any NIOCore.Channel
 
     init(source: Source) {

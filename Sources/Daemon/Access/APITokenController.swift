@@ -3,7 +3,7 @@ import Hummingbird
 
 /// Tokens for the API itself.
 struct APITokenController: Sendable {
-    /// Where the node's API speaks TLS, and with which certificate.
+    /// The node's TLS address and certificate fingerprint.
     typealias Endpoint = (address: String, fingerprint: String)
 
     private let tokens: APITokenService

@@ -15,7 +15,7 @@ final class APITokenService: Sendable {
     private let file: String
     private let state: Mutex<State>
 
-    /// The longest life of a token.
+    /// The longest token lifetime.
     static let lifetimeMax: Duration = .seconds(10 * 366 * 86_400)
 
     /// Reads the tokens of a data directory.
@@ -59,7 +59,7 @@ final class APITokenService: Sendable {
         }
     }
 
-    /// Takes back a token; that is on disk when this returns.
+    /// Revokes a token; the change is on disk when this returns.
     func revoke(_ name: String) throws {
         try change { store throws(APITokenStore.Failure) in try store.revoke(name) }
     }
@@ -101,7 +101,7 @@ final class APITokenService: Sendable {
 
     // MARK: Requests
 
-    /// The token that a request from `source` shows under `authorization`, when it is good.
+    /// Validates the bearer token in an `Authorization` header, and returns its record.
     func holder(
         _ header: String?, from source: PeerAddress?, at now: Instant = NodeDriver.now
     ) throws(AccessDenied) -> APITokenRecord {
@@ -110,7 +110,7 @@ final class APITokenService: Sendable {
         let verdict: APITokenStore.Verdict? = state.withLock { state in
             guard state.limiter.admits(source, at: now) else { return nil }
             let verdict = state.store.check(String(words[1]), at: NodeDriver.wallTime)
-            // Who shows one that has expired does not guess.
+            // Expired or revoked tokens are not guesses, so they do not count.
             if verdict == .unknown { state.limiter.note(source, at: now) }
             return verdict
         }

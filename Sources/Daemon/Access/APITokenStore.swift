@@ -2,20 +2,20 @@ import ControlAPI
 import Gossip
 import Model
 
-/// A token for the API that this node has made, without its secret.
+/// An API token that this node issued, without its secret.
 struct APITokenRecord: Codable, Hashable, Sendable {
-    /// The submitter that its holder acts as: the name that it was given, or else its ID.
+    /// The submitter name: the token's name, or else its ID.
     var name: String
     var role: APIRole
     /// The hash of the token's text, as hexadecimal digits.
     ///
-    /// The text holds 256 random bits: nobody finds it by trying, however fast the hash is.
+    /// The text has 256 random bits, so even a fast hash cannot be brute-forced.
     var hash: String
-    /// When it expires, in milliseconds since 1970 by this machine's clock.
+    /// The expiry, in milliseconds since 1970 by this machine's clock.
     var expiresAt: Int64
     var isRevoked = false
 
-    /// The beginning of its hash, which tells it from other tokens of the same name.
+    /// A prefix of the hash, which distinguishes tokens with the same name.
     var id: String { String(hash.prefix(APITokenStore.idCount)) }
     var expiry: WallTime { WallTime(milliseconds: expiresAt) }
 }
@@ -35,7 +35,7 @@ struct APITokenStore: Codable, Hashable, Sendable {
     /// The longest name of a token, in bytes.
     static let nameSizeBytesMax = 64
 
-    /// What a presented token is.
+    /// The result of checking a token.
     enum Verdict: Equatable {
         case good(APITokenRecord)
         case expired(APITokenRecord)
@@ -58,10 +58,9 @@ struct APITokenStore: Codable, Hashable, Sendable {
             && text.allSatisfy { isPlain($0) || ".-@".contains($0) }
     }
 
-    /// Keeps a new token, made of `secretSizeBytes` random bytes; those that have expired go, and
-    /// when there is no room the oldest that was taken back.
+    /// Adds a token made from `secretSizeBytes` random bytes; its text is not stored.
     ///
-    /// Its text is kept nowhere.
+    /// Expired tokens are removed, and the oldest revoked one if the store is full.
     mutating func make(
         _ role: APIRole, name: String? = nil, until expiry: WallTime, secret: [UInt8],
         at now: WallTime
@@ -83,7 +82,7 @@ struct APITokenStore: Codable, Hashable, Sendable {
         return (text, record)
     }
 
-    /// Revokes all tokens of a name, or else the one whose ID begins so.
+    /// Revokes all tokens with this name, or else the one with this ID prefix.
     mutating func revoke(_ name: String) throws(Failure) {
         let named = records.indices.filter { records[$0].name == name }
         for index in named { records[index].isRevoked = true }
@@ -94,7 +93,7 @@ struct APITokenStore: Codable, Hashable, Sendable {
         records[first].isRevoked = true
     }
 
-    /// What a text is; all records are compared, each in the same time whatever it holds.
+    /// Checks a token against all records, in constant time for each.
     func check(_ text: String, at now: WallTime) -> Verdict {
         let hash = Array(APITokenStore.hash(of: text).utf8)
         var match: APITokenRecord?

@@ -1,7 +1,7 @@
 import ControlAPI
 import HTTPTypes
 
-/// Why a request may not be answered: what is missing, and how to get it.
+/// An authorization error: what is missing, and how to get it.
 struct AccessDenied: Error {
     let status: HTTPResponse.Status
     let code: String

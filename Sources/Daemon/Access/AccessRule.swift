@@ -1,10 +1,10 @@
 import ControlAPI
 
-/// Something that a route's `{id}` names, and whose it is.
+/// The resource that a route's `{id}` names, and its owner.
 struct Owned: Sendable {
-    /// What the route's handler gets as `{id}`: no abbreviation, which could come to mean another.
+    /// The full ID for the handler; an abbreviation could later match something else.
     let id: String
-    /// What errors call it, such as `task 0193…`.
+    /// The name in errors, such as `task 0193…`.
     let description: String
     let owner: String?
 }
@@ -17,19 +17,19 @@ struct AccessRule: Sendable {
     let roles: [APIRole]?
     /// Finds the owner of `{id}`, who may use the route with the role `user` too.
     var ownerLookup: OwnerLookup?
-    /// What holds for a task's socket, beyond the rules for the role `user`.
+    /// The extra restriction on requests from a task's socket.
     var forTasks = TaskRule.open
-    /// Whether a user may use it whom `--node-admin` names.
+    /// Whether users named by `--node-admin` may use the route.
     var admitsNodeAdmins = false
 
     enum TaskRule {
         case open
-        /// Only into a task that has no more of a node's files than the caller.
+        /// Allowed only if the target task has no more access to node files than the caller.
         case entering
         case closed
     }
 
-    /// The same rule, for a route that changes schedules or images.
+    /// This rule, but closed to tasks; for routes that change schedules or images.
     var notForTasks: AccessRule {
         AccessRule(roles: roles, ownerLookup: ownerLookup, forTasks: .closed)
     }
@@ -47,7 +47,7 @@ struct AccessRule: Sendable {
     static let admin = AccessRule(roles: [.admin])
     static let nodeAdmin = AccessRule(roles: [.admin], admitsNodeAdmins: true)
 
-    /// The handler keeps a user to its own image names.
+    /// For image names; the handler limits a user to its own.
     static let adminOrUser = AccessRule(roles: [.user, .admin])
 
     static let readOwnTask = AccessRule(roles: read.roles, ownerLookup: changeOwnTask.ownerLookup)
@@ -55,7 +55,7 @@ struct AccessRule: Sendable {
     static let enterOwnTask = AccessRule(
         roles: changeOwnTask.roles, ownerLookup: changeOwnTask.ownerLookup, forTasks: .entering)
     static let changeOwnSchedule = submit { try await $0.schedules.owned($1.id) }.notForTasks
-    /// Input for an exec or attach session; its node checks that it is in the task that `{id}` names.
+    /// For session input; the task's node checks that the session belongs to the task in `{id}`.
     static let ownSession = submit { try await $0.exec.owned($1.id) }
 
     /// The roles `submit` and `admin`, and the user who owns what `lookup` finds.

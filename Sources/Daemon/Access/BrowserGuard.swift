@@ -23,11 +23,11 @@ enum BrowserGuard {
         }
     }
 
-    /// Whether a request may go on; only the node's own page may use a listener that has no tokens.
+    /// Whether to allow a request; only the node's own page may use a listener without tokens.
     ///
     /// Any page can send requests to loopback, and so to a socket that SSH forwards there. Browsers
-    /// send `Origin` with everything that could change something. `Host` exposes a site that has
-    /// pointed its own name at loopback. Over TLS a request needs a token, which no browser adds.
+    /// send `Origin` with every request that could change something. `Host` reveals DNS rebinding.
+    /// Over TLS a request needs a token, which no browser adds.
     static func admits(_ head: HTTPRequest, on listener: APIListener) -> Bool {
         if case .tls = listener { return true }
         let (host, origin) = (head.authority ?? "", head.headerFields[.origin])

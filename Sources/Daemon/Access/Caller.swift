@@ -6,13 +6,13 @@ struct Caller: Sendable {
     /// The Unix user behind a local socket, or the token's name; tasks record it as their submitter.
     let name: String
     let role: APIRole
-    /// The token that it showed; `nil` where none is needed.
+    /// The caller's token; `nil` where none is needed.
     var token: APITokenRecord?
     /// The IDs of the process behind the user socket.
     var peer: UnixAccount?
-    /// The task through whose socket it acts.
+    /// The task whose socket the request came through.
     var task: CallingTask?
-    /// Whether `--node-admin` names it.
+    /// Whether `--node-admin` names the caller.
     var isNodeAdmin = false
 
     /// Anyone on an open loopback port; no user or token can have this name.
@@ -20,21 +20,21 @@ struct Caller: Sendable {
     /// The caller of a route that needs no token; it owns nothing.
     static let anonymous = Caller(name: "(anonymous)", role: .user)
 
-    /// Whether it acts only on what it owns.
+    /// Whether the caller is limited to what it owns.
     var isRestricted: Bool { role == .user }
 
-    /// Whether it is that submitter; what an older node took in has none, and belongs to no user.
+    /// Whether the caller is this submitter; tasks from older nodes have none, so no owner.
     func owns(_ submitter: String?) -> Bool {
         // Not `==`, which equates differently spelled Unicode.
         submitter?.utf8.elementsEqual(name.utf8) == true
     }
 
-    /// Whether it may see the spec, the entries and the output digests of that submitter's task.
+    /// Whether the caller may see the spec, entries and output digests of a submitter's task.
     func maySeeDetails(of submitter: String?) -> Bool { !isRestricted || owns(submitter) }
 }
 
 extension AccessView {
-    /// What the API tells a caller about itself.
+    /// The caller's own identity and role.
     init(_ caller: Caller) {
         self.init(
             role: caller.role, name: caller.name, token: caller.token?.name,

@@ -1,7 +1,7 @@
 import Gossip
 import Model
 
-/// How many connections each source has: whoever needs no token for them must not take all.
+/// Limits connections per source, so that an unauthenticated client cannot take them all.
 struct ConnectionShares: Sendable {
     private var counts: [PeerAddress: Int] = [:]
     private var rates: SourceLimiter
@@ -11,12 +11,12 @@ struct ConnectionShares: Sendable {
     /// How many connections one source may begin in a second; each costs a handshake.
     static let ofOnePerSecondMax = 100
 
-    /// Begins without any.
+    /// Starts with no connections.
     init(at now: Instant) {
         rates = SourceLimiter(at: now, packetsPerSecondMax: ConnectionShares.ofOnePerSecondMax)
     }
 
-    /// Takes a place for a new connection; `false` when its source may not have one more now.
+    /// Counts a new connection; `false` if its source is over a limit.
     mutating func begin(from source: PeerAddress, at now: Instant) -> Bool {
         guard counts[source, default: 0] < ConnectionShares.ofOneMax, rates.admits(source, at: now)
         else { return false }
@@ -24,7 +24,7 @@ struct ConnectionShares: Sendable {
         return true
     }
 
-    /// Gives a place back.
+    /// Counts a connection as closed.
     mutating func end(from source: PeerAddress) {
         guard let count = counts[source] else { return }
         counts[source] = count > 1 ? count - 1 : nil

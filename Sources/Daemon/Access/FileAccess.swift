@@ -2,7 +2,7 @@ import Cluster
 import FileTrees
 import Model
 
-/// Keeps a user to its own blobs and trees; other roles may use all of them.
+/// Limits a user to its own blobs and trees; other roles may use all.
 struct FileAccess: Sendable {
     private let driver: NodeDriver
     private let trees: ClusterTrees
@@ -32,11 +32,11 @@ struct FileAccess: Sendable {
                 + "to this node, and the role user is limited to those; upload the files again")
     }
 
-    /// Refuses a user unless the tree is its own and the blob is in it, or is its own too.
+    /// Refuses a user unless it owns the tree, and the blob is in the tree or also its own.
     func authorize(blob digest: BlobDigest, of tree: BlobDigest, for caller: Caller) async throws {
         try await authorize(tree: tree, for: caller)
         guard digest != tree, !mayUse(blob: digest, caller) else { return }
-        // The store serves any blob beside a tree that it has, so the manifest must decide.
+        // The store does not check that a blob belongs to the tree, so check the manifest.
         do {
             for page in try TreeManifest(rootBlob: try await trees.blob(tree, of: tree)).pages {
                 grant(.blob, page, to: caller)

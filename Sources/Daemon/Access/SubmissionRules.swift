@@ -3,7 +3,7 @@ import ControlAPI
 import Model
 import Runner
 
-/// What a caller may ask of a new task.
+/// The defaults and permission checks for new tasks.
 struct SubmissionRules: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
@@ -15,10 +15,10 @@ struct SubmissionRules: Sendable {
         (self.driver, self.finder, self.files) = (driver, finder, files)
     }
 
-    /// Reads a new task or schedule; one that names no network or policy gets this node's default.
+    /// Converts a new task or schedule, applying this node's default network and partition policy.
     ///
-    /// While a member is too old for a default, it gets a notice instead: an upgrade must not stop all
-    /// work. A repeat, which has the `id` of a stored task, keeps that task's policy.
+    /// If a member is too old for a default, the result has a notice instead: an upgrade must not
+    /// stop all work. A resent request, with the `id` of a stored task, keeps that task's policy.
     func spec(of view: SpecView, id: String?) async throws -> (spec: TaskSpec, notices: [String]) {
         let requested = try view.spec()
         return try await driver.read { node in
@@ -108,19 +108,19 @@ struct SubmissionRules: Sendable {
         }
     }
 
-    /// Whom a node's services see in a user's task on the host network.
+    /// The Unix account of a user's task on the host network, as node services see it.
     private func networkUser(_ caller: Caller) async throws -> UnixAccount? {
         if let parent = caller.task?.spec, parent.hasTrustedSubmitter, parent.account == nil {
-            // An admin's task on that network passes its own rights on.
+            // An admin's host-network task passes its rights to its children.
             if parent.options.network == .host { return nil }
-            // No node could run the task with an account, and none has root's rights to give away.
+            // Rootless nodes cannot switch accounts, and have no root rights to leak.
             if try await driver.read({ $0.isHostNetworkRootless }) { return nil }
         }
         guard let own = try await caller.unixAccount(), own.user != 0 else { return Self.nobody }
         return UnixAccount(user: own.user, group: own.group)
     }
 
-    /// Refuses a task to enter one that it could not have submitted; `id` is a whole ID or a member's.
+    /// Stops a task from entering a task it could not have submitted; `id` is unabbreviated.
     func authorize(entering id: String, by caller: Caller) async throws {
         guard let task = caller.task else { return }
         let target = try await finder.resolve(MemberID(id)?.array ?? id)
@@ -166,8 +166,8 @@ struct SubmissionRules: Sendable {
 
     /// Whether a task mounts a node's files while any member shares a folder.
     ///
-    /// The path does not tell where it leads: the node that runs the task resolves it later, through
-    /// links that an earlier task may have made.
+    /// The mount path proves nothing: the task's node resolves it later, through symlinks that an
+    /// earlier task may have made.
     private func mayReachSharedFolder(_ spec: TaskSpec) async throws -> Bool {
         guard spec.usesHostFiles else { return false }
         let labels = try await driver.read { $0.nodes(at: NodeDriver.now).flatMap(\.labels) }
@@ -220,7 +220,7 @@ extension Caller {
         }
     }
 
-    /// Refuses a user's repeat of another's task, in words that do not tell whether the specs match.
+    /// Refuses a user the ID of another's task, without revealing whether the specs match.
     func checkRepeat(of id: TaskID, _ stored: TaskSpec) throws(Refusal) {
         guard !maySeeDetails(of: stored.submitter) else { return }
         throw Refusal(.conflict, "the ID \(id) already belongs to a different task")

@@ -35,7 +35,7 @@ struct ArrayLog: Sendable {
         first = Int(number)
     }
 
-    /// What `from` takes to go on behind a chunk.
+    /// The `from` cursor that resumes after a chunk.
     static func cursor(after chunk: Int) -> String { "\(cursorPrefix)\(chunk + 1)" }
 
     /// The reply for some chunks that have ended.
@@ -47,7 +47,7 @@ struct ArrayLog: Sendable {
         }
     }
 
-    /// The reply for the whole array; to follow it is to wait for each chunk in turn.
+    /// The reply for the whole array; when following, it waits for each chunk in turn.
     var response: Response {
         Response(isFramed: isFramed) { write in
             var output = Output(isFramed: isFramed)
@@ -87,7 +87,7 @@ struct ArrayLog: Sendable {
         }
     }
 
-    /// The first excerpts of some logs, read side by side; a failure is met again when it is sent.
+    /// Prefetches the start of each chunk's log concurrently; failed reads are retried later.
     private func beginnings(of chunks: [TaskStatus]) async -> [TaskID: LogChunk] {
         await withTaskGroup(of: (TaskID, LogChunk?).self) { group in
             for chunk in chunks where chunk.mayHaveOutput {
@@ -167,7 +167,7 @@ extension ArrayLog {
             if isFramed || buffer.readableBytes > 0 { try await write(buffer.takeLines()) }
         }
 
-        /// Plain output has no place for a notice, so a reply that lacks a log breaks off at its end.
+        /// Flushes the output; plain output cannot carry a notice, so a missing log aborts it.
         mutating func finish(_ write: Response.Write) async throws {
             try await flush(write)
             if !isFramed, let failure { throw failure }

@@ -6,14 +6,14 @@ import Model
 struct ArrayMember: Hashable, Sendable {
     let chunk: ChunkID
     let index: UInt32
-    /// Its place in the chunk, from 0.
+    /// The position in the chunk, from 0.
     let position: Int
-    /// How many members its chunk has.
+    /// The number of members in the chunk.
     let chunkSize: Int
 
     /// Whether other members run in the same container.
     var sharesChunk: Bool { chunkSize > 1 }
-    /// Its ID as users see it.
+    /// The member's user-facing ID.
     var name: MemberID { MemberID(array: "\(chunk.array)", index: index) }
 
     /// The member as if it were a task; the ID stays the chunk's.
@@ -28,7 +28,7 @@ struct ArrayMember: Hashable, Sendable {
         } else {
             applyProgress(trace, to: &status)
         }
-        // The chunk's attempts stay, except for how the newest one went.
+        // Keep the chunk's attempts, but give the newest the member's outcome.
         if status.state.isTerminal, var attempt = status.attempts.popLast() {
             (attempt.exit, attempt.reason) = (status.exit, status.reason)
             (attempt.started, attempt.ended) = (status.started ?? attempt.started, status.ended)
@@ -109,7 +109,7 @@ enum MemberTrace: Hashable, Sendable {
     case unknown
     /// The log ends with an earlier member.
     case notStarted
-    /// The log ends with this member, which started at this time if that was read.
+    /// The log ends with this member; the value is its start time, if read.
     case running(WallTime?)
     /// A later member has started, and this one's end was not read.
     case passed
@@ -127,7 +127,7 @@ enum MemberTrace: Hashable, Sendable {
         }
     }
 
-    /// Whether the earlier part of the log could add nothing.
+    /// Whether the trace is complete without reading earlier parts of the log.
     var isCertain: Bool {
         switch self {
         case .notStarted, .ended, .running(.some): true
@@ -137,7 +137,7 @@ enum MemberTrace: Hashable, Sendable {
 }
 
 extension TaskStatus {
-    /// The state in which the array counts a member of this chunk, which has ended.
+    /// The state of one member of this ended chunk.
     func state(ofMemberAt position: Int) -> TaskState {
         guard state == .failed, let failed = outputs.failedMembers, failed.count > 0 else {
             return state

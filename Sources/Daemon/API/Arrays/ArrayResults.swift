@@ -5,7 +5,7 @@ import Model
 /// An array and its ended chunks at one moment.
 struct ArrayResults: Sendable {
     let status: TaskStatus
-    /// The chunks whose results this node has, in rising order; they only grow.
+    /// The chunks whose results this node has, ascending; none is ever removed.
     let ended: [ClosedRange<Int>]
     /// The members that failed or were lost, once the array has ended and `ended` is final.
     private let finalFailures: MemberIndices?
@@ -69,7 +69,7 @@ struct ArrayResults: Sendable {
     }
 }
 
-/// Reads the statuses of many chunks, a few at a time, so that neither the node nor memory is held.
+/// Reads chunk statuses in batches, to bound memory and avoid blocking the node.
 struct ChunkBatches {
     private let array: TaskID
     private let driver: NodeDriver

@@ -36,7 +36,7 @@ extension ArrayProgressView {
 }
 
 extension AttemptOutputs {
-    /// What users must know about the attempt's files.
+    /// Warnings about the attempt's files.
     var notices: [String] {
         let overwrite = overwritten.map {
             "members of one chunk wrote the same file, and only the last version is kept: \($0); "
@@ -102,7 +102,7 @@ extension ChunkView {
 }
 
 extension TaskStatus {
-    /// False for a chunk that is known to have written nothing; only a complete one surely says so.
+    /// False if the chunk wrote no output, which is certain only for a complete chunk.
     var mayHaveOutput: Bool { state != .complete || outputs.log != nil || outputs.isLogUnstored }
 }
 

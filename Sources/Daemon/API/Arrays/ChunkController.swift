@@ -12,10 +12,10 @@ struct ChunkController: Sendable {
         (self.driver, self.finder) = (driver, finder)
     }
 
-    /// Sends each ended chunk once, the progress, and the end.
+    /// Streams each ended chunk once, the progress, and the final state.
     ///
-    /// It queues nothing. Each round compares the array's ended chunks with those of the round before, so
-    /// a slow reader misses none.
+    /// Nothing is queued: each round diffs the ended chunks against the previous round, so a slow
+    /// reader misses none.
     func list(_ context: APIContext) async throws -> Response {
         let array = try await finder.array(of: context, for: "chunks")
         let follows = try context.query.flag("follow")
@@ -56,7 +56,7 @@ struct ChunkController: Sendable {
         ChunkFrame(progress: ArrayProgressView(progress.status), waitsFor: progress.status.waitsFor)
     }
 
-    /// Reads chunk numbers, which are written as indices are.
+    /// Parses chunk numbers, in the syntax of array indices.
     private static func numbers(_ text: String, in field: String) throws(InvalidInput)
         -> MemberIndices
     {
@@ -90,6 +90,6 @@ struct ChunkController: Sendable {
 }
 
 extension TaskStatus {
-    /// Whether it has ended, and the lock has confirmed that.
+    /// Whether the task has ended and the lock has confirmed it.
     var isFinal: Bool { state.isTerminal && !isUnconfirmed }
 }

@@ -8,13 +8,13 @@ struct ChunkPage {
     private let status: TaskStatus
     private let chunk: ChunkSpec
     private let query: LogQuery
-    /// `nil` for a chunk of one member, whose log is that member's output.
+    /// The log parser; `nil` for a one-member chunk, whose log is plain output.
     private var log: ChunkLog?
-    /// One for each member, if only their last lines are wanted.
+    /// One tail per member, if only the last lines are wanted.
     private var tails: [LineTail] = []
     /// The position of the first member whose end was not sent.
     private var current = 0
-    /// Its output that is in no frame yet.
+    /// The current member's output not yet framed.
     private var pending: [LogEntry] = []
     private var frames: [LogFrame] = []
     private var isLogWhole = true
@@ -46,7 +46,7 @@ struct ChunkPage {
 
     /// The frames for the next excerpt, which was read from `start`.
     mutating func frames(of excerpt: LogChunk, from start: LogStart) -> [LogFrame] {
-        // The log of several members says itself whose output is missing.
+        // A multi-member log records its own gaps.
         if log == nil, excerpt.hasGap(after: start) { noteGap(LogPage.gapNotice, at: 0) }
         for event in Self.events(excerpt.entries, &log) {
             switch event {
@@ -70,7 +70,7 @@ struct ChunkPage {
         if let failure {
             let notice = "the output of indices \(chunk.indices) is incomplete: \(failure)"
             noteGap(notice, at: current)
-            // What was read says nothing about the later members.
+            // Later members may have run, although the partial log omits them.
             isLogWhole = false
         }
         endMembers(before: chunk.indices.count)

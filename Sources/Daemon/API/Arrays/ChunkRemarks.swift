@@ -1,7 +1,7 @@
 import ControlAPI
 import Model
 
-/// Sums up the remarks of an array's chunks as one for each cause, which names the first chunks.
+/// Merges the remarks of an array's chunks into one per cause, naming the first chunks.
 struct ChunkRemarks {
     private struct Tally {
         let first: OutputRemark
@@ -33,7 +33,7 @@ struct ChunkRemarks {
         }
     }
 
-    /// `nil` when there are none.
+    /// The merged remarks, if any.
     var views: [RemarkView]? {
         guard !tallies.isEmpty else { return nil }
         return OutputRemark.Cause.allCases.compactMap { tallies[$0] }.map {

@@ -3,7 +3,7 @@ import ControlAPI
 import Model
 import Table
 
-/// Tells on which nodes and GPUs the chunks of an array have failed.
+/// Tallies an array's failed chunks by node and GPU.
 struct FailurePlaces {
     private struct Place: Hashable {
         let node: NodeID

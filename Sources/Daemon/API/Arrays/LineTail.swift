@@ -1,32 +1,32 @@
 import Model
 
-/// Keeps the last lines of a member's output without holding any: one reading counts, a second skips.
+/// Selects a member's last lines without buffering: one pass counts, a second skips.
 struct LineTail: Sendable {
     private let wantedCount: Int
     /// The stream whose lines count; `nil` for both.
     private let stream: LogStream?
     private var endedCount = 0
-    /// Whether the last line that was counted has no end yet.
+    /// Whether the last counted line has no newline yet.
     private var isLineOpen = false
     private var skippedCount = 0
 
     private static let lineEnd = UInt8(ascii: "\n")
 
-    /// Makes the tail that a reading begins with; `nil` unless it begins with the last lines.
+    /// Makes a tail; `nil` unless `start` is `.lastLines`.
     init?(_ start: LogStart) {
         guard case .lastLines(let count, let stream) = start else { return nil }
         wantedCount = Int(count)
         self.stream = stream
     }
 
-    /// Takes in output of the first reading.
+    /// Counts an entry's lines in the first pass.
     mutating func count(_ entry: LogEntry) {
         guard stream == nil || entry.stream == stream, let last = entry.bytes.last else { return }
         endedCount += entry.bytes.count { $0 == Self.lineEnd }
         isLineOpen = last != Self.lineEnd
     }
 
-    /// What is wanted of output of the second reading, one entry for each line.
+    /// Returns an entry's wanted lines in the second pass, one entry per line.
     mutating func lines(of entry: LogEntry) -> [LogEntry] {
         guard stream == nil || entry.stream == stream else { return [] }
         let unwantedCount = endedCount + (isLineOpen ? 1 : 0) - wantedCount

@@ -8,7 +8,7 @@ struct LogRetries {
     private var end: Instant?
     private var count = 0
 
-    /// How often it tries again although all nodes count as alive; their connections may still be catching up.
+    /// The retry limit while all nodes are alive; their connections may still be recovering.
     private static let settledCountMax = 4
     private static let pause: Duration = .milliseconds(250)
 

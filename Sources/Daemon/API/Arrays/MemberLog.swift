@@ -1,16 +1,16 @@
 import Cluster
 import Model
 
-/// Turns looks at the log of a chunk of several members into looks at one member's output.
+/// Filters the log of a multi-member chunk down to one member's output.
 struct MemberLog: Sendable {
     private let member: ArrayMember
     private let source: LogSource
     private let query: LogQuery
     private var log: ChunkLog
     private var tail: LineTail?
-    /// Where the log ended when a request that does not follow it began.
+    /// The log's end at the start of a non-following request.
     private var limit: AttemptCursor?
-    /// Whether the next look goes on from a cursor, which lies in the member's output.
+    /// Whether the next read resumes from a cursor inside the member's output.
     private var isResuming = true
 
     init(_ member: ArrayMember, _ source: LogSource, _ query: LogQuery) {
@@ -20,7 +20,7 @@ struct MemberLog: Sendable {
         log = ChunkLog(memberCount: member.chunkSize, isResumed: true)
     }
 
-    /// The look that the request begins with.
+    /// Performs the request's first read.
     mutating func first() async throws -> LogLook {
         let end = try await source.excerpt(of: query.attempt, from: .end)
         if !query.follows { limit = AttemptCursor(attempt: end.attempt, place: end.chunk.next) }
@@ -64,7 +64,7 @@ struct MemberLog: Sendable {
         }
     }
 
-    /// Leaves the member's part of a look, and ends the reading with the member.
+    /// Filters a read to the member's output, and ends the log when the member ends.
     private mutating func narrow(_ whole: LogLook) async throws -> LogLook {
         let wasResuming = isResuming
         isResuming = false
@@ -79,7 +79,7 @@ struct MemberLog: Sendable {
         for case .missing(member.position, let size) in events { look.missingBytes += size }
         look.isGapCertain = look.missingBytes > 0 || wasResuming && whole.isGapCertain
         look.hasGap = look.isGapCertain || isCut
-        // A cursor at the beginning of a log leads on to a newer attempt.
+        // A cursor at a log's start means that reading moves to a newer attempt.
         if case .ended = trace, whole.cursor.place != .beginning {
             look.chunk.isEnd = true
             if query.number == nil, look.end == nil {
@@ -91,7 +91,7 @@ struct MemberLog: Sendable {
         return look
     }
 
-    /// The member's output, and what the container says for itself, which concerns all members.
+    /// The member's output, plus the container's diagnostics, which concern all members.
     private static func output(of member: ArrayMember, in events: [ChunkLog.Event]) -> [LogEntry] {
         events.compactMap { event in
             switch event {
@@ -103,7 +103,7 @@ struct MemberLog: Sendable {
 }
 
 extension ArrayMember {
-    /// Its status, with what its chunk's log says about it; the end of the log usually says it.
+    /// The member's status, refined from its chunk's log; the log's tail usually suffices.
     func status(in task: TaskStatus, _ driver: NodeDriver) async -> TaskStatus {
         guard sharesChunk, task.started != nil else { return status(in: task, trace: .unknown) }
         let source = LogSource(driver: driver, task: task.id, chunk: chunk)
@@ -111,7 +111,7 @@ extension ArrayMember {
         for start in [LogStart.newest(after: .beginning), .at(.beginning)] {
             var log = ChunkLog(memberCount: chunkSize, isResumed: true)
             var started: WallTime?
-            // The chunk's result stands without its log.
+            // If the log is unreadable, fall back on the chunk's result.
             try? await source.scan(task.token, from: start) { entries in
                 for case .started(position, let time) in log.read(entries) { started = time }
                 return log.ends[position] == nil

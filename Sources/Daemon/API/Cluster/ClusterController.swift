@@ -73,7 +73,7 @@ struct ClusterController: Sendable {
         return try .json(view, status: .accepted)
     }
 
-    /// What each submitter's tasks have taken of the cluster.
+    /// Each submitter's resource usage.
     func usage(_ context: APIContext) async throws -> Response {
         let (parameters, now) = (context.query, NodeDriver.wallTime)
         let period = UsagePeriod(

@@ -52,7 +52,7 @@ struct LimitController: Sendable {
         return try await driver.read { $0.limitReport.hasTasks(of: name) }
     }
 
-    /// Where a submitter has more already than a changed limit allows.
+    /// Warnings for the changed limits that a submitter already exceeds.
     private static func excesses(of view: SubmitterLimitsView, after change: LimitChange)
         -> [String]
     {

@@ -7,9 +7,9 @@ import Model
 struct NodeController: Sendable {
     private let driver: NodeDriver
 
-    /// How many digits of a node's ID may stand for it at least.
+    /// The shortest accepted prefix of a node ID.
     private static let nodePrefixSizeMin = 4
-    /// How often, and how long apart, an answer looks whether gossip has brought the same news.
+    /// How many times a drain reply polls for gossip to show the same state.
     private static let gossipLooksMax = 80
     private static let gossipLookInterval: Duration = .milliseconds(25)
 
@@ -60,10 +60,10 @@ struct NodeController: Sendable {
         try await driver.read { $0.nodes(at: NodeDriver.now) }
     }
 
-    /// The nodes of this ID or name; when there is none, those whose ID begins so.
+    /// The nodes with this ID or name; failing that, with this ID prefix.
     ///
-    /// Not those whose name begins so: `node1` must not mean `node10` because `node1` is unknown. Who
-    /// was evicted is not meant when another node has its name now.
+    /// Name prefixes never match: an unknown `node1` must not mean `node10`. An evicted node is
+    /// ignored if another node has its name now.
     private static func find(_ wanted: String, among nodes: [NodeStatus]) -> [NodeStatus] {
         let exact = nodes.filter { "\($0.id)" == wanted || $0.name == wanted }
         let present = exact.filter { $0.state != .evicted }
@@ -72,7 +72,7 @@ struct NodeController: Sendable {
         return nodes.filter { "\($0.id)".hasPrefix(wanted.lowercased()) }
     }
 
-    /// The one node that is meant; with `prefersMember`, not one that has left and has a namesake.
+    /// Resolves a unique node; `prefersMember` skips a departed node whose name was reused.
     func node(_ wanted: String, prefersMember: Bool = false) async throws -> NodeStatus {
         var found = Self.find(wanted, among: try await nodes())
         if prefersMember, found.contains(where: { $0.name == wanted && $0.state != .left }) {
@@ -102,7 +102,7 @@ struct NodeController: Sendable {
 
     func drain(_ context: APIContext) async throws -> Response {
         let body = try await context.decode(orEmpty: DrainRequest())
-        // The core refuses what is out of range; the conversion must only not overflow.
+        // Clamp only to avoid overflow; the core checks the range.
         let deadline = body.deadlineSeconds.map { Duration.seconds(min(max($0, -1), 1e9)) }
         return try await send(
             .start(deadline: deadline, isForced: body.force ?? false, reason: body.reason), context)
@@ -131,7 +131,7 @@ struct NodeController: Sendable {
         return try .json(view)
     }
 
-    /// What it would still cost to switch a drained node off.
+    /// Warnings about the effects of switching a drained node off.
     private static func warnings(
         ofStopping target: NodeStatus, _ report: DrainReport, among nodes: [NodeStatus]
     ) -> [String] {

@@ -6,7 +6,7 @@ import NIOCore
 import NodeIO
 import Synchronization
 
-/// Moves blobs between clients' connections and memory, within one bound for all requests.
+/// Transfers blobs to and from clients, under one memory limit for all requests.
 final class BlobBodies: Sendable {
     // Each direction has its own slots, so that slow readers never hold up an upload.
     private let uploads: TransferSlots
@@ -16,7 +16,7 @@ final class BlobBodies: Sendable {
 
     /// How many blobs, of up to 4 MiB, are in memory for each direction.
     static let slotCount = 8
-    /// How many of those one batch has, while nobody else wants them.
+    /// How many slots one batch may use for read-ahead, if they are free.
     private static let readsAheadMax = 4
     /// How many uploads wait for a slot; each has a read or two in memory.
     static let uploadsWaitingMax = 48
@@ -94,7 +94,7 @@ final class BlobBodies: Sendable {
             var unread = blobs[...]
             var reads: [Task<(bytes: [UInt8], slot: TransferSlots.Slot), Never>] = []
             for blob in blobs {
-                // It never waits for a slot while it holds one.
+                // Never wait for a slot while holding one.
                 while reads.count < Self.readsAheadMax, let next = unread.first,
                     let slot = reads.isEmpty ? try await downloads.take() : downloads.takeIfFree()
                 {
@@ -131,7 +131,7 @@ final class BlobBodies: Sendable {
     ) async throws {
         let watchdog = StallWatchdog(closing: connection, after: stallMax)
         defer { watchdog.stop() }
-        // In pieces, because a write returns once it is queued: the whole blob would outlive its slot.
+        // A write returns once queued, so write pieces, or the blob would outlive its slot.
         for begin in stride(from: bytes.startIndex, to: bytes.endIndex, by: Self.pieceSizeBytes) {
             try await writer.write(ByteBuffer(bytes: bytes[begin...].prefix(Self.pieceSizeBytes)))
             watchdog.advance()
@@ -142,7 +142,7 @@ final class BlobBodies: Sendable {
     private func uploadSlot(
         for connection: (any NIOCore.Channel)?
     ) async throws -> TransferSlots.Slot {
-        // A connection keeps one buffer for each read of a round, also while it is idle.
+        // A connection keeps one buffer per read in a batch, even while idle.
         connection?.set(.maxMessagesPerRead, value: 1)
         connection?.set(.autoRead, value: false)
         defer { connection?.set(.autoRead, value: true) }
@@ -183,7 +183,7 @@ final class BlobBodies: Sendable {
 }
 
 extension NIOCore.Channel {
-    /// Sets an option without waiting; options are applied in order, and not at all once it is closed.
+    /// Sets an option without waiting; options apply in order, unless the channel is closed.
     fileprivate func set<Option: ChannelOption>(_ option: Option, value: Option.Value) {
         _ = setOption(option, value: value)
     }

@@ -23,7 +23,7 @@ struct ClusterTrees: Sendable {
         do throws(BlobError) {
             return try await driver.blobs.store.get(digest, of: tree)
         } catch {
-            // A tree that is still here is whole, so no other node has more of it.
+            // A local tree is complete, so a peer would not have the blob either.
             if await driver.blobs.store.has(tree: tree), error.code != .corrupt {
                 throw Refusal(error)
             }
@@ -36,7 +36,7 @@ struct ClusterTrees: Sendable {
         return try await relay.blob(digest, of: tree)
     }
 
-    /// Has the node that keeps an attempt's folder lend its files, which `blob` then reads there.
+    /// Asks the node with an attempt's kept folder to serve its files in place to `blob`.
     func borrow(_ id: ContainerID, from holder: NodeID, path: String?, audit: AuditEntry?)
         async throws -> FileTree
     {
@@ -100,7 +100,7 @@ struct ClusterTrees: Sendable {
     }
 }
 
-/// The blobs of a tree that were read so far; it notes the first one that a reader misses.
+/// A cache of a tree's fetched blobs, which records the first miss.
 private final class FetchedBlobs: BlobSource {
     struct Missing: Error {}
 

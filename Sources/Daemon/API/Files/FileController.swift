@@ -126,7 +126,7 @@ struct FileController: Sendable {
                 "expected up to \(BlobBatch.countMax) pairs of digests; see \(APIPaths.description)"
             )
         }
-        // Before the response begins, so that a denial has its status and its line in the audit log.
+        // Authorize before streaming, so that a denial gets its status code and audit entry.
         for tree in Set(blobs.map(\.tree)) {
             try await access.authorize(tree: tree, for: context.caller)
         }
@@ -163,7 +163,7 @@ struct FileController: Sendable {
         return try .json(TreeView(tree))
     }
 
-    /// Works on the blob store; its errors become the API's.
+    /// Runs `body` on the blob store, converting errors to `Refusal`.
     private func blobWork(_ body: (BlobStore) async throws -> Void) async throws {
         do {
             try await body(driver.blobs.store)
@@ -187,7 +187,7 @@ struct FileController: Sendable {
         }
     }
 
-    /// Always an attachment of no particular type: a user's HTML must not run at this origin.
+    /// Serves a file as an untyped attachment: a user's HTML must not run at this origin.
     func file(_ context: APIContext) async throws -> Response {
         try await browse(context) { path, browser in
             let file = try await entry(path, .file, in: &browser)

@@ -2,12 +2,12 @@ import Cluster
 import ControlAPI
 import Model
 
-/// The ended attempt whose kept folder a request for a snapshot is about.
+/// The ended attempt whose kept folder a snapshot request reads.
 struct KeptAttempt {
     let container: ContainerID
     let node: NodeID
 
-    /// Finds the attempt with a number, or else a last one that could not store its files.
+    /// Finds attempt `number`, or else the last attempt if it failed to store its files.
     ///
     /// The result is `nil` if the request is about a running container.
     init?(_ context: APIContext, number: Int?, _ finder: TaskFinder, _ driver: NodeDriver)
@@ -56,7 +56,7 @@ extension KeptFilesView {
 }
 
 extension OutputsView {
-    /// The same as `init(_:)`, with the folder that stands in for the outputs, if one of these attempts has it.
+    /// Like `init(_:)`, adding the attempts' kept folder that replaces stored outputs, if any.
     init?(_ outputs: AttemptOutputs, orFolderOf attempts: [AttemptStatus]) {
         self = OutputsView(outputs) ?? OutputsView()
         kept = KeptFilesView(of: attempts.last { $0.folder?.isResult == true })

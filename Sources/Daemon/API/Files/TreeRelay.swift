@@ -17,7 +17,7 @@ final class TreeRelay: Sendable {
     /// The node that last served each tree, and when.
     private let sources = Mutex<[BlobDigest: (peer: BlobPeer, used: Instant)]>([:])
 
-    /// The nodes that have lent trees lately, oldest first; no search finds those.
+    /// The nodes that recently lent kept folders, oldest first; searches do not find them.
     private let lenders = Mutex<[(tree: BlobDigest, peer: BlobPeer)]>([])
 
     /// How many trees' sources are remembered.
@@ -32,7 +32,7 @@ final class TreeRelay: Sendable {
         self.read = read
     }
 
-    /// A node has lent a tree.
+    /// Records that a peer serves a tree from a kept folder.
     func noteLender(_ peer: BlobPeer, of tree: BlobDigest) {
         lenders.withLock { $0 = $0.suffix(Self.treesMax - 1) + [(tree, peer)] }
         remember(peer, for: tree)

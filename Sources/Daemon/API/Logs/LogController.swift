@@ -38,7 +38,7 @@ struct LogController: Sendable {
             wanted.attempt = try await source.token(ofAttempt: number, name: name)
         }
         let (query, isFramed) = (wanted, request.acceptsFrames)
-        // The first look comes before the headers, so that its failure can be an error.
+        // Read once before sending headers, so that a failure becomes an HTTP error.
         if let member, member.sharesChunk {
             var begun = MemberLog(member, source, query)
             let first = try await begun.first()
@@ -57,13 +57,13 @@ struct LogController: Sendable {
         }
     }
 
-    /// Writes what one look after the other gives, until the request has had its fill.
+    /// Writes successive log reads until the request is satisfied.
     ///
-    /// Who does not follow has it at the end of what there was, and does not run after a program that
-    /// writes faster than anybody reads.
+    /// Without `follow`, it stops near where the log ended at the start, so it never chases a
+    /// program that writes faster than the client reads.
     ///
-    /// - Throws: The failure of a look, unless the request follows the log, and comes again. Whoever
-    ///   wants what there is must not take a part for the whole: the connection breaks.
+    /// - Throws: A read's error, to break the connection so that a partial log does not look
+    ///   complete. When following, the reply just ends and the client reconnects.
     static func show(
         _ first: LogLook, _ query: LogQuery, isFramed: Bool, member: ArrayMember? = nil,
         look: (FencingToken?, LogStart, Duration) async throws -> LogLook,
@@ -71,13 +71,13 @@ struct LogController: Sendable {
     ) async throws {
         var page = LogPage(query: query, isFramed: isFramed, member: member)
         var last = first
-        // The end of the output as it was early on; looked up when two looks have not reached it.
+        // Where to stop: the log's end, looked up if two reads have not reached it.
         var end: AttemptCursor?
         while true {
             let buffer = try page.buffer(of: last)
             if buffer.readableBytes > 0 { try await write(buffer) }
             if last.end != nil || page.isPast || Task.isCancelled { return }
-            // A look at a member's output may have found a gap, and nothing else yet.
+            // A read of a member's output may find only a gap; keep reading then.
             if !query.follows, last.chunk.entries.isEmpty, last.missingBytes == 0 { return }
             let begin = last.cursor
             do {
@@ -88,7 +88,7 @@ struct LogController: Sendable {
                 guard end?.attempt == nil else { continue }
                 let newest = try await look(
                     query.number == nil ? nil : query.attempt, .end, .zero)
-                // A copy may end before the log does.
+                // A replica may be shorter than the original log.
                 if newest.chunk.isCopy == last.chunk.isCopy { end = newest.cursor }
             } catch {
                 guard query.follows else { throw error }

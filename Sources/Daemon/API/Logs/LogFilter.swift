@@ -6,14 +6,14 @@ import Model
 struct LogFilter: Equatable {
     /// One stream alone; `nil` for both.
     var stream: LogStream?
-    /// Nothing older.
+    /// Excludes older entries.
     var since: WallTime?
-    /// Nothing newer.
+    /// Excludes newer entries.
     var until: WallTime?
     /// Whether lines are shortened as by `BriefLine`.
     var isBrief = false
 
-    /// The entries that are wanted, and whether a newer one than wanted was among them.
+    /// The matching entries, and whether any entry was past `until`.
     func apply(to entries: [LogEntry]) -> (kept: [LogEntry], isPast: Bool) {
         let kept = entries.filter { entry in
             (stream == nil || entry.stream == stream) && since.map { entry.time >= $0 } ?? true
@@ -39,8 +39,7 @@ struct LogQuery {
     var filter = LogFilter()
     var start = LogStart.at(.beginning)
     var attempt: FencingToken?
-    /// The attempt whose output alone is wanted, as people count them; `nil` for the newest one, and
-    /// those that follow it.
+    /// The number of the only attempt to read; `nil` for the newest and any later ones.
     var number: Int?
 
     /// Reads the parameters of a request; arrays and ranks have cursors of their own.
@@ -74,10 +73,10 @@ struct LogQuery {
         }
     }
 
-    /// Whether the time has passed up to which output is wanted.
+    /// Whether the `until` time has passed.
     var isPast: Bool { filter.until.map { $0 < NodeDriver.wallTime } ?? false }
 
-    /// How long the next look may wait for output.
+    /// How long the next read may wait for output.
     func wait(atMost limit: Duration) -> Duration {
         guard follows else { return .zero }
         guard let until = filter.until else { return limit }

@@ -3,20 +3,20 @@ import Foundation
 import Model
 import NIOCore
 
-/// Writes looks at a log as frames or plain bytes, and knows when a request has had its fill.
+/// Encodes log reads as frames or plain bytes, and detects when the request is satisfied.
 struct LogPage {
     let query: LogQuery
     let isFramed: Bool
-    /// The member of an array whose log it is, if it is one's.
+    /// The array member whose log this is, if any.
     private let member: ArrayMember?
-    /// Whether all that is wanted was seen.
+    /// Whether all requested output was read.
     private(set) var isPast = false
     private var isCopyTold = false
-    /// The last attempt of whose preemption the reader was told.
+    /// The last attempt whose preemption was reported.
     private var toldPreemption: FencingToken?
-    /// How many lines are left of the last ones, when no more than those are wanted.
+    /// How many `tail` lines remain to be sent; `nil` when following.
     private var linesLeft: Int?
-    /// Whose output is read, as far as it was said.
+    /// The attempt last announced to the client.
     private var attempt: FencingToken?
 
     private static let gapCauses =
@@ -41,7 +41,7 @@ struct LogPage {
         if !query.follows, case .lastLines(let count, _) = query.start { linesLeft = Int(count) }
     }
 
-    /// What is sent of one look.
+    /// Encodes one read for the reply.
     mutating func buffer(of look: LogLook) throws -> ByteBuffer {
         let (look, wasCut) = withoutLaterLines(look)
         let (entries, isNewer) = query.filter.apply(to: look.chunk.entries)
@@ -66,11 +66,11 @@ struct LogPage {
             toldPreemption = stopped
             let notice = "the task was preempted for \(task), and runs again when there is room"
             try buffer.write(json: LogFrame(notice: notice))
-            // A client shows what it has when a cursor follows.
+            // A cursor makes the client flush its output.
             if !isNewAttempt { try buffer.write(json: LogFrame(cursor: look.cursor.text)) }
         }
         if isNewAttempt {
-            // Told even without output: the earlier one's may be gone when the reader comes again.
+            // Sent even without output: the old attempt's log may be gone on reconnect.
             try buffer.write(json: LogFrame(cursor: look.cursor.text, isNewAttempt: true))
         }
         if let end = look.end {
@@ -81,7 +81,7 @@ struct LogPage {
         return buffer.takeLines()
     }
 
-    /// Leaves out lines that were written since the last ones were counted.
+    /// Drops lines written after the `tail` lines were counted.
     private mutating func withoutLaterLines(_ look: LogLook) -> (LogLook, wasCut: Bool) {
         guard var left = linesLeft else { return (look, false) }
         var look = look
@@ -120,7 +120,7 @@ struct LogPage {
         return notices
     }
 
-    /// Joins neighbours of one stream: a frame for each line would cost more than the line.
+    /// Merges adjacent entries of a stream: a frame per line would cost more than the line.
     static func runs(of entries: [LogEntry], areTimed: Bool) -> [LogEntry] {
         var runs: [LogEntry] = []
         for entry in entries {

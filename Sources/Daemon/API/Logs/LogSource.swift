@@ -1,13 +1,13 @@
 import Cluster
 import Model
 
-/// What one look at a log gave.
+/// The result of one log read.
 struct LogLook: Sendable {
     var chunk: LogChunk
     var cursor: AttemptCursor
-    /// Whether output is missing before the chunk, or before what follows it.
+    /// Whether output is missing before or after the chunk.
     var hasGap: Bool
-    /// Whether that is certain: a lost node may have had no more to tell than was read.
+    /// Whether the gap is certain; a lost node may have written nothing more.
     var isGapCertain = true
     /// How much of a member's output is missing, if its chunk's log says so.
     var missingBytes: UInt64 = 0
@@ -28,10 +28,10 @@ struct LogSource: Sendable {
     /// How long a node that has just reported an attempt's end may still count as unreachable.
     static let returnTimeMax: Duration = .seconds(15)
 
-    /// The fencing token of an attempt that has begun, by its number; `name` is the user's for the task.
+    /// The fencing token of a started attempt, by number; errors call the task `name`.
     func token(ofAttempt number: Int, name: String) async throws -> FencingToken {
         let attempts = try await status(waitAtMost: .zero) { _ in true }?.attempts ?? []
-        // One that never ran has the number of the one before, and no output.
+        // An attempt that never ran repeats the previous number and has no output.
         guard let attempt = attempts.first(where: { $0.number == number && $0.started != nil })
         else {
             throw Refusal(
@@ -95,7 +95,7 @@ struct LogSource: Sendable {
         return try await driver.task(task, waitAtMost: limit, until: condition)
     }
 
-    /// An attempt has ended since the end of a copy was read: its node may have written more.
+    /// Rereads after an attempt ends, since its node may have more output than the replica.
     private func readRest(_ query: LogQuery, _ attempt: FencingToken?, _ start: LogStart)
         async throws -> LogLook
     {
@@ -121,8 +121,8 @@ struct LogSource: Sendable {
             look.hasGap = look.hasGap || chunk.isCut
             return look
         }
-        // Not begun, or this attempt is over: the task's end, or its next attempt, tells what follows.
-        // A claim ends the wait, too: its node keeps little for a reader that comes after the start.
+        // The attempt has not begun or is over: wait for the task's end or next attempt. A claim
+        // ends the wait too: its node keeps little output for a reader that arrives late.
         var known = attempt
         if attempt == nil { known = try await self.status(waitAtMost: .zero) { _ in true }?.token }
         let goesOn: @Sendable (TaskStatus) -> Bool = { [known] in
@@ -136,7 +136,7 @@ struct LogSource: Sendable {
         }
         if let attempt, let task = status.flatMap(preemptor) {
             look.preemption = (attempt, task)
-            // The reader hears of it soon, and does not come back at once for more.
+            // Report the preemption soon, but pause so the client does not busy-poll.
             let pause = min(max(.zero, due - NodeDriver.now), .seconds(1))
             status = try await self.status(waitAtMost: pause, until: goesOn)
         }
@@ -144,7 +144,7 @@ struct LogSource: Sendable {
         if chunk.isCopy, chunk.entries.isEmpty, !chunk.isCut, !isOver, goesOn(status) {
             return try await readRest(query, attempt, start)
         }
-        // Said once, when the reader goes on or is done; until then it looks here again.
+        // Report a cut log only once, when the reader moves on or finishes.
         if status.token != attempt || status.state.isTerminal {
             look.hasGap = look.hasGap || chunk.isCut
         }

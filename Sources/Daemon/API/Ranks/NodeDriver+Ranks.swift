@@ -16,13 +16,13 @@ extension NodeDriver {
         }
     }
 
-    /// What users call a record, who do not know the IDs of ranks.
+    /// A record's user-facing name, since users do not know the IDs of ranks.
     func name(of id: TaskID) async throws -> String {
         let part = try await read { $0.spec(of: id)?.ranks?.part }
         return part.map { "rank \($0.number) of task \($0.task)" } ?? "task \(id)"
     }
 
-    /// A refusal about a record, which says so if that is a rank.
+    /// Prefixes a refusal with the rank's name, if the record is a rank.
     func renaming(_ id: TaskID, in refusal: Refusal) async throws -> Refusal {
         let name = try await name(of: id)
         guard name != "task \(id)" else { return refusal }
@@ -35,7 +35,7 @@ extension NodeDriver {
 }
 
 extension TaskStatus {
-    /// What the attempt has used up; the peak is that of the largest rank, since `--memory` is per rank.
+    /// The total usage; peak memory is the largest rank's, since `--memory` is per rank.
     var usageOfAllRanks: ResourceUsage? {
         guard var total = usage else { return nil }
         for other in ranks.dropFirst().compactMap(\.usage) {
@@ -47,13 +47,13 @@ extension TaskStatus {
         return total
     }
 
-    /// Whether the attempt with this token has ended, or was overtaken.
+    /// Whether the attempt with this token has ended or been superseded.
     func isOver(_ attempt: FencingToken) -> Bool {
         state.isTerminal || token.map { $0 > attempt || $0 == attempt && state == .queued } == true
     }
 }
 
 extension RankStatus {
-    /// Whether its node has reported its end and its outputs.
+    /// Whether the rank's node has reported its end and outputs.
     fileprivate var hasResult: Bool { attempt?.ended != nil && state != .running }
 }

@@ -10,10 +10,10 @@ struct RankChoice: Sendable {
     private let named: Int?
     private let driver: NodeDriver
 
-    /// How long this node may take to hear that a rank has started, or ended.
+    /// How long to wait for a rank's start or end to reach this node.
     private static let newsWaitMax: Duration = .seconds(2)
 
-    /// Reads a request; `nil` if its subject has no ranks, and it names none.
+    /// Parses a request; `nil` if the task has no ranks and no `rank` is given.
     init?(_ context: APIContext, of subject: TaskSubject, _ driver: NodeDriver) async throws {
         named = try context.query.number("rank", in: 0...RankSpec.counts.upperBound - 1)
         guard case .task(let id) = subject,
@@ -48,7 +48,7 @@ struct RankChoice: Sendable {
             "rank \(named) of task \(task) is not running (\(rank.state.rawValue))")
     }
 
-    /// Sends a signal to the ranks that run; a launcher passes it on to the others itself.
+    /// Signals the running ranks; with a launcher only rank 0, which forwards the signal.
     func signal(_ number: Int32, audit: AuditEntry) async throws {
         let status = try await started()
         let targets = status.ranks[spec.hasLauncher && named == nil ? 0..<1 : numbers]
@@ -58,7 +58,7 @@ struct RankChoice: Sendable {
             let state = named.map { status.ranks[$0].state.rawValue } ?? status.state.rawValue
             throw Refusal(.conflict, "\(subject) \(task) is not running (\(state))")
         }
-        // All at once: the first rank that dies of it has the others stopped.
+        // Signal concurrently: once one rank dies, the others are stopped.
         let misses = try await withThrowingTaskGroup(of: Refusal?.self) { group in
             for rank in targets { group.addTask { try await send(number, to: rank, audit) } }
             var misses: [Refusal] = []
@@ -73,7 +73,7 @@ struct RankChoice: Sendable {
                 + first.message)
     }
 
-    /// Returns why a rank has missed the signal, unless it has ended meanwhile.
+    /// Signals one rank; returns the failure, unless the rank has ended meanwhile.
     private func send(_ signal: Int32, to rank: RankStatus, _ audit: AuditEntry) async throws
         -> Refusal?
     {
@@ -100,7 +100,7 @@ struct RankChoice: Sendable {
 }
 
 extension RankStatus {
-    /// Whether its program may run.
+    /// Whether the rank's program may be running.
     fileprivate var isLive: Bool {
         [.waiting, .claimed, .ready, .running].contains(state) && attempt?.ended == nil
     }

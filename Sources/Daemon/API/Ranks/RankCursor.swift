@@ -4,7 +4,7 @@ import Model
 struct RankCursor: Equatable {
     /// Rank 0's token.
     let attempt: FencingToken
-    /// One for each rank that is read; `nil`, and empty as text, until its last lines were found.
+    /// One position per rank read; `nil` (empty as text) until its tail is located.
     var places: [LogCursor?]
 
     var text: String {
@@ -15,7 +15,7 @@ struct RankCursor: Equatable {
 }
 
 extension RankCursor {
-    /// Reads what `text` gave for so many ranks.
+    /// Parses the output of `text`.
     init?(_ text: String, rankCount: Int) {
         let parts = text.split(separator: "_", omittingEmptySubsequences: false)
         guard parts.count == rankCount + 1, let token = AttemptCursor("\(parts[0])-0-0")?.attempt

@@ -4,19 +4,19 @@ import Foundation
 import Hummingbird
 import Model
 
-/// The output of a task's ranks in one reply: rank by rank, or for a follower as it comes.
+/// The output of a task's ranks in one reply: rank by rank, or live when following.
 struct RankLog: Sendable {
     private let choice: RankChoice
     private let query: LogQuery
     private let driver: NodeDriver
-    /// How far the reader has come; `nil` until an attempt has containers.
+    /// The read position; `nil` until an attempt has containers.
     private var cursor: RankCursor?
     /// Keeps lines whole in a reply without frames.
     private var plainLines: RankLines?
     /// Why output of the present attempt is missing.
     private var failure: Refusal?
 
-    /// How long the rows of other ranks may come after that of rank 0.
+    /// How long to wait for other ranks' attempt rows after rank 0's.
     private static let rowWaitMax: Duration = .seconds(5)
 
     init(_ choice: RankChoice, _ request: Request, _ driver: NodeDriver) async throws {
@@ -42,7 +42,7 @@ struct RankLog: Sendable {
         }
     }
 
-    /// Goes from one attempt to the next, until the request has had its fill.
+    /// Streams attempt after attempt until the request is satisfied.
     private mutating func show(_ write: Response.Write) async throws {
         var (isUnread, wait) = (cursor != nil, Duration.zero)
         while true {
@@ -87,7 +87,7 @@ struct RankLog: Sendable {
             return (reader, frames)
         }
         for batch in query.follows ? [readers] : readers.map({ [$0] }) {
-            // Each rank has one excerpt on its way, so a slow client holds them all back.
+            // One read is in flight per rank, so a slow client throttles them all.
             try await withThrowingTaskGroup(of: (RankReader, [LogFrame]).self) { group in
                 for reader in batch { group.addTask { try await advance(reader) } }
                 while let (reader, frames) = try await group.next() {
@@ -125,7 +125,7 @@ struct RankLog: Sendable {
         }
     }
 
-    /// Sends frames with the cursor that follows them, or a sign of life if there are none.
+    /// Sends frames with the cursor that follows them, or a keepalive if there are none.
     private mutating func send(_ frames: [LogFrame], _ write: Response.Write) async throws {
         try Task.checkCancellation()
         var buffer = ByteBuffer()
@@ -144,7 +144,7 @@ struct RankLog: Sendable {
         if plainLines == nil || buffer.readableBytes > 0 { try await write(buffer.takeLines()) }
     }
 
-    /// Plain bytes have no place for a notice, so their connection breaks if some are missing.
+    /// Sends the last frame; plain output cannot carry a notice, so a failed read aborts it.
     private mutating func finish(with last: LogFrame, _ write: Response.Write) async throws {
         try await send([last], write)
         if plainLines != nil, let failure { throw failure }
@@ -152,7 +152,7 @@ struct RankLog: Sendable {
 }
 
 extension TaskStatus {
-    /// The next attempt that has got as far as containers; the newest such for a new reader.
+    /// The first attempt after `known` that has containers; the newest if `known` is `nil`.
     fileprivate func loggedAttempt(after known: FencingToken?) -> FencingToken? {
         let tokens = attempts.filter(\.hasContainer).map(\.token)
         guard let known else { return tokens.last }
@@ -167,7 +167,7 @@ extension AttemptStatus {
 }
 
 extension RankStatus {
-    /// Whether its claim is the last one in this attempt, and so may have a log.
+    /// Whether the rank's claim got a container or was canceled, and so may have a log.
     fileprivate var hasContainer: Bool {
         attempt.map { $0.hasContainer || $0.phase == .canceled } == true
     }

@@ -4,10 +4,10 @@ import Model
 
 /// Reads the output of one rank in one attempt.
 ///
-/// Output that cannot be had becomes a notice, so that one rank's node does not hide the others'.
+/// Unavailable output becomes a notice, so one failed node does not hide the other ranks.
 struct RankReader: Sendable {
     let rank: RankStatus
-    /// Where the next excerpt begins; `nil` for where the query says.
+    /// Where the next excerpt begins; `nil` for the query's start.
     private(set) var place: LogCursor?
     private(set) var isDone = false
     /// Why the rest of the output is missing.
@@ -17,7 +17,7 @@ struct RankReader: Sendable {
     private let attempt: ContainerID
     private let query: LogQuery
     private let source: LogSource
-    /// Where the output ended early on, for a reader that does not follow.
+    /// Where a non-following reader stops: the log's end at its first read.
     private var end: LogCursor?
     /// When the attempt was first seen to be over while this rank's node did not answer.
     private var overSince: Instant?
@@ -25,7 +25,7 @@ struct RankReader: Sendable {
 
     /// The pause before a rank that has not started, or whose node is away, is asked again.
     private static let retryInterval: Duration = .milliseconds(200)
-    /// How long the output of a rank that has ended may stay away.
+    /// How long to wait for an ended rank's unreachable output.
     private static let absenceMax: Duration = .seconds(20)
 
     init(
@@ -68,9 +68,9 @@ struct RankReader: Sendable {
         }
         place = chunk.next
         let (entries, isPast) = query.filter.apply(to: chunk.entries)
-        // A copy also ends while the rank's daemon restarts, and the rank goes on.
+        // A replica also ends while the rank's daemon restarts, though the rank runs on.
         let isStalled = chunk.entries.isEmpty && (found == nil || chunk.isCopy)
-        // The node of a rank that has ended by itself is back, or about to be.
+        // A rank that exited normally has a node that is reachable, or soon will be.
         let patience = chunk.isCut ? LogSource.returnTimeMax : .zero
         let isGivenUp = isStalled && overSince.map { NodeDriver.now - $0 >= patience } == true
         isDone =

@@ -3,7 +3,7 @@ import ControlAPI
 import Model
 
 extension Checkpoint {
-    /// What users call it; it depends only on the content, so it stays when newer ones come.
+    /// The user-facing name; derived from the content, so newer checkpoints do not change it.
     var name: String { String(tree.digest.short.prefix(8)) }
 }
 
@@ -34,7 +34,7 @@ extension CheckpointView {
             folder: spec.folder, files: TreeView(checkpoint.tree),
             time: Quantities.text(checkpoint.time), final: checkpoint.isFinal)
         (name, token) = (checkpoint.name, "\(checkpoint.token)")
-        // A desk stores all of `/work` without naming it.
+        // Live sync stores all of `/work` without listing it.
         folders = (spec.folders.contains(spec.folder) ? [] : [spec.folder]) + spec.folders
     }
 
@@ -52,7 +52,7 @@ extension CheckpointView {
 }
 
 extension CheckpointWarningView {
-    /// `nil` when all is well, as it is when a complete task has removed its checkpoints.
+    /// The task's warning, if any; a complete task that emptied its checkpoint gets none.
     init?(of task: TaskStatus) {
         guard let failure = task.checkpointWarning else { return nil }
         if failure.cause == .empty, task.state == .complete, task.checkpoint != nil { return nil }
@@ -61,7 +61,7 @@ extension CheckpointWarningView {
 }
 
 extension AttemptStartView {
-    /// Where an attempt began; `nil` without checkpoints, or before its container exists.
+    /// The attempt's starting checkpoint; `nil` without checkpoints or a container.
     init?(of attempt: AttemptStatus) {
         guard let start = attempt.start else { return nil }
         self.init(

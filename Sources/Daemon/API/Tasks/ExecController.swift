@@ -4,16 +4,16 @@ import Foundation
 import Hummingbird
 import Model
 
-/// Calls: programs that clients start in tasks, and what they type, by way of any node.
+/// Serves exec and attach sessions, for tasks on any node.
 struct ExecController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
 
-    /// How long a task's node may be silent before its client is told that the call is lost.
+    /// How long a task's node may be silent before the session is reported lost.
     private static let absenceMax: Duration = ExecSessionCommand.silenceMax
-    /// How long one look at a call waits for output; a client that went away is noticed with the next.
+    /// How long one read waits for output; a disconnected client is noticed after it.
     private static let readWait: Duration = .seconds(2)
-    /// How often the task's node hears of a client that takes nothing, before it would end the call.
+    /// The keepalive interval that stops a blocked client's session from timing out.
     static let presenceInterval: Duration = ExecSessionCommand.silenceMax / 4
     /// How long a request to attach waits for its task to run.
     private static let attachWait: Duration = .seconds(10)
@@ -33,7 +33,7 @@ struct ExecController: Sendable {
         return try await frames(of: id, .program(program), audit: context.audit)
     }
 
-    /// Connects with a task's own input and terminal; waits for the task to run, as its client does.
+    /// Attaches to a task's stdin and terminal, after waiting for the task to run.
     func attach(_ context: APIContext) async throws -> Response {
         let id = try await finder.container(of: context, for: .attach)
         let status = try await driver.task(id, waitAtMost: Self.attachWait) {
@@ -50,7 +50,7 @@ struct ExecController: Sendable {
     private func frames(
         of task: TaskID, _ target: ExecSessionTarget, audit: AuditEntry
     ) async throws -> Response {
-        // Refusals come before the headers, so that they can be errors.
+        // Open the session before sending headers, so that a refusal is an HTTP error.
         let reply = try await driver.ask(.openExecSession(task, target), audit: audit)
         guard case .execSession(let execSession, let answer) = reply else { throw Self.noResponse }
         let first = ExecSessionFrame(call: execSession.text, inputAt: try Self.place(in: answer))
@@ -78,10 +78,10 @@ struct ExecController: Sendable {
         }
     }
 
-    /// Passes output on until the program has ended, however slowly its client reads.
+    /// Streams output until the program ends, however slowly the client reads.
     ///
-    /// A client that takes nothing for hours, such as a pager, is there all the same; one that is gone
-    /// makes `write` throw.
+    /// A client that blocks for hours, such as a pager, keeps its session; a disconnected one makes
+    /// `write` throw.
     static func passOutput(
         presenceInterval: Duration = presenceInterval,
         as encode: (ExecSessionReply) throws -> (ByteBuffer, next: UInt64?) = lines,
@@ -104,7 +104,7 @@ struct ExecController: Sendable {
                 continue
             }
             let (lines, next) = try encode(answer)
-            // Asked again from the same place: that confirms nothing. Ends with this turn of the loop.
+            // Keepalive during this write: rereading the same offset acknowledges nothing.
             let question = ExecSessionCommand.read(from: place, waitAtMost: .zero)
             async let _ = repeating(question, every: presenceInterval, ask)
             try await write(lines)
@@ -114,7 +114,7 @@ struct ExecController: Sendable {
         }
     }
 
-    /// Asks again and again, whatever the answer, until the task is canceled.
+    /// Sends `question` periodically, ignoring replies, until canceled.
     private static func repeating(
         _ question: ExecSessionCommand, every interval: Duration,
         _ ask: @Sendable (ExecSessionCommand) async throws -> ExecSessionReply
@@ -122,7 +122,7 @@ struct ExecController: Sendable {
         while (try? await Task.sleep(for: interval)) != nil { _ = try? await ask(question) }
     }
 
-    /// What is sent of an answer, and where to go on; nowhere when it was the last one.
+    /// Encodes a reply as frames; `next` is the next offset, or `nil` at the end.
     static func lines(of answer: ExecSessionReply) throws -> (ByteBuffer, next: UInt64?) {
         guard case .output(let runs, let next, let end) = answer else {
             var reason = "the session has ended"
@@ -144,7 +144,7 @@ struct ExecController: Sendable {
         return (buffer, nil)
     }
 
-    // MARK: To the program
+    // MARK: Input, resize and signals
 
     func input(_ context: APIContext) async throws -> Response {
         let execSession = try execSession(context.id)
@@ -217,10 +217,10 @@ struct ExecController: Sendable {
 }
 
 extension ExecSessionHandle {
-    /// All that a node needs to know of a call: what it is asked next needs no memory of it.
+    /// The session ID; it is self-contained, so the API node keeps no session state.
     var text: String { "\(number)-\(holder)-\(container)" }
 
-    /// Reads what `text` gave.
+    /// Parses the output of `text`.
     init?(_ text: String) {
         let parts = text.split(separator: "-", maxSplits: 2).map(String.init)
         guard parts.count == 3, let number = UInt64(parts[0]),

@@ -4,9 +4,9 @@ import Hummingbird
 import Model
 import Runner
 
-/// What a user should know about a task or schedule that was accepted under poor circumstances.
+/// Warnings about a task or schedule that was accepted in a degraded state.
 struct Receipt: Sendable {
-    /// Its wait, if that may last until an operator acts.
+    /// Why the task waits, if an operator may have to act.
     let wait: WaitView?
     private(set) var notices: [String] = []
 
@@ -16,7 +16,7 @@ struct Receipt: Sendable {
 
     init(for task: TaskID, copies: Int, ack: String?, on node: Node) {
         let report = node.waits(at: NodeDriver.now)
-        // A schedule is no task, and has no wait of its own.
+        // A schedule has no wait of its own, so check for cluster-wide obstacles.
         let reason = report.wait(of: task) ?? report.obstacleEverywhere(to: task)
         wait = reason.flatMap { Self.lastingWaits.contains($0.kind) ? WaitView($0) : nil }
         let members = node.nodes(at: NodeDriver.now).count { $0.state != .left }
@@ -41,7 +41,7 @@ struct Receipt: Sendable {
         guard case .submitted(let task, let copies) = reply,
             let status = try await driver.read({ $0.task(task) })
         else { throw Refusal(.unavailable, "the submission was not confirmed; try again") }
-        // The other's task may have reached this node only during the request.
+        // Recheck: another user's task with this ID may have arrived during the request.
         try caller.checkRepeat(of: task, status.spec)
         var view = TaskView(status)
         let receipt = try await driver.read { Receipt(for: task, copies: copies, ack: ack, on: $0) }

@@ -3,7 +3,7 @@ import ControlAPI
 import Hummingbird
 import Model
 
-/// Takes note that results were fetched, or are given up.
+/// Marks results as fetched or discarded.
 struct ResultController: Sendable {
     private let driver: NodeDriver
     private let finder: TaskFinder
@@ -15,7 +15,7 @@ struct ResultController: Sendable {
         (self.driver, self.finder) = (driver, finder)
     }
 
-    /// Only the owner's download counts: an administrator who looks at a result has not delivered it.
+    /// Marks results as fetched, but only for the owner; an admin's download does not count.
     func fetched(_ context: APIContext) async throws -> Response {
         let body: FetchedRequest = try await context.decode()
         var chunks = body.chunks ?? []

@@ -43,7 +43,7 @@ struct TaskController: Sendable {
             }
             view = try await self.view(of: task)
         case .member(let member):
-            // A member's end counts once its chunk has ended, and its outputs are copied.
+            // Wait until the member's chunk has ended and its outputs are copied.
             let chunk = try await driver.chunk(member.chunk, waitAtMost: limit) { $0.isFinal }
             guard let chunk else { throw Refusal.removed(member.chunk.array) }
             let task = await member.status(in: chunk, driver)
@@ -63,7 +63,7 @@ struct TaskController: Sendable {
         return try .json(view.shown(to: context.caller))
     }
 
-    /// All that is shown where one task is looked at.
+    /// The full view, for single-task replies.
     private func view(of task: TaskStatus) async throws -> TaskView {
         var view = TaskView(whole: task)
         view.checkpoint?.ageSeconds = task.checkpoint.map {
@@ -78,7 +78,7 @@ struct TaskController: Sendable {
         }
         if task.state.isTerminal, let files = task.outputs.files {
             view.outputs = await trees.check(view.outputs, files.digest)
-            // A node that was out of reach has brought another copy back.
+            // A returning node has restored a copy of the removed result.
             if view.outputs?.lost == false, let results = view.results, results.state == .removed,
                 results.total.count == 1
             {
@@ -151,10 +151,10 @@ struct TaskController: Sendable {
         return try .json(view)
     }
 
-    /// A task's place in the queue takes a scan of the table, so this reads a copy of the node.
+    /// Explains a wait; finding the queue position scans the table, so it uses a snapshot.
     func why(_ context: APIContext) async throws -> Response {
         let subject = try await finder.subject(of: context)
-        // A stale answer is shared among callers, so it must not depend on one.
+        // A stale reply is shared among callers, so it must not depend on the caller.
         let caller = context.query.has("stale") ? nil : context.caller
         let encode = { @Sendable in
             try await scanner.run(on: { ($0, NodeDriver.now) }) { node, now in
@@ -213,7 +213,7 @@ struct TaskController: Sendable {
                 + "the cluster has no quorum; try again, or see: client why \(member.name)")
     }
 
-    /// Cancels all tasks that have some names and labels.
+    /// Cancels all tasks matching the given names, labels or submitter.
     func cancelMatching(_ context: APIContext) async throws -> Response {
         let body: CancelRequest = try await context.decode()
         let filter = TaskFilter(names: body.names ?? [], labels: body.labels ?? [])
@@ -251,7 +251,7 @@ struct TaskController: Sendable {
 }
 
 extension TaskSubject {
-    /// The record that does the waiting: a member's chunk while that has a row, and else its array.
+    /// The record whose wait to report: a member's chunk if it has a row, else its array.
     fileprivate func waiter(in node: Node) -> TaskID {
         switch self {
         case .task(let id), .array(let id): return id

@@ -24,7 +24,7 @@ struct TaskFinder: Sendable {
         self.driver = driver
     }
 
-    /// The one task whose ID is this, or begins or ends so.
+    /// The unique task with this ID, ID prefix or ID suffix.
     func resolve(_ fragment: String, audit: AuditEntry? = nil) async throws -> TaskID {
         let found = try await driver.read { $0.find(fragment) }
         guard let first = found.first else { throw Refusal.noTask(fragment) }
@@ -64,7 +64,7 @@ struct TaskFinder: Sendable {
         return .member(member)
     }
 
-    /// The array that a request names; `parts` is what the request wants of it.
+    /// The array that a request names; `parts` is the noun for the error message.
     func array(of context: APIContext, for parts: String) async throws -> TaskID {
         guard case .array(let id) = try await subject(of: context) else {
             throw Refusal(.conflict, "task \(context.id) is not an array, so it has no \(parts)")
@@ -132,7 +132,7 @@ struct TaskFinder: Sendable {
 }
 
 extension Refusal {
-    /// The refusal for a task that never was, or is not known any more.
+    /// The refusal for an unknown task.
     static func noTask(_ fragment: String) -> Refusal {
         Refusal(
             .notFound,

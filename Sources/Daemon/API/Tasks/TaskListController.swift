@@ -4,8 +4,7 @@ import HTTPTypes
 import Hummingbird
 import Model
 
-/// Answers `GET /v1/tasks`, part by part as fast as the client reads: a list may be
-/// larger than the memory.
+/// Streams `GET /v1/tasks` in parts at the client's pace, as a list may not fit in memory.
 ///
 /// A task that changes meanwhile is shown once, as it was when its part was made.
 struct TaskListController: Sendable {
@@ -21,7 +20,7 @@ struct TaskListController: Sendable {
     private let scanner: TableScanner
     private let sharedPages = SharedResults<TaskSelection, TaskSelection.Page>()
 
-    /// How much of a list is written at once, or little more than a task over it, in bytes.
+    /// The buffer is written once it reaches this size.
     private static let partSizeBytes = 64 << 10
 
     init(_ driver: NodeDriver, _ scanner: TableScanner) {
@@ -41,7 +40,7 @@ struct TaskListController: Sendable {
             headers[omitted] = "\(page.omittedCount)"
             headers[next] = page.next?.description
         }
-        // The first part comes before the headers, so that its failure can be an error.
+        // Read the first part before sending headers, so that a failure is an HTTP error.
         let first = try await part(at: cursor, in: states)
         var response = Response { [caller = context.caller] write in
             var buffer = ByteBuffer(string: isFramed ? "" : "[")

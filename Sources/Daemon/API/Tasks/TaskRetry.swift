@@ -1,10 +1,10 @@
 import Cluster
 import Model
 
-/// The task or array that runs again whatever of an ended one is not complete.
+/// A new task or array that reruns the incomplete parts of an ended one.
 struct TaskRetry: Sendable {
     private(set) var spec: TaskSpec
-    /// How it differs from what the user may expect.
+    /// Notes for the user on how the retry differs from the original.
     private(set) var notices: [String] = []
 
     /// Plans the retry of a task, of an array, or of the one member of `task` that `only` names.
@@ -52,10 +52,10 @@ struct TaskRetry: Sendable {
         if let start { resume(task, member: member, from: start) }
     }
 
-    /// Has the retry start from a checkpoint that the user has chosen.
+    /// Starts the retry from a checkpoint that the user chose.
     ///
-    /// It waits for an original that is open. To cancel that first would take a final checkpoint,
-    /// which could displace the chosen one.
+    /// The retry waits for an unfinished original. Canceling the original first would take a final
+    /// checkpoint, which could displace the chosen one.
     private mutating func resume(_ task: TaskStatus, member: UInt32?, from start: Checkpoint) {
         notices.append("the retry resumes from checkpoint \(start.name) of \(start.time)")
         if let member {
@@ -94,7 +94,7 @@ struct TaskRetry: Sendable {
         notices.append("\(starts.count) of \(members.count) members resume from their checkpoints")
     }
 
-    /// Keeps one person's program from acting as another, who retries it.
+    /// Drops `--with-client`, so one user's program cannot act as the user who retries it.
     mutating func dropSocket() {
         guard spec.options.hasClient else { return }
         spec.options.hasClient = false
@@ -103,7 +103,7 @@ struct TaskRetry: Sendable {
                 + "the cluster")
     }
 
-    /// The trees that a node must have to take the retry in, and what users call them.
+    /// The trees a node needs to accept the retry, with their names for error messages.
     var trees: [(tree: BlobDigest, name: String)] {
         [(spec.files?.inputs, "input files"), (spec.array?.entries, "entries")]
             .compactMap { tree, name in tree.map { ($0.digest, name) } }
@@ -157,7 +157,7 @@ struct TaskRetry: Sendable {
 
     /// The dependencies that are still open, that supply files, or that decide which members run.
     private static func remainingDependencies(of task: TaskStatus) throws(Refusal) -> [Dependency] {
-        // A task starts only when all are met, which holds after its parents are collected too.
+        // If the task ran, all its dependencies were met, even if the parents are now collected.
         var remaining: [Dependency] = []
         for status in task.dependencies {
             let (dependency, isMet) = (status.dependency, status.isMet || task.hasRun)
@@ -180,7 +180,7 @@ struct TaskRetry: Sendable {
         return remaining
     }
 
-    /// Whether a stored spec is this retry from an earlier request, when other dependencies were open.
+    /// Whether `stored` is this retry from an earlier request, ignoring fields that may change.
     func isRepeated(by stored: TaskSpec) -> Bool {
         var stored = stored
         (stored.dependencies, stored.retried) = (spec.dependencies, spec.retried)

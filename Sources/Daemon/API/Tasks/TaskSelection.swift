@@ -21,10 +21,10 @@ struct TaskSelection: Hashable, Sendable {
     private let isNewestFirst: Bool
     /// Whether the limit keeps the tasks that were submitted first.
     private let keepsOldest: Bool
-    /// Whether a selection that was made a moment ago will do.
+    /// Whether a recently cached selection is acceptable.
     private let allowsStale: Bool
 
-    /// The largest selection that is kept for other requests.
+    /// The largest selection that is cached.
     private static let sharedCountMax = 1_000
 
     /// Reads a request's parameters.

@@ -18,7 +18,7 @@ extension WaitView {
             caller?.maySeeDetails(of: node.spec(of: task)?.submitter) == true,
             let cause = node.startFailure(of: task)
         {
-            // Gathering nodes is no attempt.
+            // Gathering ranks does not count as an attempt.
             let noun = node.spec(of: task)?.ranks == nil ? "attempt" : "try"
             wait.reason += " (last \(noun): \(cause))"
         }
