@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 import SimulationHarness
 
-/// `simulate validate`: the simulator's own proof.
+/// `simulate validate`: checks the simulator against published results.
 struct ValidateCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "validate",

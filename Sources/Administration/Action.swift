@@ -14,7 +14,7 @@ package protocol AdminSettings {
     var mutation: NodeMutation? { get }
 }
 
-/// What operators' requests, and the node's own course, ask `Node` to do.
+/// The actions that operator requests and lifecycle changes ask `Node` to perform.
 package enum Action: TargetAction {
     case common(CommonAction)
     /// Write rows to disk, and tell their owner, if any, the result.
@@ -29,7 +29,7 @@ package enum Action: TargetAction {
     case endAllContainers(because: EndCause)
     /// Take a periodic checkpoint now, unless one is being taken.
     case takeCheckpoint(ContainerID)
-    /// Have the scheduler look at its candidates again.
+    /// Make the scheduler recheck its candidates.
     case wakeScheduler
     /// Carry out a command about this node's drain.
     indirect case drain(DrainCommand, for: DrainStore.Asker)
@@ -37,19 +37,19 @@ package enum Action: TargetAction {
     case cancelHandover
     /// The node stays in the cluster after all, and takes work again unless it is being drained.
     case abortLeave
-    /// Tell people that this node was evicted.
+    /// Report this node's eviction to the user.
     case evicted
     /// End the process with this error.
     case stop(reason: String)
 }
 
-/// Who is told the result of a write.
+/// The owner of a disk write, which is notified of the result.
 package enum AdminWrite: Sendable {
     /// The rows of a rotated key; the driver then stores the key itself.
     case key(PublicKey)
     /// The row of this node's drain.
     case drain
-    /// A client, which then gets this reply.
+    /// A write for a client, which then gets this reply.
     case client(RequestID, NodeReply)
     /// The rows that make the node a member, and the client that asked it to join, if any.
     case membership(RequestID?)

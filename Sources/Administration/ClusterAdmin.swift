@@ -3,21 +3,20 @@ package import Lock
 package import Messaging
 package import Model
 
-/// Carries out operators' requests to change the cluster: join, tokens, evict, rotate, forget, recover
-/// and drain.
+/// Carries out operators' requests to change the cluster: join, tokens, evict, rotate, forget,
+/// recover and drain.
 ///
-/// Each operation has a state machine of its own. This type gives each one the answers
-/// of membership and lock.
+/// Each operation has its own state machine. This type routes gossip and lock effects to them.
 package struct ClusterAdmin: Sendable {
     /// The deadlines of the operations.
     package enum Timer {
-        /// The lock has not said in time whether the node is forgotten.
+        /// The request to forget this node timed out in the lock.
         case forgetUnanswered(NodeID)
-        /// The lock has not said in time whether the eviction is committed.
+        /// The eviction timed out before the lock confirmed it.
         case evictionUnanswered(RequestID)
-        /// The lock has not said in time whether the key is rotated.
+        /// The key rotation timed out before the lock confirmed it.
         case rotationUnanswered(RequestID)
-        /// The disk refused the rows of the new key, and is to be asked again.
+        /// Time to retry the failed write of the new key's rows.
         case keySaveDue(PublicKey)
         /// A member has not answered the drain command with this number yet.
         case drainUnanswered(UInt64)
@@ -28,7 +27,7 @@ package struct ClusterAdmin: Sendable {
 
     /// Joins a cluster.
     package var join = JoinOperation()
-    /// Shuts a member out.
+    /// Evicts a member.
     package var eviction: EvictOperation
     /// Replaces this node's key.
     package var rotation: KeyRotation
@@ -45,7 +44,7 @@ package struct ClusterAdmin: Sendable {
         rotation = KeyRotation(nodeName: nodeName)
     }
 
-    /// Takes in what membership reports about an operation; other effects are ignored.
+    /// Routes a gossip effect to its operation; unrelated effects are ignored.
     package mutating func handle(_ effect: GossipEffect, _ membership: Membership) -> [Action] {
         switch effect {
         case .joined: join.succeeded()
@@ -60,7 +59,7 @@ package struct ClusterAdmin: Sendable {
         }
     }
 
-    /// Takes in what the lock reports about an operation; other effects are ignored.
+    /// Routes a lock effect to its operation; unrelated effects are ignored.
     package mutating func handle(
         _ effect: LockEffect, _ membership: inout Membership, _ lock: LockNode, at now: Instant
     ) -> [Action] {

@@ -8,9 +8,9 @@ package struct EvictOperation: Sendable {
     private struct Pending: Sendable {
         let request: RequestID
         let nodes: [NodeID]
-        /// Whether the lock has committed it; membership applies it a little later.
+        /// Whether the lock has committed the eviction; membership applies it a little later.
         var isCommitted = false
-        /// Whether the client was already told that it timed out.
+        /// Whether the client already got a timeout reply.
         var isAnswered = false
     }
 
@@ -40,7 +40,6 @@ package struct EvictOperation: Sendable {
         return isRetry ? [timer] : [timer, .lock(.changeRing(.eviction(eviction)))]
     }
 
-    /// The lock has decided.
     mutating func answered(_ answer: RingChangeAnswer, _ membership: Membership) -> [Action] {
         switch answer {
         case .agreed:
@@ -63,7 +62,7 @@ package struct EvictOperation: Sendable {
         return finish(.evicted(pending.nodes))
     }
 
-    /// The client has waited long enough; the lock may still commit the eviction.
+    /// Replies with a timeout; the lock may still commit the eviction.
     mutating func timedOut(
         _ request: RequestID, _ membership: Membership, _ lock: LockNode
     ) -> [Action] {
@@ -152,7 +151,7 @@ extension Membership {
             time: eviction.time, author: eviction.author, authorName: member(eviction.author)?.name)
     }
 
-    /// What this node answers once it is out of its cluster; `nil` while it is not.
+    /// The error that this node returns after its eviction; `nil` if it is not evicted.
     package var evictionRefusal: Refusal? {
         guard let change = ownEviction?.kind else { return nil }
         let cleanUp = "run 'daemon purge' to remove what it left running"
@@ -175,13 +174,13 @@ extension Membership {
     package var nonMemberRefusal: Refusal? { evictionRefusal ?? (isMember ? nil : .notMember) }
 }
 
-/// How a node was shut out.
+/// When and by whom a node was evicted.
 package struct EvictionStatus: Hashable, Sendable {
-    /// When, by the clock of the member that was asked for it.
+    /// The time of the eviction, by its author's clock.
     package var time: WallTime
-    /// At which member.
+    /// The member at which the eviction was requested.
     package var author: NodeID
-    /// That member's name, when it is known.
+    /// The author's name, if known.
     package var authorName: String?
 
     fileprivate var attribution: String { "by \(authorName ?? "\(author)") at \(time)" }

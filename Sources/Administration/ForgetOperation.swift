@@ -30,7 +30,7 @@ package struct ForgetOperation: Sendable {
         return [.timer(.admin(.forgetUnanswered(node)), due: due), .lock(.forget(node))]
     }
 
-    /// The lock has forgotten the node, or refuses to.
+    /// Replies to the waiting clients once the lock has forgotten the node, or refused.
     mutating func answered(
         _ node: NodeID, isRefused: Bool, _ membership: Membership, _ lock: LockNode, at now: Instant
     ) -> [Action] {
@@ -43,7 +43,7 @@ package struct ForgetOperation: Sendable {
         return finish(node, .refused(Refusal(.conflict, text)))
     }
 
-    /// The lock has not answered; it may still forget the node.
+    /// Replies with a timeout; the lock may still forget the node.
     mutating func timedOut(_ node: NodeID, _ membership: Membership, _ lock: LockNode) -> [Action] {
         let remedy = QuorumLoss(lock, membership)?.remedy ?? "try again later"
         let text = "the lock has no quorum: a majority of its voters does not answer; \(remedy)"

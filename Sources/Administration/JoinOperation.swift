@@ -22,15 +22,14 @@ package struct JoinOperation: Sendable {
         return [.gossip(.join(seeds: seeds, token: token))]
     }
 
-    /// The node was admitted.
+    /// Handles this node's admission.
     ///
-    /// The client is answered by an empty write that queues behind the membership rows. The node and
-    /// its peers may know each other before that.
+    /// The reply waits for an empty write queued behind the membership rows, so it follows their
+    /// persistence. The node and its peers may know each other before that.
     mutating func succeeded() -> [Action] {
         request.take().map { [.persist([], for: .membership($0))] } ?? []
     }
 
-    /// The node was not admitted.
     mutating func failed(_ refusal: Refusal) -> [Action] {
         request.take().map { [.refuse($0, refusal)] } ?? []
     }

@@ -7,11 +7,11 @@ package import Model
 package struct KeyRotation: Sendable {
     private struct Pending: Sendable {
         let request: RequestID
-        /// Whether the client was already told that it timed out.
+        /// Whether the client already got a timeout reply.
         var isAnswered = false
     }
 
-    /// How long to wait before the disk is asked again to save a new key.
+    /// The delay before retrying a failed write of a new key.
     static let saveRetryInterval: Duration = .seconds(5)
 
     private let nodeName: String
@@ -43,7 +43,7 @@ package struct KeyRotation: Sendable {
         return [timer, .lock(.changeRing(.rotation(rotation)))]
     }
 
-    /// The lock has decided; if it agreed, `succeeded` follows when membership applies the change.
+    /// Handles the lock's decision; on approval, `succeeded` follows once membership applies it.
     mutating func answered(
         _ answer: RingChangeAnswer, _ membership: inout Membership
     ) -> [Action] {
@@ -60,7 +60,7 @@ package struct KeyRotation: Sendable {
         return reply + [.notice(.error, "node \(nodeName): \(refusal.message)")]
     }
 
-    /// The node signs with its new key.
+    /// Saves the new key and replies, once the node signs with that key.
     mutating func succeeded(_ key: PublicKey, _ membership: Membership) -> [Action] {
         let text =
             "this node's key was rotated (number \(membership.keySerial)); the previous key is no "
@@ -68,10 +68,10 @@ package struct KeyRotation: Sendable {
         return [KeyRotation.save(key, membership), .notice(.warning, text)] + finish(.accepted)
     }
 
-    /// Another daemon has rotated this node's key first.
+    /// Fails the request, because another daemon rotated this node's key first.
     mutating func superseded() -> [Action] { finish(.refused(.keySuperseded)) }
 
-    /// The client has waited long enough; the lock may still commit the rotation.
+    /// Replies with a timeout; the lock may still commit the rotation.
     mutating func timedOut(
         _ request: RequestID, _ membership: Membership, _ lock: LockNode
     ) -> [Action] {

@@ -5,38 +5,38 @@ package import Messaging
 package import Model
 package import Table
 
-/// The node's own course: starting, active, stopping, leaving, or stopped for good.
+/// The node's lifecycle: starting, active, stopping, leaving, or stopped for good.
 ///
-/// An operator's `Drain` outlasts the phases: it holds through a restart, and through a failed leave.
+/// An operator's `Drain` is separate: it survives a restart and a failed leave.
 ///
-/// Leaving has five steps: hand back all claims, copy the file trees, wait until peers have every
+/// Leaving has five steps: release all claims, copy the file trees, wait until peers have every
 /// unfinished task, leave the lock's voters, and tell the members. If a step fails, the node stays.
 package struct Lifecycle: Sendable {
-    /// What the node is doing.
+    /// The phases of the lifecycle.
     package enum Phase: Hashable {
-        /// It has not handled its first event yet.
+        /// The node has not handled its first event yet.
         case starting
-        /// It serves clients, and takes work unless it is being drained.
+        /// The node serves clients, and takes work unless it is being drained.
         case active
         /// The daemon is about to end; running tasks go on.
         case stopping
-        /// It hands everything back, then leaves and answers this request.
+        /// The node hands over its work, then leaves and answers this request.
         case leaving(RequestID)
-        /// It has stopped: another daemon has its identity, or its membership could not be saved.
+        /// Stopped: another daemon has the node's identity, or saving the membership failed.
         case halted
-        /// It was evicted; its containers end with their lease at the latest.
+        /// The node was evicted; its containers end with their lease at the latest.
         case evicted
     }
 
-    /// A step of leaving that has not finished in time, or one of draining that is due.
+    /// A timeout of a step of leaving, or a wake-up for the drain.
     package enum Timer {
         case drain
         case handover(RequestID)
         case voteTransfer(RequestID)
     }
 
-    /// How long a leaving node without claims waits for peers to have its tasks, and for the lock to
-    /// say which tasks wait for it.
+    /// How long a leaving node without claims waits for peers to replicate its tasks, and for the
+    /// lock to report which tasks wait for it.
     static let handoverWait = BlobTiming.handoverWait
 
     private let name: String
@@ -44,7 +44,7 @@ package struct Lifecycle: Sendable {
     private let voteTransferWait: Duration
     /// When this process started.
     package let started: Instant
-    /// What the node is doing.
+    /// The current phase.
     package private(set) var phase = Phase.starting
     /// An operator's drain, if there is one.
     package var drain: Drain
@@ -52,7 +52,7 @@ package struct Lifecycle: Sendable {
     package private(set) var isPoweringOff = false
     /// Whether the node bootstraps a cluster, and has not written its first rows yet.
     private var isBootstrapping: Bool
-    /// Whether the handover is done, and the lock was asked to let this node go.
+    /// Whether the handover is done, and the node has asked to leave the lock's voters.
     package private(set) var hasHandedOver = false
     /// Whether the lock may hold claims for this leaving node that only a new session releases.
     private var needsFinalSession = false
@@ -82,7 +82,7 @@ package struct Lifecycle: Sendable {
     /// Whether the node may claim tasks.
     package var takesWork: Bool { phase == .active && !drain.store.stopsClaims }
 
-    /// Takes a command about this node's drain; `continueDraining` answers it.
+    /// Queues a command about this node's drain; `continueDraining` answers it.
     package mutating func serve(_ command: DrainCommand, for asker: DrainStore.Asker) -> [Action] {
         let obstacle: String
         switch phase {
@@ -123,21 +123,21 @@ package struct Lifecycle: Sendable {
         }
     }
 
-    /// The node has no usable session; if it is leaving, it may need one more.
+    /// Notes the loss of the lock session; a leaving node may need one more.
     ///
-    /// Lease-bound tasks are free once the lease is over. Others would wait for ever, since the lock
-    /// takes nothing back from a session that has ended. Only the lock knows which claims that
-    /// session held, because a grant may have been lost on its way.
+    /// Lease-bound tasks are freed when the lease expires. Others would wait for ever, since the
+    /// lock accepts no release from an ended session. Only the lock knows which claims that session
+    /// held, because a grant may have been lost in transit.
     package mutating func sessionLost(_ table: TaskTable) {
         if isHandingOver { needsFinalSession = table.hasTaskThatWaits }
     }
 
-    /// A new session has released whatever the last one held.
+    /// Notes that a new session has released the previous session's claims.
     package mutating func sessionOpened() { needsFinalSession = false }
 
     // MARK: Leaving
 
-    /// Whether the node is leaving, and has not asked the lock to let it go yet.
+    /// Whether the node is leaving, and has not yet asked to leave the lock's voters.
     package var isHandingOver: Bool {
         if case .leaving = phase { !hasHandedOver } else { false }
     }
@@ -167,7 +167,7 @@ package struct Lifecycle: Sendable {
         return drain.interruptHandover() + [.endAllContainers(because: .handedBack)]
     }
 
-    /// Claims and file trees are handed over: the table checks that peers have all unfinished tasks.
+    /// Once claims and trees are handed over, checks that peers have all unfinished tasks.
     package func startHandover(
         _ replica: TableReplica, _ trees: TreeService, _ membership: Membership, at now: Instant
     ) -> [Action] {
@@ -202,7 +202,7 @@ package struct Lifecycle: Sendable {
         return [.timer(.lifecycle(.voteTransfer(request)), due: due), .lock(.leaveVoters)]
     }
 
-    /// The members were told: the node has left.
+    /// Completes the leave, once the members have been notified.
     package mutating func left() -> [Action] {
         guard case .leaving(let request) = phase else { return [] }
         phase = .stopping
@@ -273,7 +273,7 @@ package struct Lifecycle: Sendable {
 
     // MARK: Stopping for good
 
-    /// This node was evicted: it claims nothing more, and ends what it runs.
+    /// Handles this node's eviction: stops claiming, and ends all containers.
     package mutating func evicted(_ membership: Membership) -> [Action] {
         guard phase != .halted, phase != .evicted else { return [] }
         var actions: [Action] = []
@@ -286,7 +286,7 @@ package struct Lifecycle: Sendable {
         return actions + [.evicted]
     }
 
-    /// An older daemon runs with this node's key.
+    /// Halts the node, because an older daemon runs with its key.
     package mutating func duplicateFound(at address: PeerAddress, since: WallTime) -> [Action] {
         halt(
             because: "another daemon with this node's key has been running at \(address) since "
@@ -295,14 +295,14 @@ package struct Lifecycle: Sendable {
                 + "--data-dir)")
     }
 
-    /// Another daemon has rotated this node's key.
+    /// Halts the node, because another daemon has rotated its key.
     package mutating func keySuperseded() -> [Action] {
         halt(because: Refusal.keySuperseded.message)
     }
 
-    /// The disk refused the rows that make this node a member.
+    /// Stops the node, because writing its membership rows failed.
     ///
-    /// Later writes would belong to no member, so the node stops, and its next start begins afresh.
+    /// Later writes would belong to no member. The next start begins afresh.
     package mutating func membershipNotSaved(_ cause: String, for request: RequestID?) -> [Action] {
         phase = .halted
         let text =

@@ -11,7 +11,7 @@ package struct QuorumLoss: CustomStringConvertible {
     /// The names of the reachable nodes whose votes are lost, if they are part of the cause.
     private var voteless: [String] = []
 
-    /// `nil` while a majority is reachable, or no voter is known.
+    /// Detects a quorum loss; `nil` while a majority is reachable, or no voter is known.
     package init?(_ lock: borrowing LockNode, _ membership: borrowing Membership) {
         let voters = lock.voters
         let missing = voters.filter { $0 != membership.id && !membership.isReachable($0) }
@@ -20,8 +20,8 @@ package struct QuorumLoss: CustomStringConvertible {
         unreachable = missing.map { membership.displayName(of: $0) }.sorted()
     }
 
-    /// The same for people, who also need to hear of what a restored backup leaves: voters that can no
-    /// longer vote, or a node that finds nobody to tell it who the voters are.
+    /// Detects a quorum loss for diagnostics, including the cases after a restored backup: voters
+    /// that can no longer vote, or a node that can't learn who the voters are.
     package init?(diagnosing lock: borrowing LockNode, _ membership: borrowing Membership) {
         let plain = QuorumLoss(lock, membership)
         guard lock.session == nil else {
@@ -81,10 +81,9 @@ package struct QuorumLoss: CustomStringConvertible {
             + "and switched off, \(recover)"
     }
 
-    /// The same as a task's reason for waiting.
+    /// The quorum loss as a task's wait reason.
     package var wait: WaitReason { WaitReason(.noQuorum, description, remedy: remedy) }
 
-    /// What a request that the lock has not answered is waiting for.
     static func describeWait(_ lock: LockNode, _ membership: Membership) -> String {
         QuorumLoss(diagnosing: lock, membership)?.description ?? "waiting for the lock's voters"
     }

@@ -9,10 +9,10 @@ package import Table
 package struct RecoverOperation: Sendable {
     private var request: RequestID?
 
-    /// Starts a new generation of the lock on this node, from what its task table knows.
+    /// Starts a new generation of the lock on this node, from its task table.
     ///
     /// Refused while a majority of the voters looks alive, or any reachable node is in contact with
-    /// one.
+    /// a majority.
     package mutating func start(
         for request: RequestID, _ phase: Lifecycle.Phase, _ membership: Membership,
         _ lock: LockNode, _ table: TaskTable, at now: Instant
@@ -28,14 +28,14 @@ package struct RecoverOperation: Sendable {
         return [.lock(.recover(LockRecovery(from: table, ringChanges: membership.ringChanges)))]
     }
 
-    /// A new generation has begun, on this node or another.
+    /// Logs a new generation, begun by any node, and answers a waiting client.
     mutating func succeeded(_ generation: UInt32) -> [Action] {
         let text = "the lock was recovered as generation \(generation); earlier ones are invalid"
         let reply: [Action] = request.take().map { [.reply($0, .accepted)] } ?? []
         return [.notice(.warning, text)] + reply
     }
 
-    /// The poll of the other members has found a reason not to recover.
+    /// Refuses the request with the reason that the recovery poll found.
     mutating func refused(
         _ obstacle: RecoveryRefusal, _ membership: Membership, _ lock: LockNode, at now: Instant
     ) -> [Action] {
@@ -83,7 +83,7 @@ package struct RecoverOperation: Sendable {
 }
 
 extension LockRecovery {
-    /// Gathers all that the table knows about claims and outcomes.
+    /// Collects all claims and outcomes from the task table.
     fileprivate init(from table: TaskTable, ringChanges: [KeyRingChange]) {
         self.init()
         self.ringChanges = ringChanges

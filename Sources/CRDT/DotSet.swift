@@ -1,6 +1,6 @@
-/// One mutation of one replica: which life of it, and as how manieth.
+/// Identifies one change by its replica's process instance and a sequence number.
 public struct Dot: Hashable, Comparable, Sendable {
-    /// The life of the replica, drawn at random at its start.
+    /// The replica's process instance, drawn at random at startup.
     public var origin: UInt64
     /// Counts from 1.
     public var sequence: UInt64
@@ -17,13 +17,13 @@ public struct Dot: Hashable, Comparable, Sendable {
     /// After every other dot.
     package static let last = Dot(origin: .max, sequence: .max)
 
-    /// The next dot of all; the last one is its own.
+    /// The next dot in sort order; `last` is its own successor.
     package var successor: Dot {
         if sequence < .max { return Dot(origin: origin, sequence: sequence + 1) }
         return origin < .max ? Dot(origin: origin + 1, sequence: 0) : self
     }
 
-    /// Tells whether both name the same mutation.
+    /// Whether both dots name the same change.
     @inlinable
     public static func == (left: Dot, right: Dot) -> Bool {
         left.sequence == right.sequence && left.origin == right.origin
@@ -37,18 +37,18 @@ public struct Dot: Hashable, Comparable, Sendable {
     }
 }
 
-/// A set of dots, kept as intervals per origin: equal neighbours merge, gaps stay.
+/// A set of dots, kept as intervals per origin; adjacent intervals merge.
 ///
-/// As a causal context it is a transfer cache: it tells what need not be sent again, and never
-/// that something is gone.
+/// As a causal context it is only a transfer cache: it shows what need not be resent, and never
+/// implies a deletion.
 package struct DotSet: Lattice, Sendable {
-    /// By origin; none without an interval.
+    /// The intervals by origin; no entry is empty.
     private var ranges = RangedMap<UInt64, OriginIntervals>()
 
     /// How many intervals are kept.
     package private(set) var intervalCount = 0
 
-    /// A number that equal sets share, the same in every process: the sum over all intervals.
+    /// The sum of all intervals' hashes; equal sets have the same one in every process.
     package var fingerprint: UInt64 { ranges.fingerprint }
 
     /// The empty set.
@@ -57,7 +57,7 @@ package struct DotSet: Lattice, Sendable {
     /// The origins that occur, sorted.
     package var origins: [UInt64] { ranges.keys }
 
-    /// Whether nothing is in it.
+    /// Whether the set has no dots.
     package var isEmpty: Bool { ranges.count == 0 }
 
     /// The intervals of an origin, in rising order.
@@ -77,14 +77,14 @@ package struct DotSet: Lattice, Sendable {
         return index < known.count && known[index].lowerBound <= interval.lowerBound
     }
 
-    /// What an interval becomes together with those of the set that it overlaps or touches.
+    /// The union of `interval` with the set's intervals that it overlaps or touches.
     package func interval(
         joining interval: ClosedRange<UInt64>, of origin: UInt64
     ) -> ClosedRange<UInt64> {
         ranges[origin]?.merged(interval).interval ?? interval
     }
 
-    /// Whether an interval overlaps or touches one of the set, and so adds none.
+    /// Whether `interval` overlaps or touches a stored one, so inserting adds no interval.
     package func touches(_ interval: ClosedRange<UInt64>, of origin: UInt64) -> Bool {
         ranges[origin].map { !$0.merged(interval).replaced.isEmpty } ?? false
     }
@@ -109,7 +109,7 @@ package struct DotSet: Lattice, Sendable {
         return isNew
     }
 
-    /// The union of both.
+    /// Adds all dots of `other`.
     @discardableResult
     package mutating func join(_ other: DotSet) -> Bool {
         if other.fingerprint == fingerprint, other == self { return false }
@@ -146,7 +146,7 @@ package struct DotSet: Lattice, Sendable {
 }
 
 extension DotSet: Hashable {
-    /// Tells whether both hold the same dots.
+    /// Whether both sets hold the same dots.
     package static func == (left: DotSet, right: DotSet) -> Bool {
         left.intervalCount == right.intervalCount && left.fingerprint == right.fingerprint
             && left.ranges.keys == right.ranges.keys && left.ranges.values == right.ranges.values
@@ -160,9 +160,9 @@ extension DotSet: Hashable {
 
 /// The dots of one origin as intervals.
 private struct OriginIntervals: Fingerprinted, Hashable, Sendable {
-    /// Closed, sorted, with a gap between each two.
+    /// Sorted intervals that neither overlap nor touch.
     private(set) var list: [ClosedRange<UInt64>]
-    /// The sum over all intervals.
+    /// The sum of all intervals' hashes.
     private(set) var fingerprint: UInt64
 
     init(_ interval: ClosedRange<UInt64>, of origin: UInt64) {
@@ -172,7 +172,7 @@ private struct OriginIntervals: Fingerprinted, Hashable, Sendable {
 
     /// Adds an interval; returns whether any of its dots is new.
     mutating func insert(_ interval: ClosedRange<UInt64>, of origin: UInt64) -> Bool {
-        // Mostly it is the next dot of all.
+        // Fast path: the interval directly follows the last one.
         if let last = list.last, interval.lowerBound > last.upperBound,
             interval.lowerBound - last.upperBound == 1
         {
@@ -194,7 +194,7 @@ private struct OriginIntervals: Fingerprinted, Hashable, Sendable {
         return true
     }
 
-    /// What an interval becomes together with those that it overlaps or touches, and which those are.
+    /// The union of `interval` with the intervals it overlaps or touches, and their indices.
     func merged(
         _ interval: ClosedRange<UInt64>
     ) -> (interval: ClosedRange<UInt64>, replaced: Range<Int>) {
@@ -258,10 +258,10 @@ extension DotSet {
         return page(from: lower, through: upper, intervalsMax: .max).set
     }
 
-    /// The beginning of the part between two dots, at most `intervalsMax` intervals of it.
+    /// At most the first `intervalsMax` intervals between two dots.
     ///
-    /// - Returns: The part, and the dot through which it tells everything: `upper` unless it was
-    ///   cut. What lies behind is not claimed, nor said to be absent.
+    /// - Returns: The page, and the last dot that it covers: `upper` unless it was truncated. The
+    ///   page says nothing about later dots.
     package func page(
         from lower: Dot, through upper: Dot, intervalsMax: Int
     ) -> (set: DotSet, through: Dot) {
@@ -288,10 +288,10 @@ extension DotSet {
         return (set, isCut ? end : upper)
     }
 
-    /// How many parts `bucketFingerprints` tells apart: by the origin's first byte.
+    /// The number of buckets; an origin's first byte selects its bucket.
     package static let bucketCount = 256
 
-    /// The dots of one bucket: its first and its last.
+    /// The first and last dot of a bucket.
     package static func bucket(_ number: Int) -> (lower: Dot, upper: Dot) {
         let first = UInt64(number) << 56
         return (
@@ -300,10 +300,10 @@ extension DotSet {
         )
     }
 
-    /// In which bucket a dot is.
+    /// The bucket that a dot falls into.
     package static func bucket(of dot: Dot) -> Int { Int(dot.origin >> 56) }
 
-    /// The fingerprint of each bucket: where two sets differ, without either being sent.
+    /// Each bucket's fingerprint, to find where two sets differ without sending them.
     package var bucketFingerprints: [UInt64] {
         var sums = [UInt64](repeating: 0, count: DotSet.bucketCount)
         ranges.forEach(from: 0, to: nil) { origin, own in

@@ -1,7 +1,7 @@
-/// Short numbers that stand for long contents: equal contents have equal ones, and others hardly ever.
+/// 64-bit content hashes, which rarely collide by chance.
 ///
-/// Not for proofs: whoever chooses the contents can make two that agree. Sums of fingerprints
-/// stand for sets, so that a set's is kept up with every change of a member.
+/// Not cryptographic: an attacker who chooses the contents can make a collision. A set's
+/// fingerprint is the sum of its elements', so it can be updated incrementally.
 public enum Fingerprint {
     /// Spreads the bits of a word over all 64 (the finaliser of SplitMix64).
     @inlinable
@@ -12,10 +12,9 @@ public enum Fingerprint {
         return mixed ^ (mixed >> 31)
     }
 
-    /// What a word adds to the fingerprint of several, by its place among them.
+    /// One word's term in the fingerprint of several, given its position.
     ///
-    /// Their sum stands for all: no word waits for the one before, and one that is absent differs
-    /// from zero.
+    /// The terms are summed, so they are computed independently. An absent word differs from zero.
     @inlinable
     public static func part(_ place: UInt64, _ word: UInt64) -> UInt64 {
         mix(word &+ place &* 0x9E37_79B9_7F4A_7C15)

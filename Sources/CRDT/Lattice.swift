@@ -12,7 +12,7 @@ public protocol Lattice {
 
 /// A flag that can only be raised.
 package struct RaisedFlag: Lattice, Hashable, Sendable {
-    /// Whether it is raised.
+    /// Whether the flag is set.
     package private(set) var isRaised: Bool
 
     /// Makes a flag.
@@ -20,7 +20,7 @@ package struct RaisedFlag: Lattice, Hashable, Sendable {
         self.isRaised = isRaised
     }
 
-    /// Raised when either is.
+    /// Raises this flag if `other` is raised.
     @discardableResult
     package mutating func join(_ other: RaisedFlag) -> Bool {
         defer { isRaised = isRaised || other.isRaised }
@@ -28,11 +28,11 @@ package struct RaisedFlag: Lattice, Hashable, Sendable {
     }
 }
 
-/// A lattice that knows under which key it is kept; joins do not change the key.
+/// A lattice value that carries its own map key; joins do not change the key.
 public protocol KeyedLattice: Lattice {
-    /// What tells it from others.
+    /// The type of the map key.
     associatedtype Key: Comparable
-    /// Where it belongs.
+    /// The value's key in the map.
     var key: Key { get }
 }
 
@@ -57,7 +57,7 @@ public struct TopMap<let capacity: Int, Value: KeyedLattice>: Lattice {
         return index < kept.count && kept[index].key == key ? kept[index] : nil
     }
 
-    /// Joins a value into that of its key; nothing happens to one whose key is too small to be kept.
+    /// Joins a value into its key's entry; a full map ignores a key below all of its own.
     @inlinable
     @discardableResult
     public mutating func join(_ value: Value) -> Bool {
@@ -74,13 +74,13 @@ public struct TopMap<let capacity: Int, Value: KeyedLattice>: Lattice {
         return true
     }
 
-    /// Where the value with the largest key is that `isWanted` accepts.
+    /// The index of the value with the largest key that `isWanted` accepts.
     @inlinable
     public func lastIndex(where isWanted: (Value) -> Bool) -> Int? {
         kept.lastIndex(where: isWanted)
     }
 
-    /// Replaces a value in place by one that joining would make of it: no smaller, of the same key.
+    /// Mutates a value in place; like a join, `body` must keep the key and never shrink it.
     @inlinable
     public mutating func grow<Result>(at index: Int, _ body: (inout Value) -> Result) -> Result {
         body(&kept[index])

@@ -1,12 +1,11 @@
 /// Finding keys without a search.
 extension RangedMap {
-    /// Where keys were found last: guesses, believed only when the map has the key there.
+    /// A cache of the positions where keys were last found; each guess is checked before use.
     ///
-    /// Two keys of one hash take each other's place, and are searched for in turn: whoever chooses keys
-    /// like that gets the searches that there are without guesses, no more. Takes at most twelve
-    /// bytes for each of the most keys that there were at a time.
+    /// Colliding keys evict each other and fall back to a search, so hostile keys cost no more than
+    /// having no cache. Takes at most twelve bytes per key, at the map's peak size.
     public struct Guesses: Sendable {
-        /// Chunk and offset in one number; where in the list, the key's hash tells.
+        /// Packed chunk and offset, indexed by the key's hash.
         @usableFromInline var places: [UInt32] = []
 
         /// Makes a table without guesses.
@@ -15,12 +14,11 @@ extension RangedMap {
         /// How many bits the offset takes.
         @inlinable static var offsetBits: UInt32 { 8 }
 
-        /// Makes room for the guesses of so many keys; those that there were are lost when there is
-        /// too little.
+        /// Grows the cache for `keyCount` keys if needed, which discards all guesses.
         @inlinable
         mutating func makeRoom(for keyCount: Int) {
             guard places.count < keyCount * 2 else { return }
-            // All begin as the guess that a key is the first one.
+            // Every entry starts out pointing to the first key.
             places = [UInt32](repeating: 0, count: keyCount * 3)
         }
 
@@ -45,16 +43,16 @@ extension RangedMap {
         }
     }
 
-    /// Where each of some keys is, if it is there.
+    /// Looks up the positions of many keys at once.
     ///
-    /// Keys that are anywhere in a large map make each step of a search wait for memory. Here all
-    /// guesses are read, then all are checked, so that they wait together; few need a search.
+    /// In a large map, each step of a search misses the CPU cache. Here all guesses are read, then
+    /// all are checked, so the misses overlap; few keys need a search.
     ///
     /// - Parameters:
-    ///   - keys: The keys, known or not.
-    ///   - guesses: Where the keys may be; those that were wrong are put right.
-    ///   - hash: Spreads the keys over all numbers.
-    /// - Returns: For each key its place, in their order.
+    ///   - keys: The keys, present or not.
+    ///   - guesses: The position cache; wrong entries are corrected.
+    ///   - hash: A uniform hash of a key.
+    /// - Returns: Each key's position, in the order of `keys`.
     @inlinable
     public func positions(
         of keys: [Key], guesses: inout Guesses, hash: (Key) -> UInt64
@@ -71,7 +69,7 @@ extension RangedMap {
         }
     }
 
-    /// Where a key is, if it is there; at once when it is still where it was before.
+    /// A key's position, if present; needs no search if the key is still at `place`.
     @inlinable
     public func position(of key: Key, before place: Position) -> Position? {
         holds(key, at: place) ? place : position(of: key)

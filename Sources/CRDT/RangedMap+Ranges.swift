@@ -1,4 +1,4 @@
-/// Ranges of keys: from the first one given (included) to the last (excluded, `nil` for the end).
+/// Operations on key ranges: `lower` is included, `upper` excluded (`nil` for no bound).
 extension RangedMap {
     /// How many keys lie in a range, and the sum of their values' fingerprints.
     @inlinable
@@ -42,9 +42,9 @@ extension RangedMap {
         }
     }
 
-    /// The keys that divide a range into `parts` about equal ones: fewer when it has fewer keys.
+    /// Splits a range into `parts` of about equal size, or fewer if it has fewer keys.
     ///
-    /// - Returns: Pairs of neighbours; between the two of a pair goes the boundary.
+    /// - Returns: For each boundary, the keys just below and above it.
     @inlinable
     public func boundaries(
         from lower: Key, to upper: Key?, parts: Int

@@ -1,11 +1,11 @@
-/// A map in order of its keys whose ranges have fingerprints: what range-based reconciliation and
-/// lookups by interval need.
+/// A sorted map with fingerprints of key ranges, for range-based reconciliation and interval
+/// lookups.
 ///
-/// Kept in sorted chunks: keys that rise, as identifiers ordered by time do, are appended, and
-/// fill their chunks. A lookup takes two binary searches. Public, so that it is compiled for its keys
-/// and values where it is used (`Docs/Internals/Decisions/0014`).
+/// Stored in sorted chunks: ascending keys, such as time-ordered IDs, are appended and fill their
+/// chunks. A lookup takes two binary searches. Public, so that it is specialized for its key and
+/// value types where it is used (`Docs/Internals/Decisions/0014`).
 public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Sendable>: Sendable {
-    /// Neighbours, in order of their keys.
+    /// A run of consecutive entries, sorted by key.
     @usableFromInline
     struct Chunk: Sendable {
         @usableFromInline var keys: [Key]
@@ -23,7 +23,7 @@ public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Senda
 
         @inlinable
         mutating func insert(_ value: Value, for key: Key, at offset: Int) {
-            // Keys that rise come at the end, where nothing has to move.
+            // Ascending keys are appended, so nothing has to move.
             if offset == keys.count {
                 keys.append(key)
                 values.append(value)
@@ -33,7 +33,7 @@ public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Senda
             }
         }
 
-        /// Changes a value in place; returns by how much its fingerprint has changed, too.
+        /// Changes a value in place, and also returns the change in its fingerprint.
         @inlinable
         mutating func modify<Result>(
             _ offset: Int, _ body: (inout Value) -> Result
@@ -62,7 +62,7 @@ public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Senda
 
     /// How many keys a chunk has before it is divided.
     @usableFromInline let chunkCountMax: Int
-    /// None is empty.
+    /// The chunks in key order; none is empty.
     @usableFromInline var chunks: [Chunk] = []
     /// The first key of each chunk.
     @usableFromInline var firstKeys: [Key] = []
@@ -92,7 +92,7 @@ public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Senda
         return place.isTaken ? place.position : nil
     }
 
-    /// Where a key is, or would be.
+    /// A key's position, or its insertion point if it is absent.
     @inlinable
     func place(of key: Key) -> (position: Position, isTaken: Bool) {
         let chunk = lastChunk(startingAtOrBefore: key)
@@ -146,19 +146,19 @@ public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Senda
         sum &+= print
         var (chunk, offset) = (place.chunk, place.offset)
         if chunks.isEmpty {
-            // A map of few keys takes little room.
+            // Reserve nothing, so that a small map stays small.
             chunks.append(Chunk(reservingCount: 0))
             firstKeys.append(key)
         }
         if chunks[chunk].keys.count == chunkCountMax {
             if chunk == chunks.count - 1, offset == chunkCountMax {
-                // Rising keys: the full chunk stays full.
+                // For ascending keys, start a new chunk and leave the full one unsplit.
                 chunks.append(Chunk(reservingCount: chunkCountMax))
                 firstKeys.append(key)
                 chunk += 1
                 offset = 0
             } else {
-                // Keys that rise almost always leave few holes behind them, too.
+                // Split near the end for nearly ascending keys, so that chunks stay almost full.
                 let isLate = chunk == chunks.count - 1 && offset > chunkCountMax * 7 / 8
                 divide(chunk, at: isLate ? chunkCountMax * 7 / 8 : chunkCountMax / 2)
                 if offset > chunks[chunk].keys.count {
@@ -210,7 +210,7 @@ public struct RangedMap<Key: Comparable & Sendable, Value: Fingerprinted & Senda
     /// The last chunk whose first key is not above `key`; −1 when there is none.
     @inlinable
     func lastChunk(startingAtOrBefore key: Key) -> Int {
-        // Keys that rise come at the end.
+        // Fast path for ascending keys.
         if let last = firstKeys.last, last <= key { return firstKeys.count - 1 }
         return firstKeys.withUnsafeBufferPointer { keys in
             var low = 0

@@ -23,7 +23,7 @@ static void *make_socket(void *argument) {
 
 int magpie_socket_in(int namespace, int family) {
     struct socket_order order = {.namespace = namespace, .family = family, .socket = -1};
-    // On a thread that ends afterwards: a rootless daemon may not return to the host's network.
+    // Use a throwaway thread: a rootless daemon can't return to the host's network namespace.
     pthread_t thread;
     int status = pthread_create(&thread, NULL, make_socket, &order);
     if (status == 0) pthread_join(thread, NULL);

@@ -22,7 +22,7 @@ static int take_streams(const struct magpie_launch *launch) {
         int source = launch->streams[index];
         if (source < 0 && null < 0 && (null = open("/dev/null", O_RDWR | O_CLOEXEC)) < 0) return -1;
         if (source < 0) source = null;
-        // A copy, if it has a number that one of them is to get.
+        // Duplicate a source that the dup2 calls below would overwrite.
         sources[index] = source < count ? fcntl(source, F_DUPFD_CLOEXEC, count) : source;
         if (sources[index] < 0) return -1;
     }
@@ -45,7 +45,7 @@ static void set_soft_limit(struct magpie_limit wanted) {
     setrlimit(wanted.resource, &limit);
 }
 
-// No handler is left when signals are unblocked: it would run in the parent's memory.
+// Reset all handlers before unblocking signals: a handler would run in the parent's memory.
 static void reset_signals(enum magpie_ignored ignored) {
     sigset_t mask;
     sigemptyset(&mask);
@@ -54,13 +54,13 @@ static void reset_signals(enum magpie_ignored ignored) {
         bool is_kept_out = ignored == magpie_ignores_terminating &&
                            (number == SIGINT || number == SIGQUIT || number == SIGHUP || number == SIGTERM);
         if (is_kept_out || (was_ignored && ignored == magpie_ignores_as_caller)) signal(number, SIG_IGN);
-        // Both, since ssh sets handlers when it shares a connection, and a shell may clear the mask.
+        // Block it too: ssh sets handlers on a shared connection, and a shell may clear the mask.
         if (is_kept_out) sigaddset(&mask, number);
     }
     sigprocmask(SIG_SETMASK, &mask, NULL);
 }
 
-// The child's part; returns an errno. It shares the parent's memory, so it must not allocate or lock.
+// Runs in the child, on the parent's memory, so it must not allocate or lock. Returns an errno.
 __attribute__((noinline)) static int become(const struct magpie_launch *launch, const struct magpie_limit *limits,
                                             size_t limit_count, char **variables, char **last, pid_t parent) {
     if (take_streams(launch) != 0 || (launch->directory != NULL && chdir(launch->directory) != 0)) return errno;

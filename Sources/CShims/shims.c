@@ -40,8 +40,8 @@ int magpie_pipe(int ends[2]) { return pipe2(ends, O_CLOEXEC); }
 
 int magpie_enter_network(int descriptor) { return setns(descriptor, CLONE_NEWNET); }
 
-// The address of a socket. Where its path is too long for one, it goes by way of its directory, which is
-// to be closed afterwards; -1 and errno when there is no such directory, or the name alone is too long.
+// Fills in a socket address. An overlong path goes through a descriptor of its directory, which the
+// caller must close; -1 and errno if the directory is missing, or the name alone is too long.
 static int find_socket(const char *path, struct sockaddr_un *address, int *directory) {
     const char *slash = strrchr(path, '/');
     *directory = -1;
@@ -107,7 +107,7 @@ int magpie_listen(const char *path) {
     return descriptor;
 }
 
-// Whether `descriptor` becomes readable in time; what is there counts though the witness is, too.
+// Whether `descriptor` becomes readable in time; a readable `witness` ends the wait early.
 static int awaits(int descriptor, int witness, int milliseconds) {
     struct pollfd polled[] = {{.fd = descriptor, .events = POLLIN}, {.fd = witness, .events = POLLIN}};
     int count;
@@ -217,7 +217,7 @@ int magpie_limit_project(const char *directory, uint32_t project, uint64_t bytes
         }
     }
     if (status == 0) {
-        // The kernel translates this form for every file system; blocks are of 512 bytes.
+        // The kernel translates this XFS struct for every file system; blocks are 512 bytes.
         struct fs_disk_quota quota = {.d_version = FS_DQUOT_VERSION,
                                       .d_flags = FS_PROJ_QUOTA,
                                       .d_fieldmask = FS_DQ_BHARD | FS_DQ_BSOFT,
@@ -265,7 +265,7 @@ int magpie_open_inside(int directory, const char *path, int flags, uint32_t mode
         .resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS,
     };
     long descriptor;
-    // A rename elsewhere in the system may disturb the walk; it is tried again.
+    // A rename elsewhere in the system can make the path walk fail, so retry.
     for (int tries = 0; tries < 1000; tries++) {
         descriptor = syscall(SYS_openat2, directory, path, &how, sizeof how);
         if (descriptor >= 0 || (errno != EAGAIN && errno != EINTR)) break;

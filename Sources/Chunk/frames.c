@@ -1,7 +1,7 @@
 // `ChunkLogLines` and `ChunkLogRecord` in Sources/Model/Arrays describe the format.
 //
-// The monitor and the daemon pay for each line. So newlines of the output are escaped, and starts and
-// ends wait a moment for others to share their line.
+// Each line costs the monitor and the daemon work. So newlines in the output are escaped, and start
+// and end records are briefly batched into one line.
 #include "frames.h"
 
 #include <errno.h>
@@ -17,11 +17,11 @@
 enum { mark = 0x1E, inner_newline = 0x1F, escape = 0x1D, escaped_bit = 0x40 };
 enum {
     delay_ms = 50,
-    // A line takes no further start or end beyond this size.
+    // A line longer than this is flushed before the next record.
     records_size_max = 4096,
     record_size_max = 160,
-    // A chunk that is killed writes no last summary, so one follows each stretch of this many bytes.
-    // Other nodes keep the last 64 KiB of a log.
+    // A killed chunk writes no final summary, so one is written after every this many bytes. Other
+    // nodes keep the last 64 KiB of a log.
     summary_distance_min = 32 << 10,
     // Larger summaries are further apart, so that they take at most this part of the log.
     summary_share = 16,

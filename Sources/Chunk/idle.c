@@ -13,12 +13,12 @@ int run_idle(int stop_signal) {
     sigset_t all;
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, NULL);
-    // The daemon is outside the container, where senders have no ID.
+    // Wait for the daemon's signal: a sender outside the container has PID 0.
     siginfo_t received;
     while (sigwaitinfo(&all, &received) != stop_signal || received.si_pid != 0) {}
-    // So is the monitor. With any other parent, -1 could mean all processes of a machine.
+    // The monitor's PID is 0 too. Under another parent, kill(-1) could hit the whole machine.
     if (getppid() != 0) return 0;
-    // The container ends with this process, and the others are owed their grace period.
+    // The container ends with this process, so give the other processes their grace period.
     kill(-1, stop_signal);
     while (kill(-1, 0) == 0) usleep(look_interval_us);
     return 0;

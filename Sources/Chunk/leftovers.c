@@ -21,7 +21,7 @@
 
 #include "system.h"
 
-// Processes are at work if they are busy for over a tenth of a window.
+// Processes count as working if they are busy for over a tenth of a window.
 enum { window_ms = 200, busy_share = 10 };
 
 // How long a filter may take for its first read, and for its work after the last one.
@@ -82,13 +82,13 @@ struct leftovers watch_leftovers(uint64_t grace_ms) {
     return (struct leftovers){.deadline = now + grace_ms, .window_start = now, .ticks = UINT64_MAX};
 }
 
-// On a crowded machine a process that wants a core may get little of it, so its state counts too.
+// On a loaded machine a runnable process may get little CPU time, so its state counts too.
 static bool is_window_busy(const struct leftovers *leftovers) {
     uint64_t used_ms = leftovers->used_ticks * 1000 / (uint64_t)sysconf(_SC_CLK_TCK);
     return used_ms * busy_share > window_ms || leftovers->busy_count * busy_share > leftovers->look_count;
 }
 
-// They may be waiting for room in the log's pipes.
+// Leftover processes may be blocked on the log's full pipes.
 static bool is_output_unread(void) {
     int output = 0, errors = 0;
     ioctl(STDOUT_FILENO, FIONREAD, &output);
@@ -203,7 +203,7 @@ static int note_results(char letter, int count_max) {
     return count;
 }
 
-// Whether one of them sends its output to a log or nowhere, as `server >log &` does.
+// Whether a leftover process writes to a log or /dev/null, as `server >log &` does.
 static bool has_server(void) {
     bool is_found = false;
     DIR *processes = opendir("/proc");

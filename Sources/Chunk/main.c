@@ -75,10 +75,10 @@ static void handle_signals(struct member *member) {
     if (member != NULL) reap(member);
     for (int index = 0; index < size / (ssize_t)sizeof *received; index++) {
         int number = (int)received[index].ssi_signo;
-        // The daemon is outside the container, where senders have no ID. Members are not heard.
+        // The daemon is outside the container, so its PID reads 0. Ignore signals from members.
         pid_t sender = (pid_t)received[index].ssi_pid;
         if (sender != 0 && sender != getppid()) continue;
-        // The node's memory has run out. Users' signals are never queued ones.
+        // The daemon reports that the node is out of memory. Users' signals are never queued.
         if (number == SIGURG && received[index].ssi_code == SI_QUEUE) {
             if (member == NULL || member->code >= 0) continue;
             kill(-member->process, SIGKILL);
@@ -91,7 +91,7 @@ static void handle_signals(struct member *member) {
         kill(member->process, number);
         if (number != settings.stop_signal) continue;
         if (member->cause == cause_exited) member->cause = cause_stopped;
-        // The whole container is killed if the member outlasts the grace period.
+        // Log now: the whole container is killed if the member outlasts the grace period.
         log_summary();
     }
 }
@@ -99,7 +99,7 @@ static void handle_signals(struct member *member) {
 // Sends the signals that the member's timeout calls for; returns when the next one is due.
 static uint64_t enforce_timeout(struct member *member) {
     uint64_t now = now_ms();
-    // It may have ended in time while this process waited for the log.
+    // The member may have ended in time while this process was blocked on the log.
     if (now >= member->stop_at) reap(member);
     if (member->code >= 0) return now;
     if (now >= member->stop_at) {
@@ -114,7 +114,7 @@ static uint64_t enforce_timeout(struct member *member) {
     return member->stop_at < member->kill_at ? member->stop_at : member->kill_at;
 }
 
-// Logs what one read of a pipe gives; returns how much that was.
+// Reads a pipe once and logs the output; returns the byte count.
 static int forward(const struct member *member, int which) {
     static char bytes[output_size_max];
     ssize_t size = read(member->pipes[which][0], bytes, sizeof bytes);
@@ -123,7 +123,7 @@ static int forward(const struct member *member, int which) {
     return (int)size;
 }
 
-// Waits until there is output or a signal, and handles that, or until a time.
+// Handles the next output or signal, waiting until `due` at most.
 static void serve(struct member *member, uint64_t due) {
     uint64_t flush_due = log_flush_if_due(), now = now_ms();
     if (flush_due < due) due = flush_due;
@@ -136,7 +136,7 @@ static void serve(struct member *member, uint64_t due) {
     if (polled[2].revents != 0) handle_signals(member);
 }
 
-// The member's result stands, whatever ends this wait.
+// Waits for a member's leftover processes; this never changes the member's result.
 static void wait_for_leftovers(struct member *member) {
     if (member->cause != cause_exited || member->code > 128 || !has_live_children()) return;
     struct leftovers leftovers = watch_leftovers(settings.grace_ms);
@@ -145,7 +145,7 @@ static void wait_for_leftovers(struct member *member) {
     note_writer(&leftovers);
 }
 
-// Each member has new pipes, so that nothing of an earlier one can write into its output.
+// Each member gets new pipes, so that an earlier member's processes can't write into its output.
 //
 // This process holds the writing ends too, so that the member's exit wakes it only once.
 static void open_pipes(struct member *member) {
@@ -210,7 +210,7 @@ static int run_members(char **command) {
         has_results = has_results || result == result_found;
         if (is_success && result == result_none) idle_members[idle_count++] = index;
     }
-    // Otherwise the runner judges the whole chunk, whose results may lie behind a link.
+    // If no member has results, the runner checks the whole chunk: they may be behind a symlink.
     for (int place = 0; has_results && place < idle_count; place++) note_no_result(idle_members[place]);
     log_overwrites();
     log_summary();

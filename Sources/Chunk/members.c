@@ -1,7 +1,7 @@
-// The file is a sequence of fields that each end with a NUL byte: a version, five settings, from
-// version 2 the work folder, in version 3 a count and that many patterns, and then each member's index
-// and, if the array has entries, its entry. In version 4 a member also has a count and that many
-// positions with words, and a count and that many variables. It is read one member at a time.
+// The file is a sequence of NUL-terminated fields: a version, five settings, the work folder (from
+// version 2), a counted list of patterns (from version 3), then each member's index and, if the
+// array has entries, its entry. In version 4 a member also has counted lists of replaced words,
+// with their positions, and of variables. It is read one member at a time.
 #define _GNU_SOURCE
 #include "members.h"
 

@@ -1,7 +1,7 @@
-// A walk of the folder compares the files that members have written with the walk before. A file is
-// overwritten when it no longer begins with the content that it had, so members may append to one.
+// Each walk of the folder compares the members' files with the previous walk. A file counts as
+// overwritten when it no longer starts with its earlier content, so appending is allowed.
 //
-// inotify would spare the walks, but its instances are few, and shared with the daemon.
+// inotify would avoid the walks, but its instances are few, and shared with the daemon.
 #define _GNU_SOURCE
 #include "overwrites.h"
 
@@ -22,11 +22,11 @@ enum {
     slot_count = 1 << 14,
     file_count_max = slot_count / 4 * 3,
     depth_max = 32,
-    // So much of a file's beginning, and of its end, is compared.
+    // The bytes compared at each end of a file.
     sample_size = 32 << 10,
     // The same number as `ChunkLog.overwrittenMax`.
     found_count_max = 64,
-    // Walks may take this long, and this part of the chunk's time on top.
+    // The time budget for walks: this allowance, plus this fraction of the chunk's time.
     allowance_ns = 100 * 1000 * 1000,
     time_share = 10,
 };
@@ -48,7 +48,7 @@ static char **patterns;
 static enum result result;
 static dev_t device;
 static char path[PATH_MAX];
-// By the clock that stamps files. Inputs are older than the watch.
+// Times by the clock used for file timestamps. Input files predate the watch.
 static int64_t watch_began_ns, last_walk_began_ns;
 static int64_t spent_ns;
 
@@ -83,7 +83,7 @@ static bool has_lost_content(const struct file *file, int descriptor, const stru
     return (is_rewritten && file->size > 2 * sample_size) || sample(descriptor, file->size) != file->sample_hash;
 }
 
-// The file at `path` may have changed since the last walk; a journal stands for its database.
+// Counts the changed file at `path` as a result if a pattern matches; a -wal file always counts.
 static void count_as_result(void) {
     char *journal = strrchr(path, '-');
     if (result == result_none && journal != NULL && strcmp(journal, "-wal") == 0) result = result_found;
@@ -98,7 +98,7 @@ static void compare(int parent, const char *name, const struct stat *status) {
     struct file *file = &files[slot];
     bool is_known = file->path_hash != 0;
     int64_t changed_ns = nanoseconds(status->st_ctim);
-    // A change within the clock's tick of the last walk may have left the time as it was.
+    // A change in the same clock tick as the last walk may not have changed the ctime.
     bool is_unchanged = changed_ns == file->changed_ns && changed_ns < last_walk_began_ns;
     bool is_followed = is_known ? !file->is_overwritten : file_count < file_count_max;
     if (is_followed ? changed_ns != file->changed_ns || status->st_size != file->size : changed_ns >= last_walk_began_ns)

@@ -8,8 +8,8 @@ void watch_folder(const char *path, char **patterns);
 // Whether a member has made or changed a file that the patterns match.
 enum result { result_unknown, result_none, result_found };
 
-// Looks at the folder after a member. Unless `is_due`, it does nothing when it has taken much time.
+// Scans the folder after a member. Unless `is_due`, skips the scan when over the time budget.
 enum result look_for_overwrites(bool is_due);
 
-// Logs the paths that were found.
+// Logs the overwritten paths.
 void log_overwrites(void);

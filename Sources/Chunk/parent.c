@@ -1,6 +1,6 @@
-// The program is as it would be without a parent: it leads a session, and has the same descriptors and
-// signal mask. The daemon signals it directly. This process has no other child; the first process of
-// the PID namespace reaps orphans.
+// The program runs as it would without this parent: it leads a session, and has the same
+// descriptors and signal mask. The daemon signals it directly. This process has no other child; the
+// first process of the PID namespace reaps orphans.
 #define _GNU_SOURCE
 #include "parent.h"
 
@@ -15,7 +15,7 @@
 #include "leftovers.h"
 #include "process.h"
 
-// The daemon stops the container. It is outside, where senders have no ID; users' signals are never queued.
+// Whether this is the daemon's stop: sent from outside (PID 0), and queued, unlike users' signals.
 static bool is_stop(const siginfo_t *received) {
     return received->si_signo == SIGURG && received->si_code == SI_QUEUE && received->si_pid == 0;
 }
@@ -44,10 +44,10 @@ int run_as_parent(char **command, uint64_t grace_ms, char **arguments) {
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, &before);
     sighandler_t on_child = signal(SIGCHLD, SIG_DFL);
-    // The shell program of a Slurm job, also that of an older client, signals all but processes of this name.
+    // A Slurm job's shell program, even an older client's, spares only processes of this name.
     prctl(PR_SET_NAME, "magpie-idle");
     pid_t child = fork();
-    // Without room for a second process, the program runs alone.
+    // If the fork fails, the program replaces this process.
     if (child <= 0) {
         struct failure failure;
         setsid();
@@ -65,7 +65,7 @@ int run_as_parent(char **command, uint64_t grace_ms, char **arguments) {
         siginfo_t received;
         if (sigwaitinfo(&all, &received) < 0) continue;
         is_stopped = is_stopped || is_stop(&received);
-        // The daemon has not found the child yet.
+        // Forward the signal: the daemon has not found the child yet.
         if (received.si_code == SI_USER && received.si_pid == 0) kill(child, received.si_signo);
     }
     if (WIFSIGNALED(status)) return 128 + WTERMSIG(status);

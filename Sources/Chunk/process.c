@@ -37,7 +37,7 @@ static void explain(struct failure *failure, const char *path, int error) {
                             : strerror(error));
 }
 
-// Whether a path can be executed; the first one that exists and cannot is noted as the failure.
+// Whether a path is executable; the first existing path that is not is stored in `failure`.
 static bool is_executable(const char *path, struct failure *failure) {
     struct stat status;
     if (stat(path, &status) != 0) return false;
@@ -84,7 +84,7 @@ static void enter(const char *path, char **command, int output, int errors) {
     if (setpgid(0, 0) != 0 || dup2(output, STDOUT_FILENO) < 0 || dup2(errors, STDERR_FILENO) < 0)
         return;
     int score = open(oom_score_path, O_WRONLY | O_CLOEXEC);
-    // The member also runs where the score cannot be changed.
+    // Ignore failure: the member must run even if its OOM score can't be set.
     if (score >= 0) (void)!write(score, member_oom_score, strlen(member_oom_score));
     sigprocmask(SIG_SETMASK, &member_mask, NULL);
     execv(path, command);
@@ -151,6 +151,6 @@ bool has_live_children(void) {
 void end_leftovers(pid_t group) {
     if (!has_live_children()) return;
     kill(-group, SIGKILL);
-    // Each death may hand over more orphans. One that may not be killed ends with the container.
+    // Each kill may orphan more processes. An unkillable process ends with the container.
     while (has_live_children() && kill_children()) waitpid(-1, NULL, __WALL);
 }

@@ -19,7 +19,7 @@ pid_t start_program(char **command, int output, int errors, struct failure *fail
 // Runs a command in place of this process; returns only after a failure.
 void become_program(char **command, struct failure *failure);
 
-// Reaps the children that have ended; returns whether there are others.
+// Reaps exited children; returns whether any child still runs.
 bool has_live_children(void);
 
 // Kills and reaps every descendant, after the program that led `group` was reaped.

@@ -1,5 +1,5 @@
-// What this program is in the containers of a task with --launcher. `RankFolder` in the runner makes
-// the links by which it is called.
+// This program's other roles in the containers of a task with --launcher. `RankFolder` in the
+// runner makes the links that select them.
 #pragma once
 
 #define RANK_FOLDER "/dev/.magpie"

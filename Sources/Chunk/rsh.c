@@ -1,7 +1,7 @@
 // Runs a command in another rank, through the daemon; `RemoteShell` is the other end.
 //
-// It sends the host and the command, each ended by a NUL byte, and then its standard input. It gets
-// frames: a kind, a number of four bytes with the highest first, and for output that many bytes.
+// It sends the host and the command, each NUL-terminated, and then its standard input. It receives
+// frames: a kind, a big-endian 32-bit number, and for output that many bytes.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
@@ -20,7 +20,7 @@
 
 enum { frame_output = 1, frame_errors = 2, frame_exit = 3 };
 enum { own_failure = 255, buffer_size = 64 << 10 };
-// The daemon may be restarting.
+// Connecting is retried, since the daemon may be restarting.
 enum { connect_wait_ms_max = 60 * 1000, connect_interval_us = 20 * 1000 };
 
 static int connection;
@@ -41,7 +41,7 @@ static void connect_to_daemon(void) {
     }
 }
 
-// A daemon that takes no more has sent its reason, which is read later.
+// Send errors are ignored: the daemon has then sent its reason, which is read later.
 static void send_word(const char *word, char end) {
     size_t left = strlen(word);
     for (ssize_t sent; left > 0 && (sent = send(connection, word, left, MSG_NOSIGNAL)) > 0; word += sent)

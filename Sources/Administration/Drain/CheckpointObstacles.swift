@@ -9,12 +9,12 @@ struct CheckpointObstacles {
     let table: TaskTable
     let membership: Membership
 
-    /// The other causes are the program's, or end when it is stopped.
+    /// The causes that block a move; others are the program's fault, or end when it stops.
     private static let causes: Set<CheckpointFailure.Cause> = [
         .noSpace, .tooLarge, .failed, .timedOut, .notCopied,
     ]
 
-    /// What has kept this attempt's last checkpoint from two disks, or would keep its next one.
+    /// Why the attempt's last checkpoint is not on two disks, or its next would not be.
     func obstacle(for allocation: Allocation) -> CheckpointFailure? {
         guard allocation.spec.checkpoint != nil, allocation.phase == .running else { return nil }
         let attempt = allocation.claim.rank?.attempt ?? allocation.id.token
@@ -28,7 +28,7 @@ struct CheckpointObstacles {
         if let own = membership.member(membership.id), has(.diskFailing, own) {
             return CheckpointFailure(.noSpace)
         }
-        // A store that is over its budget still takes some copies, as it may have shown.
+        // A store over its budget still accepts some copies; an earlier copy shows that.
         let wasCopied = register?.checkpoints.first?.token == attempt
         let hasKeeper = membership.members.contains { peer in
             peer.id != membership.id && (peer.state == .alive || peer.state == .suspect)

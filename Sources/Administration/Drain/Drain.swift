@@ -8,10 +8,9 @@ package import Table
 
 /// Empties this node for maintenance, while it stays a member.
 ///
-/// The node claims nothing, and gives up the lock's leadership. Running tasks finish, or are moved at
-/// the deadline, if their checkpoints can be kept. Then it hands over like a leaving node: the lock
-/// confirms its results, and peers confirm that they have its files and its unfinished tasks. Only then
-/// is it drained.
+/// The node claims nothing, and gives up the lock's leadership. Running tasks finish, or are moved
+/// at the deadline if their checkpoints can be kept. The node is drained once the lock has
+/// confirmed its results, and peers have its files and unfinished tasks.
 package struct Drain: Sendable {
     /// The parts of the node that a drain reads.
     package struct Context {
@@ -40,39 +39,39 @@ package struct Drain: Sendable {
     }
 
     private enum Handover: Equatable {
-        /// It starts when the node holds no claim, and not before this time.
+        /// The handover starts once the node holds no claim, and not before this time.
         case waiting(until: Instant)
         case files
         case taskTable
         case over
     }
 
-    /// The pause before files that found no taker are offered again.
+    /// The delay before retrying to copy files that no peer accepted.
     private static let copyRetryInterval: Duration = .seconds(2)
-    /// The time between the first attempts to give up leadership; later ones are rare, since each
-    /// holds up the lock.
+    /// The interval of the first leadership transfer attempts; later ones are rare, since each
+    /// stalls the lock.
     private static let transferInterval: Duration = .seconds(2)
     private static let lateTransferInterval: Duration = .seconds(60)
-    /// How many attempts the drain waits for; a restart then costs one election.
+    /// How many leadership transfers the drain waits for; a restart then costs an election.
     private static let transfersMax = 5
-    /// How long after the deadline it tries to save tasks, before it tells clients to stop waiting.
+    /// How long past the deadline checkpoints are retried, before clients are told to stop waiting.
     static let saveTimeMax: Duration = .seconds(30)
     private static let saveRetryInterval: Duration = .seconds(5)
 
     private var metadata: NodeMetadata
     private let mutation: NodeMutation?
-    /// How long gossip needs to take the news that the node is drained to other members.
+    /// The time that gossip needs to spread the node's drained state.
     ///
-    /// Clients hear it only then: a node that stopped sooner would look as if it had failed.
+    /// Clients see that state only then: a node that stopped sooner would look failed.
     private let gossipTime: Duration
-    /// The drain as it is on disk, and the commands that wait for that.
+    /// The persisted drain state, and the commands waiting for the disk.
     package var store: DrainStore
-    /// The drain that the fields below are about.
+    /// The drain in progress, to which the fields below belong.
     private var current: NodeDrain?
     private var deadline: Instant?
     /// When the tasks that ran at the deadline were told to stop.
     private var moveTime: Instant?
-    /// Those that were not, because their checkpoints would have been lost.
+    /// Tasks left running past the deadline, because their checkpoints would be lost.
     private var unsaved: [(id: ContainerID, failure: CheckpointFailure)] = []
     private var nextSave = Instant.zero
     private var handover = Handover.waiting(until: .zero)
@@ -92,9 +91,9 @@ package struct Drain: Sendable {
     /// Whether `step` may have anything to do.
     package var hasWork: Bool { current != nil || store.saved != nil || !store.isIdle }
 
-    /// Takes the next steps; call it after every event.
+    /// Advances the drain; call it after every event.
     ///
-    /// A node that is not active only answers.
+    /// An inactive node only answers commands.
     mutating func step(isActive: Bool, _ context: Context) -> [Action] {
         var actions = store.applyNext(wall: context.wall)
         if isActive {
@@ -108,7 +107,7 @@ package struct Drain: Sendable {
         return actions + askers.map { $0.answer(report, context.membership) }
     }
 
-    /// Tells the other members of new metadata, together with the drain.
+    /// Gossips new metadata, together with the drain state.
     package mutating func advertise(_ newer: NodeMetadata, in membership: Membership) -> [Action] {
         metadata = newer
         var advertised = newer.advertising(store.saved)
@@ -125,7 +124,7 @@ package struct Drain: Sendable {
 
     // MARK: Steps
 
-    /// Acts on the drain that is on disk: one that is new, changed or gone.
+    /// Reacts to a new, changed or removed drain state on disk.
     private mutating func follow(_ context: Context) -> [Action] {
         current = store.saved
         var actions = advertise(metadata, in: context.membership)
@@ -138,7 +137,7 @@ package struct Drain: Sendable {
             return actions + interruptHandover() + [.notice(.info, "this node accepts tasks again")]
         }
         if let deadline { actions.append(.timer(.lifecycle(.drain), due: deadline)) }
-        // These have not run, so another node can take them at no cost.
+        // These tasks have not started, so another node can take them at no cost.
         let unstarted = context.supervisor.claims { $0.phase == .creating && !$0.isReadyRank }
         let text = "this node is \(current.stateName), and accepts no tasks until it is resumed"
         return actions + [.notice(.info, text)]
@@ -172,7 +171,7 @@ package struct Drain: Sendable {
             + moved.map { .end($0, because: .drained) }
     }
 
-    /// Later, only the tasks' own intervals try again.
+    /// Retries the unsaved tasks' checkpoints until `saveTimeMax`; periodic ones continue.
     private mutating func retrySaves(_ context: Context) -> [Action] {
         guard !unsaved.isEmpty, nextSave <= context.now, !isStalled(at: context.now) else {
             return []
@@ -190,7 +189,7 @@ package struct Drain: Sendable {
                 context.trees.hasInventory || !context.trees.hasPeers
             else { return [] }
             handover = .files
-            // A whole rack may be about to go down. If no other node takes a copy, such ones will do.
+            // A whole rack may be going down, so draining nodes get copies only as a last resort.
             let draining = context.membership.members.filter { $0.metadata.drain != nil }
             actions = [.trees(.handOver(avoiding: copyRounds == 0 ? draining.map(\.id) : []))]
         case .files:
@@ -210,7 +209,7 @@ package struct Drain: Sendable {
         return actions + [.timer(.lifecycle(.drain), due: context.now + .milliseconds(1))]
     }
 
-    /// Files that unfinished tasks need hold the drain up for as long as there is a node to take them.
+    /// Ends a copy round; files of unfinished tasks block the drain while a peer could take them.
     private mutating func finishCopies(_ context: Context) -> [Action] {
         let unshared = context.membership.isLastMember ? [] : context.trees.unshared
         uncopiedCount = unshared.count
@@ -263,7 +262,7 @@ package struct Drain: Sendable {
         !unsaved.isEmpty && moveTime.map { now - $0 >= Drain.saveTimeMax } == true
     }
 
-    /// What keeps the node from knowing that it holds no claim; `nil` when nothing does.
+    /// The step to finish before the node is sure to hold no claim; `nil` if none.
     private func claimsStep(_ context: Context) -> DrainReport.Step? {
         if mutation.isOn(.drainsWithoutWaiting) { return nil }
         if context.supervisor.hasLiveContainers { return .tasks }

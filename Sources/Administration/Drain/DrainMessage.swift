@@ -1,11 +1,11 @@
 import Messaging
 import Model
 
-/// What nodes with `FeatureLevel.schedules` say to each other about a drain; any of it may be lost.
+/// A drain message between nodes with `FeatureLevel.schedules`; delivery is unreliable.
 enum DrainMessage: Equatable {
     /// A client's command for the receiver; repeated under the same number until it is answered.
     case command(UInt64, DrainCommand)
-    /// One with unsaved tasks is only for nodes with `FeatureLevel.release4`.
+    /// The reply to a command; unsaved tasks in it require `FeatureLevel.release4`.
     case report(UInt64, DrainReport)
     case refusal(UInt64, Refusal)
 
@@ -111,13 +111,13 @@ extension Action {
     }
 }
 
-/// What a client asks about a member's drain.
+/// A client's request to start, end or query a member's drain.
 package enum DrainCommand: Hashable, Sendable {
     /// Change nothing.
     case status
     /// Take no new work, and move the running tasks after `deadline`.
     ///
-    /// A node that drains already keeps its deadline and its reason, unless new ones are given.
+    /// An already draining node keeps its deadline and reason, unless new ones are given.
     case start(deadline: Duration? = nil, isForced: Bool = false, reason: String? = nil)
     /// Take work again.
     case resume

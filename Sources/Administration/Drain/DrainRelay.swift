@@ -2,7 +2,7 @@ package import Gossip
 package import Messaging
 package import Model
 
-/// Takes clients' drain commands to the member that they are about, and brings back its answers.
+/// Relays clients' drain commands to the target member, and returns its replies.
 package struct DrainRelay: Sendable {
     private struct Query: Sendable {
         let request: RequestID
@@ -42,7 +42,7 @@ package struct DrainRelay: Sendable {
         return send(number, membership, at: now)
     }
 
-    /// Takes in a peer's `DrainMessage`.
+    /// Handles a peer's `DrainMessage`.
     package mutating func received(_ bytes: ArraySlice<UInt8>, from peer: NodeID) -> [Action] {
         switch try? DrainMessage(decoding: bytes) {
         case nil: [.drop("malformed payload")]
@@ -107,7 +107,7 @@ package struct DrainRelay: Sendable {
 }
 
 extension DrainCommand {
-    /// Whether a finished drain is all that it asks for.
+    /// Whether the command would leave this completed drain unchanged.
     fileprivate func changesNothing(in drain: NodeDrain) -> Bool {
         guard case .start(_, _, let reason) = self else { return self == .status }
         return reason == nil || reason == drain.reason

@@ -2,12 +2,12 @@ package import Gossip
 package import Messaging
 package import Model
 
-/// Keeps this node's drain on its disk, and applies commands to it one at a time.
+/// Persists this node's drain state, and applies commands to it one at a time.
 ///
-/// A command is answered once its effect is on disk. Claims stop before that write, and start again
-/// only after it, so a crash in between leaves no surprise.
+/// A command is answered once its effect is on disk. Claiming stops before a drain is written, and
+/// restarts only after a resume is written, so a crash in between is safe.
 package struct DrainStore: Sendable {
-    /// Who waits for the answer to a command.
+    /// The client or peer that waits for a command's reply.
     package enum Asker: Hashable, Sendable {
         case client(RequestID)
         /// Another node, which knows the command by this number.
@@ -18,7 +18,7 @@ package struct DrainStore: Sendable {
     private static let key: [UInt8] = [17]
     /// How many commands may wait for the disk.
     private static let waitingMax = 64
-    /// How many of the peers' commands are remembered, so that a late repetition undoes no later one.
+    /// How many applied peer commands are remembered, so a late retry can't undo a newer one.
     private static let appliedMax = 256
 
     private let name: String
@@ -29,7 +29,7 @@ package struct DrainStore: Sendable {
     private var writing: (drain: NodeDrain?, asker: Asker)?
     private var waiting: [(command: DrainCommand, asker: Asker)] = []
     private var applied: [Asker] = []
-    /// Those whose commands are done, and who are owed a report.
+    /// The requesters whose commands are done and who still need a report.
     private var done: [Asker] = []
 
     init(_ configuration: some AdminSettings, restored: DurableImage) {
@@ -38,7 +38,7 @@ package struct DrainStore: Sendable {
         saved = mutation.isOn(.forgetsDrain) ? nil : DrainStore.drain(in: restored)
     }
 
-    /// The drain on a disk; a row that can't be read still keeps the node from taking work.
+    /// Reads the saved drain; an unreadable row still keeps the node from taking work.
     package static func drain(in image: DurableImage) -> NodeDrain? {
         image.value(of: key, in: .identity).map { (try? NodeDrain(decoding: $0)) ?? NodeDrain() }
     }
@@ -75,7 +75,7 @@ package struct DrainStore: Sendable {
         return []
     }
 
-    /// The write has ended; with a failure, nothing has changed.
+    /// Handles the result of the write; a failure leaves the state unchanged.
     package mutating func written(failure: String?) -> [Action] {
         guard let (drain, asker) = writing.take() else { return [] }
         if let failure {
@@ -89,13 +89,12 @@ package struct DrainStore: Sendable {
         return [.wakeScheduler]
     }
 
-    /// The node has handed over everything; if this write is lost, it only checks that again.
+    /// Marks the drain complete; if this write is lost, the handover is just checked again.
     mutating func markComplete() -> [Action] {
         saved?.isComplete = true
         return [.persist([DrainStore.row(saved)], for: nil)]
     }
 
-    /// Returns, once, those who are owed a report.
     mutating func takeDone() -> [Asker] {
         defer { done = [] }
         return done
@@ -109,7 +108,6 @@ package struct DrainStore: Sendable {
     /// Whether no command is under way.
     var isIdle: Bool { writing == nil && waiting.isEmpty && done.isEmpty }
 
-    /// Whether the disk has yet to answer.
     var isWriting: Bool { writing != nil }
 
     // MARK: Rules
@@ -140,7 +138,7 @@ extension DrainStore.Asker {
         case .client(let request): return .reply(request, .drain(report))
         case .peer(let node, let number):
             var report = report
-            // An older node still names them, as unmovable.
+            // An older node still lists the unsaved tasks, as unmovable.
             if membership.member(node)?.metadata.features ?? .initial < .release4 {
                 report.unsaved = []
             }
@@ -157,9 +155,9 @@ extension DrainStore.Asker {
 }
 
 extension NodeMetadata {
-    /// This metadata with a drain, of which it drops as much as the node's labels leave no room for.
+    /// This metadata with a drain added, and details dropped to fit the size limit.
     ///
-    /// The bare state takes the room that `isEligible` gives up.
+    /// The minimal drain state fits in the bytes freed by clearing `isEligible`.
     package func advertising(_ drain: NodeDrain?) -> NodeMetadata {
         guard let drain else { return self }
         var metadata = self

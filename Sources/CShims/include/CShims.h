@@ -8,7 +8,7 @@ enum magpie_group { magpie_callers_group, magpie_own_group, magpie_foreground_gr
 enum magpie_ignored { magpie_ignores_as_caller, magpie_ignores_nothing, magpie_ignores_terminating };
 struct magpie_limit { int resource; uint64_t value; };
 
-/// Swift's `Invocation`, which describes the fields. The first of `paths` that exists is executed.
+/// Mirrors Swift's `Invocation`; see its fields. The first of `paths` that exists is executed.
 struct magpie_launch {
     char **paths, **arguments, **environment, *directory, *id_variable;
     int streams[4];
@@ -21,80 +21,78 @@ struct magpie_launch {
 /// Starts a program with these soft limits; -1 and errno on failure.
 pid_t magpie_start(const struct magpie_launch *launch, const struct magpie_limit *limits, size_t limit_count);
 
-/// Catches signals, and returns a descriptor that gives one byte with the number of each; -1 on failure.
+/// Catches signals, and returns a pipe that yields each signal's number as one byte; -1 on failure.
 int magpie_catch_signals(const int *numbers, size_t count);
 
-/// Makes this process the parent of its descendants' orphans.
+/// Makes this process a subreaper, which adopts its orphaned descendants.
 void magpie_adopt_orphans(void);
 
 /// Opens a descriptor that becomes readable when the process ends; -1 and errno on failure.
 int magpie_pidfd_open(pid_t pid);
 
-/// Makes the calling thread the tracer of a process, which runs on; 0, or -1 and errno.
+/// Attaches the calling thread to a process with ptrace, without stopping it; 0, or -1 and errno.
 int magpie_trace(pid_t pid, int stops_before_exit);
 
-/// Passes a traced process its signals until it exits; its parent is told when the calling thread ends.
-/// Returns the exit code, or 128 plus the signal, also if it has stopped before its exit; -1 if it is traced no more.
+/// Forwards signals to a traced process until it exits; its parent is notified when this thread
+/// ends. Returns the exit code or 128 plus the signal, even at an exit stop; -1 if untraced.
 int magpie_await_traced_exit(pid_t pid);
 
-/// Makes a pipe whose ends are closed in children; 0, or -1 and errno.
+/// Makes a close-on-exec pipe; 0, or -1 and errno.
 int magpie_pipe(int ends[2]);
 
-/// Has the calling thread, and what it starts from now on, live in a network namespace; 0, or -1 and errno.
+/// Moves the calling thread, and its future children, into a network namespace; 0, or -1 and errno.
 int magpie_enter_network(int descriptor);
 
-/// Makes a TCP socket that does not block in a network namespace, or in the caller's if that is negative;
-/// -1 and errno on failure.
+/// Makes a non-blocking TCP socket in a network namespace (the caller's, if negative); -1 and errno
+/// on failure.
 int magpie_socket_in(int network_namespace, int family);
 
 /// Makes a range of IPv4 addresses unreachable in the network namespace of a socket; 0, or -1 and errno.
 int magpie_add_unreachable_route(int socket, uint32_t address, uint32_t mask);
 
-/// Connects to a SOCK_SEQPACKET socket, with a bound in seconds on every send and receive; -1 and
-/// errno on failure.
+/// Connects to a SOCK_SEQPACKET socket, with a send and receive timeout in seconds; -1 and errno on
+/// failure.
 int magpie_connect(const char *path, int timeout);
 
-/// The process that began to listen at the socket to which `descriptor` is connected, even when it has
-/// ended since; -1 and errno on failure.
+/// The ID of the process that listened at the other end of a connected socket, even if it has
+/// exited; -1 and errno on failure.
 pid_t magpie_listener(int descriptor);
 
-/// Makes an event counter that does not block and is closed in children; -1 and errno on failure.
+/// Makes a non-blocking, close-on-exec eventfd; -1 and errno on failure.
 int magpie_eventfd(void);
 
-/// Makes a file in memory with this content, which nobody can change, and which is closed in children;
-/// -1 and errno on failure.
+/// Makes a sealed, close-on-exec memfd with this content; -1 and errno on failure.
 int magpie_sealed_file(const char *name, const uint8_t *content, size_t size);
 
 /// Listens on a stream socket at `path`, for one connection; -1 and errno on failure.
 int magpie_listen(const char *path);
 
-/// Waits for a connection to `listener` and for the descriptor that it sends, at most so many
-/// milliseconds, and only until `witness` becomes readable; -1 when none came.
+/// Accepts a connection on `listener` and receives a descriptor from it. Returns -1 if none came
+/// before the timeout, or before `witness` became readable.
 int magpie_receive_descriptor(int listener, int witness, int milliseconds);
 
-/// Tells a terminal its size; 0, or -1 and errno.
+/// Sets a terminal's window size; 0, or -1 and errno.
 int magpie_set_terminal_size(int descriptor, uint16_t rows, uint16_t columns);
 
-/// Has the calling thread hear of broken pipes by errors alone.
+/// Blocks SIGPIPE in the calling thread, so writes fail with EPIPE.
 void magpie_block_broken_pipes(void);
 
 /// Seconds and nanoseconds of CLOCK_BOOTTIME as one count of nanoseconds.
 int64_t magpie_boottime(void);
 
-/// Makes what is written below `directory` count for `project`, and limits that to `bytes`; -1 and
-/// errno on failure. With 0 bytes the limit is lifted, and the directory is left alone.
+/// Puts `directory` under a project quota of `bytes`; -1 and errno on failure. With 0 bytes the
+/// limit is lifted, and the directory is left alone.
 int magpie_limit_project(const char *directory, uint32_t project, uint64_t bytes);
 
-/// Whether the file system of `directory` enforces limits on projects: 1 or 0; -1 and errno when
-/// it can't tell.
+/// Whether the file system of `directory` enforces project quotas: 1 or 0; -1 and errno on failure.
 int magpie_project_limits(const char *directory);
 
-/// The limit of a project in bytes, 0 when it has none and nothing counts for it, 1 when
-/// something does without a limit; -1 and errno on failure.
+/// A project's quota in bytes. Without a quota: 1 if the project uses space, else 0. -1 and errno
+/// on failure.
 int64_t magpie_project_limit(const char *directory, uint32_t project);
 
-/// Reads inotify events from a descriptor and hands over each watch and name; returns the count of
-/// bytes read, 0 when there were none, -1 and errno on failure.
+/// Reads inotify events and calls `handler` for each; returns the count of bytes read, 0 when there
+/// were none, -1 and errno on failure.
 ssize_t magpie_inotify_read(int descriptor, void *context,
                             void (*handler)(void *context, int watch, const char *name));
 
@@ -117,7 +115,7 @@ int magpie_is_on_overlay(const char *path);
 /// -1 and errno on failure.
 int magpie_open_inside(int directory, const char *path, int flags, uint32_t mode);
 
-/// The same for an existing file, with the permissions of another user; only root may call it.
+/// `magpie_open_inside` for an existing file, with another user's permissions; root only.
 int magpie_open_inside_as(int directory, const char *path, int flags, uid_t user, gid_t group,
                           const gid_t *groups, size_t count);
 
@@ -133,15 +131,15 @@ int magpie_set_attribute(int descriptor, const char *name, const void *value, si
 /// Whether an open file has an extended attribute.
 int magpie_has_attribute(int descriptor, const char *name);
 
-/// Mounts an overlay that is attached nowhere and ends with the returned descriptor; -1 and errno on
+/// Makes a detached overlay mount that lasts as long as the returned descriptor; -1 and errno on
 /// failure. The options are those of `mount -o`.
 int magpie_mount_overlay(const char *options);
 
-/// Sets owner (if `user` is not negative), mode and time of change of an open file; 0, or -1 and
-/// errno. The owner first: changing it takes the set-user-ID bit away.
+/// Sets an open file's owner (if `user` is not negative), mode and mtime; 0, or -1 and errno. The
+/// owner is set first, since that clears the set-user-ID bit.
 int magpie_set_status(int descriptor, int64_t user, int64_t group, uint32_t mode, int64_t seconds);
 
-/// Has the file system that holds an open file write everything to disk; 0, or -1 and errno.
+/// Calls syncfs on the file system of an open file; 0, or -1 and errno.
 int magpie_sync_filesystem(int descriptor);
 
 /// Renames within a directory unless the new name exists (EEXIST); 0, or -1 and errno.
@@ -151,7 +149,7 @@ int magpie_rename_new(int directory, const char *from, const char *to);
 /// depends only on the 64 bytes before it, and random data has one in 2^18 bytes. `start` is at least 64.
 size_t magpie_content_boundary(const void *bytes, size_t start, size_t end);
 
-/// How much memory the machine has for new programs; `UINT64_MAX` where the kernel does not say.
+/// MemAvailable from /proc/meminfo; `UINT64_MAX` if unknown.
 uint64_t magpie_memory_available_bytes(void);
 
 /// Keeps the pages of the program and its libraries in memory once they are used; 0, or -1 and errno
@@ -162,7 +160,7 @@ int magpie_lock_code(void);
 /// starts do not inherit a negative value.
 int magpie_raise_thread_priority(int steps);
 
-/// How many bytes the allocator has given out and not got back; for benchmarks.
+/// The bytes currently allocated by malloc; for benchmarks.
 uint64_t magpie_allocated_bytes(void);
 
 #endif

@@ -49,12 +49,12 @@ extension ArgumentHelp {
         "Task ID, a unique prefix or suffix, a name (its newest task), or @last."
     }
 
-    /// The same for a command that also works on one member of an array.
+    /// The help of a task argument that may also name an array member.
     static var taskOrMember: ArgumentHelp {
         "Task ID, a unique prefix or suffix, a name (its newest task), or @last. ID_17 is member 17 of an array."
     }
 
-    /// The same for any number of tasks.
+    /// The help of an argument with several tasks.
     static var tasks: ArgumentHelp {
         ArgumentHelp("Task IDs, unique prefixes or suffixes, names, or @last.", valueName: "id")
     }
@@ -78,10 +78,10 @@ extension ArgumentHelp {
 extension RunState: ExpressibleByArgument {
     /// The states that a task can have.
     package static var allValueStrings: [String] { (open + finished).map(\.name) }
-    /// Completes them.
+    /// Shell completion of state names.
     package static var defaultCompletionKind: CompletionKind { .list(allValueStrings) }
 
-    /// Refuses any other word.
+    /// Parses a state name; `nil` for any other word.
     package init?(argument: String) {
         guard Self.allValueStrings.contains(argument) else { return nil }
         self.init(argument)

@@ -20,16 +20,16 @@ struct SlurmCommand: ParsableCommand {
             """,
         subcommands: [SlurmEnvCommand.self])
 
-    /// Runs `client -N NODE slurm TOOL …` anew with the node in `MAGPIE_NODE`, which the shell of `salloc`
-    /// inherits.
+    /// Re-executes `client -N NODE slurm TOOL …` with the node in `MAGPIE_NODE`, which `salloc`'s
+    /// shell inherits.
     ///
-    /// Behind the tool's name, `-N` is Slurm's own option.
+    /// After the tool's name, `-N` is Slurm's own option.
     static func restartIfNodeIsGiven(_ words: [String]) throws {
         guard let place = words.prefix(4).firstIndex(where: { SlurmTool(rawValue: $0) != nil }),
             words[..<place].contains("slurm"), let client = LocalPath("/proc/self/exe").resolved,
             let node = try? CommonOptions.parse(words[..<place].filter { $0 != "slurm" }).node
         else { return }
-        // An empty variable would mean the local daemon.
+        // Validate the node: an empty variable would mean the local daemon.
         _ = try Connection(node)
         var process = JobProcess([client, "slurm"] + words[place...])
         process.variables["MAGPIE_NODE"] = node
@@ -37,7 +37,7 @@ struct SlurmCommand: ParsableCommand {
     }
 }
 
-/// `client slurm env`: links the tools' names to the client, and prints how a shell finds them.
+/// `client slurm env`: links Slurm's command names to the client, and prints the PATH setting.
 struct SlurmEnvCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "env", abstract: "Print shell commands that put Slurm's commands on PATH.",
@@ -87,7 +87,7 @@ struct SlurmEnvCommand: ParsableCommand {
         return LocalPath("\(data)/magpie-slurm").normalized
     }
 
-    /// A command of another Slurm that a shell finds now.
+    /// The path of another Slurm installation's command on PATH, if any.
     private static func otherSlurm(on path: [String], own folder: String, client: String) -> String?
     {
         SlurmTool.allCases.lazy

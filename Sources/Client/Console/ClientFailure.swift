@@ -1,4 +1,4 @@
-/// An error that has a line for the user.
+/// An error with a user-facing message.
 package protocol WordedError: Error {
     var message: String { get }
 }
@@ -7,13 +7,13 @@ package protocol WordedError: Error {
 package struct ClientFailure: Error {
     /// The exit code.
     package var code: Int32
-    /// The command to blame, if any.
+    /// The command that failed, if any.
     package var command: String?
     /// What failed, and what to do.
     package var cause: String
-    /// What has therefore not happened.
+    /// The action that did not happen as a result.
     package var consequence: String?
-    /// The error that it words, for code that acts on that.
+    /// The underlying error, for code that inspects it.
     package var source: (any Error)?
 
     /// The whole line, without the client's name.
@@ -21,12 +21,12 @@ package struct ClientFailure: Error {
         (command.map { "\($0): " } ?? "") + cause + (consequence.map { "; \($0)" } ?? "")
     }
 
-    /// A failure that blames no command.
+    /// A failure without a command name.
     package init(_ cause: String, code: Int32 = 1, source: (any Error)? = nil) {
         (self.cause, self.code, self.source) = (cause, code, source)
     }
 
-    /// Words any error.
+    /// Wraps any error.
     package init(_ error: any Error, code: Int32 = 1) {
         let text = (error as? any WordedError)?.message
         self = error as? Self ?? Self(text ?? "\(error)", code: code, source: error)
@@ -41,6 +41,6 @@ package struct ClientExit: Error, Equatable {
     /// The code.
     package let code: Int32
 
-    /// Takes the code.
+    /// Creates an exit with this code.
     package init(_ code: Int32) { self.code = code }
 }

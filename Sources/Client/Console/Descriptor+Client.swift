@@ -4,7 +4,7 @@ package import OperatingSystem
 
 /// Descriptors whose failures end the client.
 extension Descriptor {
-    /// Takes over the result of a system call that was to do `action`; children do not inherit it.
+    /// Owns the close-on-exec result of a system call; throws "cannot `action`" if negative.
     package convenience init(_ number: Int32, to action: @autoclosure () -> String) throws {
         guard number >= 0 else { throw ClientFailure(errno: errno, to: action()) }
         _ = fcntl(number, F_SETFD, FD_CLOEXEC)
@@ -37,22 +37,22 @@ extension Descriptor {
         )
     }
 
-    /// Gives one byte with the number of each of these signals that this process gets.
+    /// Catches these signals; the descriptor yields each one's number as a byte.
     package static func catching(_ signals: [Int32]) throws -> Descriptor {
         try Descriptor(magpie_catch_signals(signals, signals.count), to: "catch signals")
     }
 
-    /// Its `S_IFMT` bits.
+    /// The file type (`S_IFMT` bits).
     var type: mode_t? { rawStatus.map { $0.st_mode & S_IFMT } }
-    /// Whether it is no pipe, socket or terminal.
+    /// Whether the descriptor is a regular file.
     package var isRegularFile: Bool { rawStatus?.isFile == true }
 
-    /// Whether both lead to one file.
+    /// Whether both descriptors refer to one file.
     package func isSameFile(as other: Descriptor) -> Bool {
         rawStatus?.isSameFile(as: other.rawStatus) == true
     }
 
-    /// Waits for so many bytes, or for the end.
+    /// Reads `count` bytes, or up to end of file.
     package func read(upTo count: Int) -> [UInt8] {
         var bytes: [UInt8] = []
         while bytes.count < count,
@@ -63,7 +63,7 @@ extension Descriptor {
         return bytes
     }
 
-    /// Passes everything on, and then the end if the other is a socket.
+    /// Copies all data to `other`, then shuts down its writing side if it is a socket.
     package func copy(to other: Descriptor) {
         while let part = read(), other.write(part, waits: true) {}
         shutdown(other.number, Int32(SHUT_WR))
@@ -71,7 +71,7 @@ extension Descriptor {
 }
 
 extension ClientFailure {
-    /// A system call has failed.
+    /// The error for a failed system call.
     package init(errno code: Int32, to action: String) {
         self.init("cannot \(action): \(errorText(code))")
     }

@@ -1,7 +1,7 @@
 package import ControlAPI
 import Model
 
-/// GPUs and their use, in words for a person.
+/// Formats GPUs and their use.
 package enum GPUText {
     /// Such as `4 × A100 80G`; `nil` unless the models are known.
     package static func summary(_ gpus: [GPUView]) -> String? {
@@ -38,17 +38,17 @@ package enum GPUText {
         return table
     }
 
-    /// Their mean use.
+    /// The GPUs' mean utilization.
     package static func use(of gpus: [GPUView]) -> String? {
         gpus.compactMap(\.percent).nonEmpty.map { "\($0.reduce(0, +) / UInt64($0.count))%" }
     }
 
-    /// The memory that is in use on them together.
+    /// The total memory in use on the GPUs.
     package static func memory(of gpus: [GPUView]) -> String? {
         gpus.compactMap(\.used).nonEmpty.map { UsageText.bytes($0.reduce(0, +)) }
     }
 
-    /// Which GPUs a task has, and what it makes or has made of them.
+    /// A task's GPUs, with their current or overall use.
     package static func line(_ usage: GPUUsageView, now: [GPUView] = []) -> String {
         let figures = [
             use(of: now).map { "\($0) use now" }

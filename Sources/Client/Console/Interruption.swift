@@ -18,10 +18,10 @@ package final class Interruption: Sendable {
         return number == 0 ? nil : number
     }
 
-    /// Acts as if a signal had come that somebody else has caught.
+    /// Records a signal that another handler caught.
     package func note(_ signal: Int32) { caught.store(signal, ordering: .relaxed) }
 
-    /// Catches the signals for the rest of the process's life.
+    /// Catches the signals until the process exits.
     package func begin() {
         for number in [SIGINT] + SignalSources.ends {
             sources.withLock {

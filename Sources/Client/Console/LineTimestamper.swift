@@ -8,9 +8,9 @@ package struct LineTimestamper {
     /// Begins at the start of a line.
     package init() {}
 
-    /// Takes in output of one stream, read at `time`.
+    /// Adds output of one stream, read at `time`.
     ///
-    /// - Returns: The lines that are whole by now, each after the time at which it began.
+    /// - Returns: The lines that are now complete, each prefixed with its start time.
     package mutating func take(_ data: some Collection<UInt8>, isError: Bool, time: String)
         -> [UInt8]
     {
@@ -29,7 +29,7 @@ package struct LineTimestamper {
         return shown
     }
 
-    /// What is left when nothing follows.
+    /// Returns the unfinished lines at the end of output.
     package mutating func finish() -> [(isError: Bool, bytes: [UInt8])] {
         defer { lines = [[], []] }
         return [(false, lines[0]), (true, lines[1])].filter { !$0.1.isEmpty }

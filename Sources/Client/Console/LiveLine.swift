@@ -16,7 +16,7 @@ package final class LiveLine: Sendable {
     private struct Display {
         /// The text that is on the screen.
         var drawn: String?
-        /// The line whose turn it is.
+        /// The line that currently owns the display.
         weak var owner: LiveLine?
         /// Whether the cursor is behind output without a line end, which a redraw would erase.
         var isLineOpen = false
@@ -46,7 +46,7 @@ package final class LiveLine: Sendable {
         isatty(2) != 0 && ProcessInfo.processInfo.environment["TERM"] != "dumb"
     }
 
-    /// Starts to show what `text` makes for a terminal's width, until `finish`.
+    /// Shows the result of `text` for the terminal's width, until `finish`.
     package func start(_ text: @escaping @Sendable (_ columns: Int) -> String) {
         guard LiveLine.isAvailable else { return }
         timer.withLock { running in

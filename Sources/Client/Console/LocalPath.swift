@@ -34,7 +34,7 @@ package struct LocalPath {
         return String(cString: resolved)
     }
 
-    /// Its names without `.` and `..`; `nil` if it is absolute or leaves its folder.
+    /// The path's components without `.` and `..`; `nil` if it is absolute or leaves its folder.
     package var namesInsideFolder: [String]? {
         guard !text.isAbsolutePath else { return nil }
         var names: [String] = []
@@ -54,7 +54,7 @@ package struct LocalPath {
         return resolved.flatMap { LocalPath($0).names.last }
     }
 
-    /// The parts between its slashes, except empty ones and `.`.
+    /// The path's components, except empty ones and `.`.
     package var names: [String] {
         text.fields(separatedBy: "/").filter { !$0.isEmpty && $0 != "." }
     }
@@ -88,12 +88,12 @@ package struct LocalPath {
         sequence(first: normalized) { $0 == "/" ? nil : LocalPath($0).parent.path }
     }
 
-    /// The rest of a path that lies in `folder`.
+    /// The path relative to `folder`, which must contain it.
     package func below(_ folder: String) -> String {
         names.dropFirst(LocalPath(folder).names.count).joined(separator: "/")
     }
 
-    /// Where it points, if it is a link.
+    /// The target, if the path is a symlink.
     package var linkTarget: String? {
         try? FileManager.default.destinationOfSymbolicLink(atPath: path)
     }

@@ -12,7 +12,7 @@ package struct LogLines {
     /// Standard output and standard error of the ranks.
     private var merged = [RankLines(), RankLines()]
 
-    /// The output of `urgentRank` does not wait for the ends of its lines, as a prompt must not.
+    /// Creates a formatter; `urgentRank` is not line-buffered, so that its prompts appear.
     package init(hasTimes: Bool = false, isTagged: Bool = false, urgentRank: Int? = nil) {
         stamps = hasTimes ? LineTimestamper() : nil
         (self.isTagged, self.urgentRank) = (isTagged, urgentRank)
@@ -35,7 +35,7 @@ package struct LogLines {
         return [(isError, bytes)]
     }
 
-    /// The lines that have no end, when nothing follows.
+    /// Returns the unfinished lines at the end of the log.
     package mutating func finish() -> [Piece] {
         (stamps?.finish() ?? []) + finishRanks(endsLine: false)
     }

@@ -1,7 +1,7 @@
 import Foundation
 import OperatingSystem
 
-/// A short text that the client remembers on this machine; a failure means that it forgets.
+/// A short text that the client saves on this machine; I/O errors just lose it.
 package struct Memo: Sendable {
     private let path: String?
 
@@ -14,7 +14,7 @@ package struct Memo: Sendable {
     /// The paths outside projects that the user has confirmed.
     package static let confirmations = Memo("confirmed", in: "XDG_CONFIG_HOME", or: ".config")
 
-    /// The most lines; the oldest go first.
+    /// The most lines kept; the oldest are dropped first.
     private static let lineCountMax = 4_096
 
     private init(
@@ -25,10 +25,10 @@ package struct Memo: Sendable {
         }
     }
 
-    /// What it holds.
+    /// The saved lines.
     package var lines: [String] { path.map { LocalPath($0).lines } ?? [] }
 
-    /// Replaces that; returns whether it could.
+    /// Replaces the saved lines; returns whether that succeeded.
     @discardableResult
     package func write(_ lines: [String]) -> Bool {
         guard let path else { return false }

@@ -17,7 +17,7 @@ package enum Output {
     @discardableResult package static func write(
         _ bytes: some Collection<UInt8>, to descriptor: Int32
     ) -> WriteFailure? {
-        // Another program that shares the stream, as the far end of an ssh does, may have set it not to block.
+        // Another program that shares the stream, such as sshd, may have made it non-blocking.
         if Descriptor(borrowing: descriptor).write(bytes, waits: true) { return nil }
         return WriteFailure(descriptor: descriptor, code: errno)
     }
@@ -33,7 +33,7 @@ package enum Output {
 
     /// Whether a stream goes to a terminal that was closed.
     ///
-    /// Writes to it fail from then on, for some time before the SIGHUP comes that tells of it.
+    /// Writes to it start failing some time before the SIGHUP arrives.
     package static func isHungUp(_ descriptor: Int32) -> Bool {
         guard Descriptor(borrowing: descriptor).type == S_IFCHR else { return false }
         var entry = pollfd(fd: descriptor, events: 0, revents: 0)
@@ -43,7 +43,7 @@ package enum Output {
     /// Writes one line with its control characters escaped; a failure is reported at the exit.
     package static func line(_ text: String) { try? line(text, isFollowed: false) }
 
-    /// Writes several lines in that way.
+    /// Writes each text as by `line`.
     package static func lines(_ texts: [String]) { texts.forEach(line) }
 
     /// Writes JSON; a failure is reported at the exit.
@@ -51,18 +51,17 @@ package enum Output {
         try line(JSONText(of: value), isFollowed: false)
     }
 
-    /// Tells the user something on standard error, in the client's name; `nil` says nothing.
+    /// Writes a `client:` notice to standard error; `nil` writes nothing.
     package static func notice(_ text: String?) { if let text { error("client: \(text)") } }
 
-    /// Writes a line of many, of which more come while somebody follows.
+    /// Writes one line, with its control characters escaped.
     ///
-    /// - Throws: `ClientExit`, that of a program that SIGPIPE has ended, when what is followed can't be
-    ///   written any more.
+    /// - Throws: With `isFollowed`, `ClientExit` with SIGPIPE's exit code if the write fails.
     package static func line(_ text: String, isFollowed: Bool) throws {
         try line(escaped: TerminalText.escaped(text), isFollowed: isFollowed)
     }
 
-    /// The same for JSON.
+    /// Writes JSON; with `isFollowed`, a failed write throws `ClientExit`.
     package static func line(_ json: JSONText, isFollowed: Bool) throws {
         try line(escaped: json.text, isFollowed: isFollowed)
     }
@@ -78,7 +77,7 @@ package enum Output {
     /// Writes one line to standard error, with its control characters escaped.
     package static func error(_ text: String) {
         var settings = termios()
-        // A raw terminal does not return its cursor, which a program may have left anywhere.
+        // A raw terminal needs explicit carriage returns, and the cursor may be anywhere.
         let isRaw = tcgetattr(2, &settings) == 0 && settings.c_oflag & tcflag_t(OPOST) == 0
         let line = TerminalText.escaped(text)
         LiveLine.whileHidden { write((isRaw ? "\r\n\(line)\r\n" : line + "\n").utf8, to: 2) }
@@ -90,12 +89,12 @@ package struct JSONText {
     /// The JSON, with control characters escaped.
     package let text: String
 
-    /// Takes JSON as a node sent it.
+    /// Wraps JSON as a node sent it.
     package init(_ encoded: Data) {
         text = TerminalText.escapedJSON(String(decoding: encoded, as: UTF8.self))
     }
 
-    /// Encodes a value for people and programs alike.
+    /// Encodes a value, with sorted keys.
     package init(of value: some Encodable, isPretty: Bool = true) throws {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [

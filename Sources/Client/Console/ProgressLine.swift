@@ -36,7 +36,7 @@ package struct ProgressLine {
         return String((parts + [figures]).joined(separator: " ").prefix(max(0, columns - 1)))
     }
 
-    /// An estimate such as `0:04 left`; `nil` for one that has passed or is too long.
+    /// An estimate such as `0:04 left`; `nil` if it has passed or is too long.
     package static func timeLeft(_ seconds: Double) -> String? {
         guard seconds > 0, seconds.rounded(.up) < secondsLeftMax else { return nil }
         return "\(clock(Int(seconds.rounded(.up)))) left"
@@ -62,7 +62,7 @@ package struct ProgressLine {
 
 /// The rate of a transfer over its latest samples.
 struct TransferRate {
-    /// Five seconds of redraws.
+    /// The sample window: five seconds of redraws.
     private static let samplesMax = 25
 
     private var samples: [(bytes: UInt64, time: ContinuousClock.Instant)] = []

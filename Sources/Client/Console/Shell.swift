@@ -2,7 +2,7 @@ import ControlAPI
 
 /// Writes command lines that can be pasted.
 package enum Shell {
-    /// A word in quotes if a shell would read anything into it.
+    /// Quotes a word if a shell would otherwise interpret it.
     package static func quoted(_ word: String) -> String {
         if let escaped = TerminalText.dollarQuoted(word) { return escaped }
         let isPlain = word.utf8.allSatisfy { byte in

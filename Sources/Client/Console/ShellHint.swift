@@ -1,12 +1,12 @@
 /// Advice for a command that was not found because it is written for a shell.
 package enum ShellHint {
-    /// Shell commands that exist as no program.
+    /// Shell builtins and keywords that are not programs.
     private static let builtins: Set<String> = [
         ".", "alias", "cd", "command", "eval", "exec", "exit", "export", "for", "if", "read", "set",
         "source", "trap", "type", "ulimit", "umask", "unset", "until", "while",
     ]
 
-    /// The hint for a command that was not found, and stood after `invocation`; `nil` if it is plain.
+    /// Suggests `invocation sh -c …` for a command not found; `nil` if it has no shell syntax.
     package static func text(for command: [String], invocation: String) -> String? {
         guard let program = command.first,
             builtins.contains(program) || program.utf8.contains(where: isShellSyntax)

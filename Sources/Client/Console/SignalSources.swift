@@ -3,9 +3,9 @@ import Glibc
 
 /// Signals that call back instead of ending the client.
 package enum SignalSources {
-    /// Those by which others end the client: SIGTERM and SIGHUP.
+    /// The termination signals to handle: SIGTERM and SIGHUP.
     ///
-    /// Who was started with one of them ignored, as by `nohup`, does not hear it.
+    /// A signal that is already ignored, as under `nohup`, is left out.
     package static var ends: [Int32] {
         [SIGTERM, SIGHUP].filter { number in
             var present = sigaction()
@@ -15,7 +15,7 @@ package enum SignalSources {
         }
     }
 
-    /// Calls back for each signal; once this returns, none does what it does by default.
+    /// Calls `handler` for each signal; the default action is off once this returns.
     package static func begin(
         _ number: Int32, _ handler: @escaping @Sendable () -> Void
     ) -> any DispatchSourceSignal {

@@ -3,16 +3,15 @@ import Foundation
 import Glibc
 import OperatingSystem
 
-/// Records that are written once and read later, in flat memory.
+/// Records that are written once and read later, in constant memory.
 ///
-/// Beyond a megabyte they go to a temporary file without a name, which ends with the process.
-/// One thread uses it at a time.
+/// Beyond a megabyte they spill to an unlinked temporary file. One thread uses it at a time.
 package final class Spool: @unchecked Sendable {
     /// How many records there are.
     package private(set) var count = 0
     private var file: Descriptor?
     private var fileSizeBytes = 0
-    /// What follows the file's content; a NUL byte ends each record.
+    /// The records not yet spilled to the file, each NUL-terminated.
     private var tail: [UInt8] = []
     /// Where each block of records begins.
     private var offsets: [Int] = []

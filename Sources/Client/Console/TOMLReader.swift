@@ -6,9 +6,9 @@ package import Secrets
 package struct TOMLReader {
     /// A value, or an item of a list.
     package struct Value: Equatable {
-        /// Without its quotes.
+        /// The value, unquoted.
         package let text: String
-        /// From 1.
+        /// The line number, from 1.
         package let line: Int
     }
 
@@ -16,20 +16,20 @@ package struct TOMLReader {
     package struct Entry: Equatable {
         /// The table's name, then the key.
         package let path: [String]
-        /// `nil` for the heading of a table.
+        /// The key's values; `nil` for a table heading.
         package let values: [Value]?
-        /// Where it begins.
+        /// The entry's first line.
         package let line: Int
     }
 
-    /// A mistake in a file.
+    /// A syntax error.
     package struct Failure: Error {
-        /// Where it is.
+        /// The error's line.
         package let line: Int
-        /// What it is.
+        /// The error message.
         package let cause: String
 
-        /// Describes one.
+        /// Creates a failure.
         package init(line: Int, cause: String) { (self.line, self.cause) = (line, cause) }
     }
 
@@ -136,13 +136,12 @@ package struct TOMLReader {
         return rest.first == scalar && rest.popFirst() != nil
     }
 
-    /// Skips blanks and a comment.
     private mutating func skipBlanks() {
         rest = rest.drop { $0 != "\n" && $0.properties.isWhitespace }
         if rest.first == "#" { rest = rest.drop { $0 != "\n" } }
     }
 
-    /// Returns whether anything follows.
+    /// Returns whether any text follows the empty lines.
     private mutating func skipEmptyLines() -> Bool {
         while take("\n") { line += 1 }
         return !rest.isEmpty

@@ -3,7 +3,7 @@ import Foundation
 package import Model
 
 extension WallTime {
-    /// What this machine's clock shows.
+    /// The current time on this machine.
     package static var now: WallTime {
         WallTime(milliseconds: Int64(Date().timeIntervalSince1970 * 1_000))
     }

@@ -3,7 +3,7 @@ import Dispatch
 import Foundation
 import Glibc
 
-/// The terminal at which the client's user sits.
+/// The user's local terminal.
 package final class Terminal: @unchecked Sendable {
     private let lock = NSLock()
     private let before: termios
@@ -12,8 +12,8 @@ package final class Terminal: @unchecked Sendable {
     private var sources: [any DispatchSourceSignal] = []
 
     /// - Parameters:
-    ///   - isRead: Whether what is typed is to go to the program.
-    ///   - command: Who wants it, for people.
+    ///   - isRead: Whether typed input goes to the program.
+    ///   - command: The command name for errors.
     /// - Throws: `ClientFailure` when there is no terminal to be given to the program.
     package init(isRead: Bool, command: String) throws {
         var settings = termios()
@@ -27,7 +27,7 @@ package final class Terminal: @unchecked Sendable {
         self.isRead = isRead && isHere
     }
 
-    /// Its size; `nil` when neither input nor output is a terminal.
+    /// The local terminal's size; `nil` if no standard stream is a terminal.
     package static var sizeHere: TerminalView? {
         var size = winsize()
         for descriptor in [0, 1, 2] as [Int32]
@@ -37,7 +37,7 @@ package final class Terminal: @unchecked Sendable {
         return nil
     }
 
-    /// From now on each key goes to the program as it is.
+    /// Switches to raw mode, so that keys reach the program unchanged.
     ///
     /// - Parameter keepsInterrupt: Whether Ctrl-C still signals the client, until `passInterrupt`.
     package func makeRaw(keepsInterrupt: Bool = false) {
@@ -48,7 +48,7 @@ package final class Terminal: @unchecked Sendable {
         }
     }
 
-    /// There is a program now, so Ctrl-C is a key like any other.
+    /// Passes Ctrl-C on as a key from now on, since the program has started.
     package func passInterrupt() { lock.withLock { if isRaw { setRaw(keepsInterrupt: false) } } }
 
     private func setRaw(keepsInterrupt: Bool) {
@@ -56,7 +56,7 @@ package final class Terminal: @unchecked Sendable {
         cfmakeraw(&raw)
         if keepsInterrupt {
             raw.c_lflag |= tcflag_t(ISIG)
-            // These would stop or end the client, and leave the terminal raw.
+            // Disable Ctrl-Z and Ctrl-\, which would leave the terminal raw.
             withUnsafeMutableBytes(of: &raw.c_cc) {
                 for key in [VSUSP, VQUIT] { $0[Int(key)] = 0 }
             }
@@ -64,7 +64,7 @@ package final class Terminal: @unchecked Sendable {
         tcsetattr(0, TCSADRAIN, &raw)
     }
 
-    /// Whoever ends the client from now on finds the terminal as it was.
+    /// Restores the terminal and exits on SIGTERM or SIGHUP.
     package func restoreAtSignals() {
         for number in SignalSources.ends {
             let source = SignalSources.begin(number) { [self] in
@@ -75,7 +75,7 @@ package final class Terminal: @unchecked Sendable {
         }
     }
 
-    /// The terminal is as it was before.
+    /// Restores the original settings.
     package func restore() {
         lock.withLock {
             guard isRaw else { return }

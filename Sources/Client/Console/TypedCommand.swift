@@ -1,23 +1,23 @@
 import ControlAPI
 import Synchronization
 
-/// The command line by which the user is submitting a task; hints repeat it with their cure.
+/// The command line that submits a task; hints repeat it with a fix added.
 package struct TypedCommand: Sendable {
     /// The client's name, and all words before the task's command.
     package var invocation: [String]
     /// The task's command.
     package var command: [String]
 
-    /// Finds the `KEY=VALUE` that stood before the line.
+    /// Finds the `KEY=VALUE` assignments typed before the command line.
     private var settings: @Sendable () -> [String] = { [] }
 
-    /// How the label of the Python package's workers begins, which no user has typed.
+    /// The label prefix of the Python package's workers, whose commands no user typed.
     package static let workerLabel = "executor-"
     private static let own = Mutex<TypedCommand?>(nil)
-    /// Nobody pastes a longer line; a shell's pattern has made it.
+    /// The longest line in a hint; longer ones come from shell globs, and nobody pastes them.
     private static let lengthMax = 1_000
 
-    /// That of this process, if it submits a task.
+    /// This process's command line, if it submits a task.
     package static var current: TypedCommand? { own.withLock { $0 } }
 
     /// Notes that this process's arguments end with a task's command.
@@ -40,7 +40,7 @@ package struct TypedCommand: Sendable {
         let pairs = settings().compactMap(\.keyAndValue).filter {
             $0.key.allSatisfy { $0.isLetter || $0.isNumber || $0 == "_" }
         }
-        // A hint may end up in a log, so the shell must supply a secret, or refuse the line.
+        // A hint may end up in a log, so show a secret as `${NAME:?}`, not as its value.
         let words = zip([""] + invocation, invocation).map { before, word in
             let flag = ["--env=", "-e="].first(where: word.hasPrefix) ?? ""
             guard !flag.isEmpty || ["-e", "--env"].contains(before),

@@ -6,12 +6,12 @@ import Glibc
 /// Other bytes are rejected: they would reach the task as replacement characters, so that a file name
 /// would name a different file.
 package enum UTF8Input {
-    /// What is said of bytes that can't be passed on.
+    /// The error text for input that is not UTF-8.
     package static let refusal =
         "is not UTF-8 and cannot be passed to the task; to produce these bytes, "
         + "use printf in a shell inside the task"
 
-    /// Looks at the words of a command line.
+    /// Validates the words of a command line.
     ///
     /// - Throws: `InvalidInput` that names the first one that is not UTF-8.
     package static func check(_ words: [[UInt8]]) throws(InvalidInput) {
@@ -29,7 +29,7 @@ package enum UTF8Input {
         }.joined()
     }
 
-    /// The bytes of a string of C's.
+    /// The bytes of a C string.
     package static func bytes(of string: UnsafePointer<CChar>) -> [UInt8] {
         Array(UnsafeRawBufferPointer(start: string, count: strlen(string)))
     }

@@ -1,7 +1,7 @@
 package import ControlAPI
 import Foundation
 
-/// What tasks use, in words for a person.
+/// Formats tasks' resource usage.
 package enum UsageText {
     /// One line about a task that has ended.
     package static func line(_ usage: UsageView) -> String {

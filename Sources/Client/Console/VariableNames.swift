@@ -1,8 +1,8 @@
 import Glibc
 
-/// Which of a shell's variables do not go to a job or to a project's task unasked.
+/// The shell variables that are not passed to a job or a project's task by default.
 package enum VariableNames {
-    /// Beginnings of names that describe another job or its devices, or hold the cluster's tokens.
+    /// Prefixes of variables that describe another job or its devices, or hold cluster tokens.
     package static let withheld =
         [
             "MAGPIE_", "SLURMD_", "CUDA_VISIBLE_DEVICES", "NVIDIA_VISIBLE_DEVICES",
@@ -30,7 +30,7 @@ package enum VariableNames {
         "token=",
     ]
 
-    /// The libraries that let a variable choose their network device, and how such names end.
+    /// Prefixes and suffixes of the variables that select a library's network device.
     private static let networkLibraries = """
         CCL FI GLOO HCCL HOROVOD HYDRA I_MPI MPICH MPIR_CVAR MV2 NCCL NVSHMEM OMPI_MCA PMIX_MCA PRTE_MCA RCCL
         TP UCX

@@ -3,7 +3,7 @@ import OperatingSystem
 
 /// A failed write to standard output or standard error.
 package struct WriteFailure: Error, Equatable {
-    /// 1 or 2.
+    /// The failed descriptor: 1 or 2.
     package let descriptor: Int32
     /// The `errno`.
     package let code: Int32
@@ -21,11 +21,11 @@ package struct WriteFailure: Error, Equatable {
         return "can't write to \(stream): \(errorText(code))"
     }
 
-    /// How the client ends for it.
+    /// Converts this into a fatal error.
     ///
     /// - Parameters:
     ///   - errorCode: The command's exit code for its own errors.
-    ///   - advice: What the message goes on with.
+    ///   - advice: Text to append to the message.
     /// - Returns: The message and the exit code.
     package func ending(errorCode: Int32, advice: String? = nil) -> ClientFailure {
         ClientFailure(

@@ -3,7 +3,7 @@ import ControlAPI
 import Model
 import NIOHTTP1
 
-// Versions 0.1.0 and 0.2.0 send no subcode, and none names a field, so their messages are read.
+// Versions 0.1.0 and 0.2.0 send no subcode, and no version names a field, so messages are parsed.
 extension ServerError {
     /// Whether the node has no such route.
     var isUnknownPath: Bool {
@@ -13,7 +13,7 @@ extension ServerError {
     /// Whether the task takes no input, or takes none any more.
     var isNoInput: Bool { subcode == ErrorBody.noInput || code == .conflict && wasWorded(.noInput) }
 
-    /// What the node is too old to do, if it refuses a field of a submission for that.
+    /// The feature that the node is too old for, if it rejected a submission's field.
     var lackedFeature: String? {
         if ReleasedError.unknownField("delete").isSaid(by: message) { return "apply --delete" }
         if ReleasedError.unknownField("index_argument").isSaid(by: message) {
@@ -27,11 +27,11 @@ extension ServerError {
         return lacksArrays ? "run arrays or dependencies" : nil
     }
 
-    /// The spec without what describes the submitter's folder and shell, if the node refuses that.
+    /// The spec without its local folder and shell fields, if the node rejected those.
     func acceptable(insteadOf spec: SpecView) -> SpecView? {
         var older = spec
         (older.localFolder, older.localOptions) = (nil, nil)
-        // Version 0.4.0 knows these.
+        // Version 0.4.0 accepts these fields, so drop them last.
         if older == spec {
             (older.localPaths, older.localHome, older.localVariables) = (nil, nil, nil)
         }
@@ -49,7 +49,7 @@ extension Connection {
         "the node at \(name) runs a version that cannot \(action); upgrade the daemon on every node"
     }
 
-    /// Calls a route that an older daemon lacks, which then cannot do `action`.
+    /// Calls a newer route; if the daemon lacks it, the error says that it cannot do `action`.
     func call<Answer: Decodable>(
         _ method: HTTPMethod, _ path: String, _ body: (any Encodable & Sendable)? = nil,
         timeout: Duration = answerWait, to action: String
@@ -57,7 +57,7 @@ extension Connection {
         try await askNewRoute(for: action) { try await call(method, path, body, timeout: timeout) }
     }
 
-    /// Makes a request that an older daemon does not know, and then says to upgrade it.
+    /// Makes a request, and turns an older daemon's unknown-route error into upgrade advice.
     func askNewRoute<Answer>(for action: String, _ ask: () async throws -> Answer) async throws
         -> Answer
     {

@@ -4,14 +4,14 @@ import NIOCore
 import NIOPosix
 import NIOSSL
 
-/// Looks at the certificate that a node's API shows, before anything is said to it.
+/// Fetches the TLS certificate of a node's API, without sending a request.
 package enum CertificateProbe {
-    /// How long the node may take.
+    /// The timeout for connecting and the handshake.
     private static let patience: TimeAmount = .seconds(10)
 
     /// The certificate in DER, and its fingerprint.
     ///
-    /// - Throws: `Unreachable` when nobody speaks TLS there.
+    /// - Throws: `Unreachable` if no TLS server answers there.
     package static func look(
         at host: String, port: Int, name: String
     ) async throws -> (der: [UInt8], fingerprint: CertificateFingerprint) {
@@ -30,7 +30,7 @@ package enum CertificateProbe {
                         let tls = try NIOSSLClientHandler(
                             context: context, serverHostname: nil,
                             customVerificationCallback: { chain, promise in
-                                // Nothing is believed, so nothing can be said.
+                                // Fail the handshake, so that no data reaches an unverified peer.
                                 seen.completeWith(Result { try chain.first?.toDERBytes() ?? [] })
                                 promise.succeed(.failed)
                             })
@@ -49,7 +49,6 @@ package enum CertificateProbe {
         }
     }
 
-    /// Nobody answered as TLS does.
     struct NoTLS: Error, CustomStringConvertible {
         var description: String { "it does not support TLS 1.3" }
     }

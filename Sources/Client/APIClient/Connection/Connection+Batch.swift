@@ -4,7 +4,7 @@ extension Connection {
     /// How many requests of a batch are under way at once.
     private static let requestsMax = 16
 
-    /// The answers for some items, in their order.
+    /// Runs `ask` on the items concurrently, and returns the non-nil results in order.
     package static func each<Item: Sendable, Answer: Sendable>(
         _ items: [Item], _ ask: @escaping @Sendable (Item) async throws -> Answer?
     ) async throws -> [Answer] {
@@ -21,8 +21,8 @@ extension Connection {
         }
     }
 
-    /// Asks the same of the tasks that a user named, many at a time, so that none of a batch that is
-    /// canceled begins because another has ended.
+    /// Sends one request per named task, concurrently, so that canceling one task of a batch does
+    /// not let another start.
     ///
     /// - Throws: With one task its failure; with several each is printed, and the exit code is 1.
     package func askOfEach(

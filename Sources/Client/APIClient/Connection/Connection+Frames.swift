@@ -4,11 +4,11 @@ import NIOCore
 import NIOHTTP1
 
 extension Connection {
-    /// Reads an answer of one JSON object a line, no faster than `take` handles them.
+    /// Reads a response of JSON lines, no faster than `take` handles them.
     ///
-    /// `take` gets all frames that arrived together, which are none for a keep-alive.
+    /// `take` gets all frames that arrived together; none for a keep-alive.
     ///
-    /// - Returns: The first value that `take` returns; `nil` if the answer ends before.
+    /// - Returns: The first value that `take` returns; `nil` if the response ends first.
     /// - Throws: `Unreachable` when the connection breaks.
     func readFrames<Frame: Decodable, Value>(
         _ path: String, method: HTTPMethod = .GET, _ request: (any Encodable & Sendable)? = nil,

@@ -12,24 +12,23 @@ package struct Connection: Sendable {
     }
 
     private var target: Target
-    /// Hears how requests fare, also when they are bound to one node.
+    /// Receives each request's outcome, even when the connection is pinned to one node.
     private let route: NodeRoute?
 
-    /// The largest answer that is read whole, in bytes.
+    /// The largest response that is buffered whole, in bytes.
     private static let answerSizeBytesMax = 256 << 20
-    /// How long a node may take to answer what it can answer at once.
+    /// The timeout for requests that a node can answer at once.
     package static let answerWait: Duration = .seconds(20)
-    /// How long a node may be silent in an answer without end before it counts as gone.
+    /// The idle timeout of streaming responses.
     var silenceMax: Duration = .seconds(60)
-    /// How long a command that follows a task goes on asking when no node answers.
+    /// How long a command that follows a task keeps retrying when no node answers.
     private(set) var patience = Outage.lengthMax
     /// The event after which event streams resume.
     var lastEventID: String?
 
-    /// Names the nodes, and finds out how to speak to them; a login that is given counts instead of
-    /// what the user's store says.
+    /// Resolves the nodes and their transports; a given login overrides the saved one.
     ///
-    /// - Throws: `InvalidInput` when the node's name can't be one, or there is no login for it.
+    /// - Throws: `InvalidInput` if a node's name is invalid, or has no login.
     package init(
         _ wanted: String?, login given: Login? = nil,
         environment: [String: String] = ProcessInfo.processInfo.environment
@@ -42,10 +41,10 @@ package struct Connection: Sendable {
     /// Uses this node and no other.
     package init(to endpoint: Endpoint) { (target, route) = (.one(endpoint), nil) }
 
-    /// How people would name the node that was used last.
+    /// The display name of the node used last.
     package var name: String { latest.name }
 
-    /// Whether that node sees this machine's files.
+    /// Whether the node used last shares this machine's files.
     package var isOnThisMachine: Bool { latest.isOnThisMachine }
 
     /// Whether another node may take over.
@@ -84,7 +83,7 @@ package struct Connection: Sendable {
         text.addingPercentEncoding(withAllowedCharacters: .alphanumerics) ?? text
     }
 
-    /// Asks, and decodes the whole answer.
+    /// Sends a request, and decodes the whole response.
     func call<Answer: Decodable>(
         _ method: HTTPMethod, _ path: String, _ body: (any Encodable & Sendable)? = nil,
         timeout: Duration = answerWait
@@ -106,7 +105,7 @@ package struct Connection: Sendable {
         }
     }
 
-    /// Asks, and hands over the answer as it comes.
+    /// Sends a request, and streams the response.
     func stream(
         _ path: String, method: HTTPMethod = .GET, _ body: (any Encodable & Sendable)? = nil,
         accept: String
@@ -116,7 +115,7 @@ package struct Connection: Sendable {
         ).body
     }
 
-    /// Posts bytes as they are, and hands over the answer as it comes.
+    /// Posts raw bytes, and streams the response.
     func stream(_ path: String, posting bytes: [UInt8]) async throws -> HTTPClientResponse.Body {
         let type = "application/octet-stream"
         return try await send(
@@ -125,7 +124,7 @@ package struct Connection: Sendable {
         ).body
     }
 
-    /// Sends bytes as they are, and reads the whole answer.
+    /// Sends raw bytes, and reads the whole response.
     func upload(
         _ method: HTTPMethod, _ path: String, _ body: HTTPClientRequest.Body,
         timeout: Duration = answerWait
@@ -153,7 +152,7 @@ package struct Connection: Sendable {
         }
     }
 
-    /// The same connection for following these tasks, which may outlast an outage by pausing.
+    /// A copy of this connection that retries through outages as long as these tasks can pause.
     package func following(_ tasks: [TaskView]) -> Connection {
         var patient = self
         patient.patience = tasks.compactMap(\.patienceSeconds).map { .seconds($0) }
@@ -199,7 +198,7 @@ package struct Connection: Sendable {
         }
     }
 
-    /// Makes one request, at a second node if the first has certainly not got it.
+    /// Makes one request, and retries at a second node if the first refused the connection.
     func withNode<Value>(
         isFirstTry: Bool = true, _ request: (Endpoint) async throws -> Value
     ) async throws -> Value {

@@ -1,13 +1,13 @@
 import Console
 import Foundation
 
-/// Remembers for a while which node of a list stood in for the first, so that later commands start there.
+/// Briefly remembers the node that a list failed over to, so that later commands start there.
 struct Detour: Sendable {
     private let file: URL?
     /// What precedes the node's name in the file.
     private let heading: String
 
-    /// After how long the first node is tried first again.
+    /// How long the failover node is remembered.
     private static let ageSecondsMax: TimeInterval = 600
 
     init(of names: [String], _ environment: [String: String]) {
@@ -26,7 +26,7 @@ struct Detour: Sendable {
         return String(text.dropFirst(heading.count))
     }
 
-    /// A failure costs only time, and is ignored.
+    /// Saves the node; errors are ignored, since they only cost time.
     func remember(_ node: String) {
         guard let file else { return }
         try? FileManager.default.createDirectory(

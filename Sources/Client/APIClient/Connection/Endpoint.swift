@@ -9,25 +9,25 @@ import NIOPosix
 import NIOSSL
 import Splice
 
-/// The way to one node's API: its socket, ssh or TCP.
+/// The transport to one node's API: its socket, ssh or TCP.
 ///
-/// A token is kept here, and so goes nowhere else.
+/// The node's token is kept here, so it is sent to no other node.
 package struct Endpoint: Sendable {
-    /// How people would name the node.
+    /// The node's display name.
     package let name: String
     private(set) var tunnel: SSHTunnel?
-    /// The user's logins, if nobody chose this node: one of those may be meant.
+    /// The saved logins to suggest on failure, if this node was only the default.
     var alternatives: LoginStore?
-    /// `nil` where neither TLS nor a token is needed.
+    /// The node's token and TLS trust; `nil` if neither is needed.
     private var login: Login?
 
-    /// How often a Unix socket with a full listen queue is tried again; nothing was sent to it.
+    /// The most retries on a Unix socket with a full listen queue; nothing was sent yet.
     static let busyRetriesMax = 250
     static let busyPause: Duration = .milliseconds(20)
-    /// The pause after each try of a task's own socket, whose daemon may be restarting: a minute in all.
+    /// The retry delay on a task's own socket, whose daemon may be restarting; a minute in all.
     private static let restartPause: Duration = .milliseconds(240)
 
-    /// - Throws: `InvalidInput` when the name can't be a node's, or there is no login for it.
+    /// - Throws: `InvalidInput` if the name is invalid, or has no login.
     init(_ name: String, login given: Login?, _ logins: LoginStore) throws {
         self.name = name
         if let path = Self.socketPath(of: name) {
@@ -51,7 +51,7 @@ package struct Endpoint: Sendable {
         }
     }
 
-    /// The path in `unix:PATH`; `nil` when the name means another place.
+    /// The path in `unix:PATH`; `nil` for any other form of name.
     static func socketPath(of name: String) -> String? {
         guard name.utf8.starts(with: "unix:".utf8) else { return nil }
         return String(decoding: name.utf8.dropFirst(5), as: UTF8.self)
@@ -114,7 +114,7 @@ package struct Endpoint: Sendable {
         }
     }
 
-    /// Whether a task's own daemon has gone, and the request can be repeated without harm.
+    /// Whether the daemon behind a task's own socket is down, and the request is safe to retry.
     private func isRestart(_ error: any Error, of request: HTTPClientRequest) -> Bool {
         guard name == "unix:\(TaskClient.socket)" else { return false }
         let code = (error as? IOError)?.errnoCode
@@ -124,7 +124,7 @@ package struct Endpoint: Sendable {
         return [ENOENT, ECONNREFUSED].contains(code) || isCut && request.method == .GET
     }
 
-    /// Joins a local connection, which lives on `loop`, to what the node serves at a path.
+    /// Splices a local connection on `loop` to an upgraded request for `path`.
     ///
     /// - Throws: `ForwardUpgrade.Refused` or `Unreachable`.
     func upgrade(_ path: String, joining local: SpliceEnd, on loop: any EventLoop) async throws {
@@ -149,14 +149,13 @@ package struct Endpoint: Sendable {
 
     private var authorization: String? { login.map { "Bearer \($0.token)" } }
 
-    /// What precedes the paths.
     private var base: String {
         guard let socket else { return "\(login == nil ? "http" : "https")://\(name)" }
         let escaped = socket.addingPercentEncoding(withAllowedCharacters: .alphanumerics)
         return "http+unix://\(escaped ?? socket)"
     }
 
-    /// Opens a connection of its own to the node, inside TLS if the login has that.
+    /// Opens a dedicated connection to the node, with TLS if there is a login.
     private func connect(on loop: any EventLoop) async throws -> any NIOCore.Channel {
         let bootstrap = ClientBootstrap(group: loop).connectTimeout(HTTPClients.connectWaitMax)
         if let socket { return try await bootstrap.connect(unixDomainSocketPath: socket).get() }
@@ -174,7 +173,7 @@ package struct Endpoint: Sendable {
         }.connect(host: host, port: port).get()
     }
 
-    /// Where the API may speak without TLS, when its node was told to.
+    /// Whether a host is loopback, where a node may be configured to serve without TLS.
     private static func isLoopback(_ host: String) -> Bool {
         host == "localhost" || host == "::1"
             || host.hasPrefix("127.") && host.allSatisfy { $0.isNumber || $0 == "." }

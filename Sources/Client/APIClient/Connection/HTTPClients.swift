@@ -6,10 +6,9 @@ import NIOSSL
 import Secrets
 import Synchronization
 
-/// The HTTP clients of this process; they live as long as it does.
+/// The HTTP clients, cached for the lifetime of the process.
 ///
-/// A socket on which nobody listens is an error at once: whoever wants to wait for a daemon does so
-/// knowingly, above.
+/// A refused connection fails at once: callers that want to wait for a daemon retry explicitly.
 enum HTTPClients {
     private struct Kind: Hashable {
         /// The node whose certificate is checked; `nil` without TLS.
@@ -24,11 +23,10 @@ enum HTTPClients {
     /// How long a node may take to accept a connection.
     static let connectWaitMax: TimeAmount = .seconds(5)
 
-    /// The client for a node that shows the right certificate, or for one that is on this machine, where no
-    /// trust is needed; the same one each time.
+    /// The cached client for a node, which verifies its certificate unless `trust` is `nil`.
     ///
-    /// With `silenceMax` it gives up a node that says nothing for so long while more is waited for.
-    /// Requests beyond `connectionCountMax`, by default 8, wait for a free connection.
+    /// `silenceMax` is the idle timeout of pending reads. Requests beyond `connectionCountMax`, by
+    /// default 8, wait for a free connection.
     static func client(
         for node: String, _ trust: Login.Trust?, silenceMax: Duration? = nil,
         connectionCountMax: Int? = nil
@@ -67,12 +65,12 @@ enum HTTPClients {
         var configuration = HTTPClient.Configuration()
         configuration.connectionPool.retryConnectionEstablishment = false
         configuration.timeout.connect = connectWaitMax
-        // A node sends nobody elsewhere, least of all with a token.
+        // Nodes never redirect, and following a redirect could leak the token.
         configuration.redirectConfiguration = .disallow
         return configuration
     }
 
-    /// The same trust for connections that are made without a client; the same context each time.
+    /// The cached TLS context for connections that are made without an HTTP client.
     static func tlsContext(for node: String, _ trust: Login.Trust) throws -> NIOSSLContext {
         try tlsContexts.withLock { contexts in
             let context = try contexts[node] ?? NIOSSLContext(configuration: tls(trust))
@@ -86,7 +84,7 @@ enum HTTPClients {
         tls.minimumTLSVersion = .tlsv13
         switch trust {
         case .certificate(let der):
-            // It alone is trusted, whatever it is called.
+            // Trust only the pinned certificate, whatever host name it has.
             tls.certificateVerification = .noHostnameVerification
             tls.trustRoots = .certificates([try NIOSSLCertificate(bytes: der, format: .der)])
         case .authorities(let file):
@@ -96,7 +94,7 @@ enum HTTPClients {
         return tls
     }
 
-    /// How a node on another machine is spoken to.
+    /// The client configuration for a remote node over TLS.
     static func configuration(_ trust: Login.Trust) throws -> HTTPClient.Configuration {
         var configuration = usual
         configuration.tlsConfiguration = try tls(trust)
@@ -108,7 +106,7 @@ enum HTTPClients {
         return configuration
     }
 
-    /// The certificates in a PEM file, however it was saved, or in a directory of them.
+    /// The certificates in a PEM file of any text encoding, or in a directory of such files.
     private static func authorities(at path: String) throws -> NIOSSLTrustRoots {
         do {
             let pem = try TextFile(path: path).normalizedText
@@ -122,10 +120,10 @@ enum HTTPClients {
         }
     }
 
-    /// Has the kernel ask whether the node's machine is still there, and end the connection if not.
+    /// TCP keepalive options that end the connection when the node's machine is gone.
     ///
-    /// A machine that has lost its power says no farewell, and who only listens would wait for ever.
-    /// Nothing is asked of the node itself: output may rest for as long as somebody reads a page of it.
+    /// A machine that loses power closes no connection, so a reader would wait for ever. The daemon
+    /// itself is not probed: output may stall for as long as a user reads a page of it.
     static let lossOptions: [(ChannelOptions.Types.SocketOption, Int)] = [
         (.socketOption(.so_keepalive), 1),
         (.tcpOption(NIOBSDSocket.Option(rawValue: TCP_KEEPIDLE)), silenceSecondsMax),
@@ -133,10 +131,10 @@ enum HTTPClients {
         (.tcpOption(NIOBSDSocket.Option(rawValue: TCP_KEEPCNT)), questionsMax),
     ]
 
-    /// After how long without a packet the machine is asked.
+    /// The idle time before the first keepalive probe.
     private static let silenceSecondsMax: Int = 10
-    /// How long it has to answer before it is asked again.
+    /// The interval between keepalive probes.
     private static let questionSeconds: Int = 5
-    /// How many questions in a row may stay without an answer.
+    /// How many unanswered keepalive probes in a row end the connection.
     private static let questionsMax: Int = 3
 }

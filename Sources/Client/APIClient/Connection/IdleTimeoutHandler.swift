@@ -2,15 +2,14 @@ import NIOCore
 
 /// Closes a connection on which a pending read has received nothing for too long.
 ///
-/// Nodes send at least an empty line every 10 s in answers that are followed: whoever is silent for much
-/// longer stands still. What the reader of the output takes for a page does not count, for nobody asks for
-/// more meanwhile. Everything happens on the connection's event loop.
+/// Nodes send at least an empty line every 10 s on followed streams, so a much longer silence means
+/// a hung node. Time spent in a pager does not count, since no read is pending then. Everything
+/// runs on the connection's event loop.
 final class IdleTimeoutHandler: ChannelDuplexHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
     typealias OutboundIn = ByteBuffer
 
-    /// In how many parts a silence is measured: while the client itself is stopped, one of them passes
-    /// at most.
+    /// The timeout is counted in this many ticks, so suspending the client costs one tick at most.
     static let partCount = 6
 
     private let part: TimeAmount

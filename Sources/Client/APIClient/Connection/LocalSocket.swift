@@ -21,7 +21,7 @@ enum LocalSocket {
         return access(own, F_OK) != 0 && access(shared, F_OK) == 0 ? shared : own
     }
 
-    /// What to do in a task that cannot reach `node`; `nil` outside one, and for its own socket.
+    /// Advice for a task that cannot reach `node`; `nil` outside a task, and for its own socket.
     static func remedyInTask(for node: String) -> String? {
         guard getenv("MAGPIE_TASK_ID") != nil, node != "unix:\(TaskClient.socket)" else {
             return nil

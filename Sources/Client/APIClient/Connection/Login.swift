@@ -4,13 +4,13 @@ package import Foundation
 import Glibc
 import OperatingSystem
 
-/// What the client knows of a node that it has logged in to.
+/// The saved token and TLS trust for a node that the client has logged in to.
 package struct Login: Codable, Sendable {
-    /// The token, as the node gave it.
+    /// The API token that the node issued.
     var token: String
-    /// The certificate that the node showed then, in DER; `nil` when authorities are trusted.
+    /// The node's certificate as pinned at login, in DER; `nil` when CAs are trusted.
     var certificate: Data?
-    /// The authorities that are trusted instead: a file in PEM, or empty for the system's.
+    /// The CAs trusted instead of a pinned certificate: a PEM file, or empty for the system's.
     var authorities: String?
 
     /// Trusts either the certificate or the authorities.
@@ -18,17 +18,17 @@ package struct Login: Codable, Sendable {
         (self.token, self.certificate, self.authorities) = (token, certificate, authorities)
     }
 
-    /// Whom the node's certificate is to be checked with.
+    /// How the node's certificate is verified.
     var trust: Trust {
         if let certificate { return .certificate(Array(certificate)) }
         return .authorities(authorities?.nonEmpty)
     }
 
-    /// Whom a certificate is checked with.
+    /// A way to verify a node's certificate.
     enum Trust: Sendable {
-        /// It must be this one.
+        /// The node must present exactly this certificate.
         case certificate([UInt8])
-        /// One of these must have signed it, for the host that is called; `nil`: the system's.
+        /// A CA in this file, or with `nil` a system CA, must have signed it for the node's host.
         case authorities(String?)
     }
 }
@@ -40,7 +40,7 @@ package struct LoginStore: Sendable {
     /// How many nodes `advice` names.
     private static let nodesShownMax = 8
 
-    /// The store of the user whose environment this is.
+    /// Locates the store from the environment's config directory.
     package init(_ environment: [String: String] = ProcessInfo.processInfo.environment) {
         let home = environment["HOME"]?.nonEmpty ?? "/"
         let base = environment["XDG_CONFIG_HOME"]?.nonEmpty
@@ -60,7 +60,7 @@ package struct LoginStore: Sendable {
         }
     }
 
-    /// How to make commands use a node.
+    /// Advice on how to make commands use a node.
     package static func selecting(_ node: String) -> String {
         let word = Shell.quoted(node)
         return "add --node \(word) to each command, or run: export MAGPIE_NODE=\(word)"
@@ -97,7 +97,7 @@ package struct LoginStore: Sendable {
         encoder.outputFormatting = [.prettyPrinted, .sortedKeys]
         let bytes = Array(try encoder.encode(logins))
         let temporary = "\(file).\(getpid())"
-        // Of a former process that was killed here.
+        // Remove a stale file of a killed process with the same PID.
         unlink(temporary)
         defer { unlink(temporary) }
         guard let draft = Descriptor(path: temporary, O_WRONLY | O_CREAT | O_EXCL),

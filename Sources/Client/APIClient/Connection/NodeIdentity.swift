@@ -1,17 +1,16 @@
 import ControlAPI
 
-/// Which cluster a node belongs to, and whom it takes the user for.
+/// The cluster that a node belongs to, and the user that it authenticates the client as.
 struct NodeIdentity: Sendable {
-    /// `nil` from a node that knows no users.
+    /// The authenticated user; `nil` from a node without user support.
     private let user: String?
-    /// The IDs of the members, which are random.
+    /// The members' random IDs, which identify the cluster.
     ///
-    /// Every release reports them, and none its cluster's ID.
+    /// Every release reports them, but none reports a cluster ID.
     private let members: Set<String>
-    /// Such a node still answers, but takes no task.
+    /// Whether the node was evicted; it then still answers, but accepts no task.
     private(set) var isEvicted = false
 
-    /// Asks the node.
     init(of node: Connection) async throws {
         async let access = node.access()
         let all = try await node.nodes()
@@ -22,7 +21,7 @@ struct NodeIdentity: Sendable {
         isEvicted = health?.findings.contains { $0.code == "not_member" } ?? false
     }
 
-    /// Why a command that has used the node of `earlier` cannot go on with this one; `nil` if it can.
+    /// Why a command can't fail over from the node of `earlier` to this one; `nil` if it can.
     func difference(from earlier: NodeIdentity) -> String? {
         if members.isDisjoint(with: earlier.members) { return "it belongs to another cluster" }
         guard user != earlier.user else { return nil }

@@ -4,9 +4,9 @@ import Model
 
 /// The nodes that a command may use, in order of preference.
 package enum NodeList {
-    /// Those of `--node`, or of `MAGPIE_NODE`, or else this machine's and then the saved cluster's.
+    /// The nodes in `--node` or `MAGPIE_NODE`, or else the local node and the saved cluster's.
     ///
-    /// - Throws: `InvalidInput` when a name can't be a node's, or there is no login for it.
+    /// - Throws: `InvalidInput` if a name is invalid, or has no login.
     package static func endpoints(_ wanted: String?, login: Login?, _ environment: [String: String])
         throws
         -> [Endpoint]
@@ -24,7 +24,7 @@ package enum NodeList {
         let socket = LocalSocket.find(environment)
         var local = try Endpoint("unix:\(socket)", login: nil, logins)
         local.alternatives = logins
-        // Whoever names a data directory means that daemon, and a task has only its own socket.
+        // No failover: a data directory selects one daemon, and a task has only its own socket.
         guard environment["MAGPIE_DATA_DIR"] ?? "" == "", environment["MAGPIE_TASK_ID"] == nil,
             socket != TaskClient.socket
         else { return [local] }
@@ -38,7 +38,7 @@ package enum NodeList {
         }
     }
 
-    /// Splits a list at its commas; one in a socket's path stays, unless a node follows it.
+    /// Splits a list at commas; a comma in a socket path stays, unless a node name follows it.
     static func names(in text: String) -> [String] {
         var names: [String] = []
         for part in text.split(separator: ",", omittingEmptySubsequences: false) {

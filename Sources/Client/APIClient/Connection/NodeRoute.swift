@@ -1,16 +1,16 @@
 import Console
 import Synchronization
 
-/// Keeps a command on one node of its list while that answers, and then finds it another.
+/// Keeps a command on one node of its list, and fails over when that node stops answering.
 ///
-/// It repeats no request: only the caller knows whether that is safe.
+/// It retries no request: only the caller knows whether that is safe.
 final class NodeRoute: Sendable {
     private struct State {
         var current: NodeSearch.Found?
-        /// When that node has last answered; `nil` after a failure.
+        /// When the current node last answered; `nil` after a failure.
         var lastAnswer: ContinuousClock.Instant?
         var lastMove: ContinuousClock.Instant?
-        /// The search for which all requests wait.
+        /// The running search for a node, which all requests wait for.
         var search: Task<Endpoint, any Error>?
         /// Each node's latest failure, and when it may be tried again.
         var failures: [String: (cause: Unreachable, retry: ContinuousClock.Instant)] = [:]
@@ -20,12 +20,12 @@ final class NodeRoute: Sendable {
     private let detour: Detour?
     private let state = Mutex(State())
 
-    /// By their lists, so that a process logs in once.
+    /// The routes by node list, shared so that a process logs in only once.
     private static let shared = Mutex<[[String]: NodeRoute]>([:])
 
-    /// How long an answer spares a node the check before the next request; it may stand still by then.
+    /// How long after its last reply a node is used without a new probe; it may hang meanwhile.
     private static let answerAgeMax: Duration = .seconds(40)
-    /// How long a node may take to hear of what the one before it knew.
+    /// How long after a failover the new node may lag behind the previous one.
     private static let catchUpTimeMax: Duration = .seconds(10)
     /// The pause between two logins to a host.
     private static let loginPause: Duration = .seconds(2)
@@ -51,7 +51,7 @@ final class NodeRoute: Sendable {
 
     var hasAlternatives: Bool { endpoints.count > 1 }
 
-    /// Whether the node is so new to the command that it may not know the command's task yet.
+    /// Whether a failover was so recent that the node may not have the command's task yet.
     var isCatchingUp: Bool {
         state.withLock { $0.lastMove }.map { .now - $0 < Self.catchUpTimeMax } ?? false
     }
@@ -71,7 +71,6 @@ final class NodeRoute: Sendable {
         return try await search?.value ?? latest
     }
 
-    /// Notes how a request has fared.
     func note(_ endpoint: Endpoint, hasAnswered: Bool) {
         state.withLock {
             guard $0.current?.endpoint.name == endpoint.name else { return }

@@ -1,8 +1,8 @@
 import Console
 
-/// Finds the first of some nodes that answers.
+/// Finds the first node of a list that answers.
 ///
-/// Each gets a head start, and then the next is tried beside it.
+/// Probes are staggered: after a short delay, the next node is tried in parallel.
 struct NodeSearch {
     struct Found: Sendable {
         let endpoint: Endpoint
@@ -11,7 +11,7 @@ struct NodeSearch {
 
     private enum Event {
         case tried(Endpoint, Result<Found, Unreachable>)
-        /// The head start of the node with this name is over.
+        /// The named node has not answered in time, so the next probe starts.
         case late(String)
     }
 
@@ -21,17 +21,17 @@ struct NodeSearch {
     /// Why nodes cannot be used, by name.
     private(set) var failures: [String: Unreachable] = [:]
 
-    /// More than most logins take, and little to wait for a dead host.
+    /// The delay before the next node is probed: longer than most logins, yet short.
     private static let headStart: Duration = .seconds(1)
-    /// That of the node in use, which is not left for a short stall.
+    /// The longer delay for the node in use, so that a short stall causes no failover.
     private static let ownHeadStart: Duration = .seconds(5)
 
     init(among endpoints: [Endpoint], after earlier: Found?) {
         (untried, self.earlier) = (endpoints, earlier)
     }
 
-    /// ssh prompts for one host at a time, and only at a command's start: later, what is typed may go
-    /// to a task.
+    /// Searches, with ssh prompts for one host at a time and only at a command's start, since later
+    /// input may be for a task.
     mutating func run() async -> Found? {
         while !untried.isEmpty {
             if untried.count > 1 || earlier != nil, let found = await race() { return found }
@@ -45,7 +45,7 @@ struct NodeSearch {
         return nil
     }
 
-    /// Tries without prompts; stops early for a node that a prompt may help, and puts that first.
+    /// Probes without prompts; stops early if a node needs a prompt, and queues that node first.
     private mutating func race() async -> Found? {
         await withTaskGroup(of: Event.self) { group in
             defer { group.cancelAll() }
@@ -85,7 +85,8 @@ struct NodeSearch {
         group.addTask { [earlier] in
             .tried(endpoint, await Self.probe(endpoint, after: earlier, prompts: prompts))
         }
-        // A dead daemon on this machine fails at once, and a busy one must not lose to another cluster.
+        // No timer for a local daemon: a dead one fails at once, and a busy one must not lose to
+        // another cluster's node.
         guard earlier != nil || !endpoint.isOnThisMachine else { return }
         let time = endpoint.name == earlier?.endpoint.name ? Self.ownHeadStart : Self.headStart
         group.addTask {

@@ -1,8 +1,8 @@
-/// Measures for how long requests have failed, in waking time from the first failure.
+/// Measures how long requests have been failing, on `WakingClock`, from the first failure.
 ///
 /// The wait for that failure does not count, or no time might be left to try another node.
 package struct Outage {
-    /// How long a command goes on asking when no node answers.
+    /// How long a command keeps retrying when no node answers.
     static let lengthMax: Duration = .seconds(60)
 
     /// How long a node may stay away before the user is told.
@@ -24,9 +24,9 @@ package struct Outage {
         guard noteFailure() < limit else { throw failure }
     }
 
-    /// Repeats a request while its node is away, or with `whileBusy` also while that is overloaded.
+    /// Retries a request while its node is unavailable or, with `whileBusy`, overloaded.
     ///
-    /// `onDelay` is called once, after `silentMax`. A `start` is when the outage is taken to begin.
+    /// `onDelay` is called once, after `silentMax`. `start` sets when the outage began.
     package static func outlast<Value>(
         upTo limit: Duration = lengthMax, from start: Duration? = nil, whileBusy: Bool = false,
         onDelay: () -> Void = {}, _ request: () async throws -> Value
@@ -48,8 +48,8 @@ package struct Outage {
 }
 
 extension Error {
-    /// Whether it is that of a node that may be back soon, as after a restart.
+    /// Whether the error means that the node may be back soon, as after a restart.
     package var isAway: Bool { self is Unreachable || (self as? ServerError)?.code == .unavailable }
-    /// The same, or that of a node that is busy.
+    /// Whether the error is transient: the node is unavailable or overloaded.
     var isPassing: Bool { isAway || (self as? ServerError)?.code == .overloaded }
 }

@@ -10,7 +10,7 @@ package struct SavedCluster: Sendable {
     package let file: String
     private let folder: String
 
-    /// The cluster of the user whose environment this is.
+    /// Locates the saved list from the environment's config directory.
     package init(_ environment: [String: String] = ProcessInfo.processInfo.environment) {
         folder = (LoginStore(environment).file as NSString).deletingLastPathComponent
         file = "\(folder)/nodes"
@@ -27,7 +27,7 @@ package struct SavedCluster: Sendable {
         }
     }
 
-    /// Replaces the list in one step.
+    /// Replaces the list atomically.
     package func write(_ nodes: [String]) throws(InvalidInput) {
         do {
             try FileManager.default.createDirectory(

@@ -2,14 +2,14 @@ package import Console
 import ControlAPI
 import FileTrees
 
-/// The node refused.
+/// An error response from a node.
 package struct ServerError: WordedError {
     /// The kinds of refusal on which the client acts.
     package enum Code: OpenEnum {
         case notFound, conflict, unavailable, overloaded
         case unknown(String)
 
-        /// The words in JSON.
+        /// The codes' names in JSON.
         package static let names: [Self: String] = [
             notFound: "not_found", conflict: "conflict", unavailable: "unavailable",
             overloaded: "overloaded",
@@ -20,17 +20,17 @@ package struct ServerError: WordedError {
     package var status: Int
     /// The kind of refusal.
     package var code: Code
-    /// The node's words for the user.
+    /// The node's error message for the user.
     package var message: String
     var subcode: String?
 }
 
 extension ClientFailure {
-    /// The node's answer if it has refused the request, which then certainly had no effect.
+    /// The node's error response, if any; the request then certainly had no effect.
     package var refusal: ServerError? { source as? ServerError }
 }
 
-/// Runs a command's body; its errors become messages for people.
+/// Runs a command's body, and turns its errors into user-facing messages.
 package func reporting<Value>(
     code: Int32 = 1, _ body: () async throws -> Value
 ) async throws -> Value {

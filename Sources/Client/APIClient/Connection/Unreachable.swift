@@ -12,23 +12,23 @@ import OperatingSystem
 package struct Unreachable: WordedError {
     /// The node as `--node` names it.
     package var node: String
-    /// Why, in words.
+    /// The cause, as text.
     package var cause: String
     /// What the user can do, as a sentence.
     package var remedy: String
-    /// Whether nobody listens there at all, so that asking again at once is no use.
+    /// Whether connecting failed outright, so that an immediate retry is pointless.
     var isRefused = false
-    /// Whether its certificate is the reason.
+    /// Whether the node's certificate failed verification.
     package var isDistrusted = false
     /// Whether a daemon is there, but its socket is closed to this user.
     var isDenied = false
-    /// Whether ssh might get in if it could ask the user.
+    /// Whether the ssh login might succeed if it could prompt the user.
     var needsPrompt = false
 
     /// How many other nodes' failures a message names.
     private static let othersShownMax = 4
 
-    /// Whether an error that came while an answer was read means that the connection broke.
+    /// Whether an error while reading a response means that the connection broke.
     static func isBreak(_ error: any Error) -> Bool {
         error is HTTPClientError || error is HTTPParserError || error is IOError
             || error is NIOSSLError
@@ -39,7 +39,7 @@ package struct Unreachable: WordedError {
         (self.node, self.cause, self.remedy, isRefused) = (node, cause, remedy, true)
     }
 
-    /// No node of a list can be used; there is a failure for each.
+    /// Combines the failures of all nodes in a list.
     init(all failures: [Unreachable]) {
         let (first, others) = (failures[0], failures.dropFirst())
         var causes = others.prefix(Self.othersShownMax).map { "nor \($0.node): \($0.cause)" }
@@ -54,7 +54,7 @@ package struct Unreachable: WordedError {
         remedy =
             "Is its daemon running? Start one with `daemon start` or `client cluster up HOST`, "
             + "or select another node with --node ssh://HOST, HOST:PORT or unix:PATH"
-        // Of several addresses of a name, the first one that was tried.
+        // If the host has several addresses, report the first one's error.
         let error = (error as? NIOConnectionError)?.connectionErrors.first?.error ?? error
         if node.hasPrefix(SSHHost.scheme) {
             let isLate = [.deadlineExceeded, .readTimeout].contains(error as? HTTPClientError)

@@ -2,15 +2,15 @@ import NIOCore
 import NIOPosix
 import Synchronization
 
-/// Counts the time in which this process could act: not while its machine slept, or it was stopped.
+/// A clock that excludes the time in which the machine slept or the process was stopped.
 ///
-/// No clock of the kernel leaves out a paused virtual machine, so this one is read all the time, and
-/// skips the gaps between readings.
+/// No kernel clock excludes a paused virtual machine, so this clock is read periodically, and skips
+/// long gaps between readings.
 package struct WakingClock {
     private var last: ContinuousClock.Instant
     private var total = Duration.zero
 
-    /// How much of the time between two readings counts.
+    /// The most time that counts between two readings.
     static let gapMax: Duration = .seconds(2)
 
     private static let shared = Mutex(WakingClock(at: .now))

@@ -4,14 +4,14 @@ import NIOCore
 import NIOHTTP1
 import Splice
 
-/// Asks a node to turn a connection to its API into a forwarded one, and joins that to a local one.
+/// Upgrades an API connection to a port forward, and splices it to a local connection.
 final class ForwardUpgrade: ChannelInboundHandler, RemovableChannelHandler,
     NIOHTTPClientProtocolUpgrader
 {
     typealias InboundIn = HTTPClientResponsePart
     typealias OutboundOut = HTTPClientRequestPart
 
-    /// The node's answer, if it is no upgrade.
+    /// The node's response when it refuses the upgrade.
     struct Refused: Error {
         let status: HTTPResponseStatus
         var body = ByteBuffer()
@@ -21,7 +21,7 @@ final class ForwardUpgrade: ChannelInboundHandler, RemovableChannelHandler,
     let requiredUpgradeHeaders: [String] = []
 
     private let local: SpliceEnd
-    /// `nil` once it has its result.
+    /// The promise of the upgrade's result; `nil` once completed.
     private var outcome: EventLoopPromise<Void>?
     private var refusal: Refused?
 
@@ -33,9 +33,9 @@ final class ForwardUpgrade: ChannelInboundHandler, RemovableChannelHandler,
         self.outcome = outcome
     }
 
-    /// Sends the request; on the event loop of both connections.
+    /// Sends the upgrade request; call it on the event loop of both connections.
     ///
-    /// - Returns: A future that fails with `Refused`, or with what broke the connection.
+    /// - Returns: A future that fails with `Refused`, or with the connection's error.
     static func begin(
         _ request: HTTPRequestHead, on channel: any NIOCore.Channel, joining local: SpliceEnd
     ) -> EventLoopFuture<Void> {
@@ -114,18 +114,18 @@ extension Connection {
         }
     }
 
-    /// Refuses now what every connection to a task's port would be refused for.
+    /// Throws up front the error that every connection to the task's port would get.
     package func checkForwarding(to port: UInt16, of task: String) async throws {
         do {
             _ = try await askNewRoute(for: "forward ports") {
                 try await ask(.POST, APIPaths.forward(task, port: port))
             }
         } catch let error as ServerError where error.status == 426 {
-            // The caller has the right, and only the upgrade is missing.
+            // Status 426: access is granted, and only the upgrade is missing.
         }
     }
 
-    /// Refuses a node that cannot forward ports at all.
+    /// Throws if the node is too old to forward ports.
     package func checkForwarding() async throws {
         do {
             try await ask(.GET, APIPaths.forward("0", port: 1))

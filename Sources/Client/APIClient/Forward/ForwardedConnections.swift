@@ -9,14 +9,14 @@ final class ForwardedConnections: Sendable {
     struct Attempt: Sendable {
         let task: String
         let number: Int
-        /// When it was first seen running, unless it already ran when the client began.
+        /// When the attempt was first seen running; `nil` if it ran before the client started.
         let seenStarting: ContinuousClock.Instant?
     }
 
     private enum Phase: Equatable {
         case waiting
         case joined(attempt: Int)
-        /// The task has closed its direction, and the kernel has all of its bytes.
+        /// The task has closed its sending side, and all of its bytes are in the kernel.
         case delivered
     }
 
@@ -28,7 +28,7 @@ final class ForwardedConnections: Sendable {
         var reported: [String: ContinuousClock.Instant] = [:]
     }
 
-    /// How many connections are open at a time; a node takes 256 from one address.
+    /// The most connections open at once; a node accepts 256 from one address.
     static let countMax = 200
     /// How long the same problem is not reported again: a browser retries many times.
     private static let reportInterval: Duration = .seconds(10)
@@ -83,7 +83,7 @@ final class ForwardedConnections: Sendable {
     func noteJoin(of channel: any NIOCore.Channel, to attempt: Attempt) {
         state.withLock { state in
             let id = ObjectIdentifier(channel)
-            // The node has chosen the attempt, which may be newer than the one that was known then.
+            // The node picks the attempt, which may be newer than the one the client knew.
             let number = max(attempt.number, state.latest?.number ?? 0)
             if state.open[id]?.phase == .waiting {
                 state.open[id]?.phase = .joined(attempt: number)
@@ -95,7 +95,7 @@ final class ForwardedConnections: Sendable {
         state.withLock { $0.open[ObjectIdentifier(channel)]?.phase = .delivered }
     }
 
-    /// How many connections may have bytes of the task on their way.
+    /// How many connections may still have task data in flight.
     var deliveringCount: Int {
         state.withLock { $0.open.values.count { ![.waiting, .delivered].contains($0.phase) } }
     }

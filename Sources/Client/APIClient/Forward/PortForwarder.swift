@@ -12,13 +12,13 @@ package final class PortForwarder: Sendable {
     private let rank: Int?
     private let connections = ForwardedConnections()
 
-    /// The pause between two looks at a task that does not run, and between two tries to connect.
+    /// The interval for polling a task that is not running, and for retrying to connect.
     private static let retryInterval: Duration = .milliseconds(200)
-    /// The pause between two looks at a task that runs.
+    /// The interval for polling a running task.
     private static let watchInterval: Duration = .seconds(1)
     /// How long after a task's start a connection waits for its program to listen.
     private static let startupTimeMax: Duration = .seconds(10)
-    /// How long connections may take to deliver their rest after the task's end.
+    /// How long connections may take to deliver remaining data after the task ends.
     private static let drainTimeMax: Duration = .seconds(30)
 
     /// Connections go to rank 0 unless another is named.
@@ -115,9 +115,9 @@ package final class PortForwarder: Sendable {
 
     // MARK: The task
 
-    /// Keeps track of where the task runs until it has ended, and returns it then.
+    /// Tracks where the task runs, and returns it once it has ended.
     ///
-    /// - Throws: What keeps the node from answering, when that lasts; `CancellationError`.
+    /// - Throws: The node's error after a long outage, or `CancellationError`.
     package func follow(_ first: TaskView, isNew: Bool) async throws -> TaskView {
         var (task, wasWaiting) = (first, isNew)
         while !task.isTerminal {
@@ -134,7 +134,7 @@ package final class PortForwarder: Sendable {
         return task
     }
 
-    /// Lets the connections of a task that has ended deliver what it sent, and closes the others.
+    /// After the task's end, lets connections deliver its remaining data, then closes all.
     package func finish() async {
         connections.noteWait()
         let deadline = ContinuousClock.now + Self.drainTimeMax

@@ -25,7 +25,7 @@ extension Connection {
         ).decoded()
     }
 
-    /// Takes a name away.
+    /// Removes an image name.
     package func remove(image name: String) async throws {
         try await ask(.DELETE, Self.path(ofImage: name))
     }
@@ -35,7 +35,7 @@ extension Connection {
         try await call(.POST, "\(APIPaths.images)/prune", timeout: Self.imageWait)
     }
 
-    /// Makes sure that the cluster has the image of a task, as far as the policy asks for it.
+    /// Pulls a task's image into the cluster if the policy calls for it.
     package func prepare(image: String, _ policy: PullPolicy) async throws {
         guard policy != .never, let name = ImageName(image) else { return }
         let lookup = try await lookUp(name)
@@ -54,7 +54,7 @@ extension Connection {
 
     /// Pulls an image, whether the cluster has it or not, with the user's stored credentials.
     package func pull(_ request: PullRequest) async throws -> ImageView {
-        // The node says what is wrong with the reference.
+        // Let the node report what is wrong with the reference.
         guard let name = ImageName(request.reference) else { return try await ask(request) }
         return try await pull(request, of: name, try await lookUp(name))
     }

@@ -4,9 +4,8 @@ import Glibc
 import NIOCore
 import OperatingSystem
 
-/// What is imported: a file's bytes, or the tarball of a directory while it is made.
+/// The bytes of an image import: a file, or a directory streamed through tar.
 struct ImportSource: AsyncSequence, AsyncIteratorProtocol, Sendable {
-    /// Counts the bytes that were read.
     let progress: ProgressBar
     private let path: String
     private let file: Descriptor
@@ -15,7 +14,7 @@ struct ImportSource: AsyncSequence, AsyncIteratorProtocol, Sendable {
     /// How much is read at a time, in bytes.
     private static let chunkSizeBytes = 256 << 10
 
-    /// - Throws: `InvalidInput` when there is nothing that can be read.
+    /// - Throws: `InvalidInput` if the path is missing or unreadable.
     init(_ path: String) throws {
         guard let status = Files.target(path) else {
             throw InvalidInput("image import: no such file or directory: \(path)")

@@ -6,10 +6,10 @@ struct PullProgress {
     private let bar = LiveLine.isAvailable ? ProgressBar("pulling") : nil
     private var lastShown: (text: String, time: ContinuousClock.Instant)?
 
-    /// How often a line is written where it cannot replace the last one.
+    /// The interval between progress lines when there is no terminal.
     private static let interval: Duration = .seconds(2)
 
-    /// Shows what a frame says, if it is worth it.
+    /// Shows a frame's notice and progress, with progress lines rate-limited.
     mutating func show(_ frame: PullFrame) {
         Output.notice(frame.notice)
         guard let bytes = frame.bytes else { return }
@@ -24,6 +24,5 @@ struct PullProgress {
         lastShown = (text, .now)
     }
 
-    /// Removes the bar.
     func finish() { bar?.finish() }
 }

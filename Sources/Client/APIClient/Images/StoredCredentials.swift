@@ -13,7 +13,7 @@ import OperatingSystem
 /// Source: containers-auth.json(5); docker's credential helper protocol.
 struct StoredCredentials {
     var environment = ProcessInfo.processInfo.environment
-    /// Hears of what was passed over; never of its content.
+    /// Reports a skipped file or helper, never its content.
     var warn: (String) -> Void = { Output.notice($0) }
 
     /// The largest file, and the largest answer of a helper, in bytes.

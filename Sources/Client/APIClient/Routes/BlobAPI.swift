@@ -11,19 +11,19 @@ import NIOHTTP1
 ///
 /// Every request can be repeated safely, and is repeated while the daemon restarts or is busy.
 package struct BlobAPI: Sendable {
-    /// The way to the node.
+    /// The connection to the node.
     package let connection: Connection
-    /// How long one request is repeated.
+    /// How long one request is retried.
     package var absenceMax = Outage.lengthMax
 
-    /// The nodes before version 0.5.0, which take and give one blob at a time.
+    /// The nodes older than version 0.5.0, which transfer one blob per request.
     private let olderNodes = NodeNames()
 
     private final class NodeNames: Sendable {
         let all = Mutex<Set<String>>([])
     }
 
-    /// How many blobs are asked of such a node at a time.
+    /// How many blobs are requested concurrently from a node without batch routes.
     private static let singleReadsMax = 6
     /// How long a node may take to store one blob, on a slow link that others share.
     private static let blobWait: Duration = .seconds(300)
@@ -54,7 +54,7 @@ package struct BlobAPI: Sendable {
         }
     }
 
-    /// Those of the blobs that the node lacks.
+    /// The digests in `digests` that the node lacks.
     package func missing(of digests: [BlobDigest]) async throws -> Set<BlobDigest> {
         var missing: Set<BlobDigest> = []
         for start in stride(from: 0, to: digests.count, by: BlobList.countMax) {
@@ -65,10 +65,10 @@ package struct BlobAPI: Sendable {
         return missing
     }
 
-    /// Whether the node is not known to lack the routes for several blobs.
+    /// Whether to use the batch routes: true until the node turns out to lack them.
     package var takesBatches: Bool { olderNodes.all.withLock { !$0.contains(connection.name) } }
 
-    /// Stores one blob, or several that are no larger together than one may be.
+    /// Stores one blob, or several whose total size is within the limit for one blob.
     package func put(_ blobs: [BlobBatch.Blob]) async throws {
         if blobs.count > 1, takesBatches {
             let body = ByteBuffer(bytes: blobs.flatMap { BlobBatch.header(of: $0) + $0.bytes })
@@ -82,9 +82,9 @@ package struct BlobAPI: Sendable {
         for blob in blobs { try await put(blob.bytes, as: blob.digest) }
     }
 
-    /// Reads up to `BlobBatch.countMax` blobs in order, and goes on after a break; the caller verifies them.
+    /// Reads up to `BlobBatch.countMax` unverified blobs in order, resuming after disconnects.
     ///
-    /// `take` gets no bytes for a blob that could not be read; `blob` then waits for it, or tells why.
+    /// `take` gets no bytes for an unreadable blob; `blob` then waits for it, or throws the cause.
     package func read(_ blobs: [TreeBlob], take: ([UInt8]) async throws -> Void) async throws {
         var rest = blobs[...]
         while !rest.isEmpty {
@@ -94,7 +94,7 @@ package struct BlobAPI: Sendable {
                     try await takesBatches ? readBatch(&rest, take) : readEach(&rest, take)
                 } catch let error as ServerError where noteOlderNode(error) {
                 } catch let error where error.isPassing && rest.count < count {
-                    // The outage begins only now.
+                    // Some blobs arrived, so restart the outage timer.
                 }
             }
         }
@@ -174,7 +174,7 @@ package struct BlobAPI: Sendable {
         return bytes
     }
 
-    /// Has the node store a tree whose blobs were sent.
+    /// Stores a tree whose blobs were already sent to the node.
     ///
     /// - Throws: `ServerError` with status 409 if the node lacks some of them.
     package func store(_ tree: FileTree) async throws {
@@ -201,7 +201,7 @@ package struct BlobAPI: Sendable {
         }
     }
 
-    /// Asks about no blobs; does not wait for a node at whose address nobody listens.
+    /// Probes the node with an empty blob query; fails at once if the connection is refused.
     private func probe(software: Bool?) async throws {
         do {
             _ = try await askMissing([], software: software)

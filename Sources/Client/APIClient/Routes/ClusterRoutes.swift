@@ -3,10 +3,10 @@ package import Model
 import NIOHTTP1
 
 extension Connection {
-    /// Who the node takes the caller for, and what it offers.
+    /// The caller's identity on the node, and what the node offers.
     package func access() async throws -> AccessView { try await call(.GET, APIPaths.access) }
 
-    /// The membership; for `withStores` the node asks the others how full they are.
+    /// The member list; with `withStores`, the node also queries each member's store usage.
     package func nodes(
         withStores: Bool = false, withGPUs: Bool = false, timeout: Duration = answerWait
     ) async throws
@@ -25,7 +25,7 @@ extension Connection {
         return try await call(.GET, route, to: "report the cluster's health")
     }
 
-    /// The findings about results that are lost or have one copy; none from a node that cannot tell.
+    /// Health findings on results that are lost or have one copy; empty if the query fails.
     package func endangeredResults() async -> [HealthFindingView] {
         (try? await health(withResults: true))?.findings.filter { $0.tasks != nil } ?? []
     }
@@ -35,7 +35,7 @@ extension Connection {
         try await ask(.POST, path(of: node, "forget"))
     }
 
-    /// Bans a node, and with `cascade` those that it admitted.
+    /// Evicts a node and, with `cascade`, the nodes that it admitted.
     package func evict(node: String, cascade: Bool) async throws -> EvictionView {
         try await call(.POST, path(of: node, "evict"), EvictRequest(cascade: cascade))
     }
@@ -45,7 +45,7 @@ extension Connection {
         try await call(.POST, path(of: node, "drain"), request, to: "drain nodes")
     }
 
-    /// How far a drain is; outlasts the node's restarts.
+    /// A drain's progress; retries while the node restarts.
     package func drainStatus(of node: String) async throws -> DrainStatusView {
         try await Outage.outlast { try await call(.GET, path(of: node, "drain")) }
     }
@@ -65,7 +65,7 @@ extension Connection {
         try await call(.POST, APIPaths.limitChange, request, to: "set limits")
     }
 
-    /// What the tasks of one submitter, or of each, have taken in a period.
+    /// The resource usage of one submitter, or of each, in a period.
     package func usage(since: WallTime?, until: WallTime?, of name: String?) async throws
         -> UsageReport
     {

@@ -2,9 +2,9 @@ import ControlAPI
 package import Model
 import NIOHTTP1
 
-/// Tells the cluster which results of a task are whole on this machine, so that it need not keep them.
+/// Reports to the cluster which of a task's results are fully downloaded, so it need not keep them.
 ///
-/// A report that fails only keeps them longer, so it is not repeated, and nobody is told.
+/// A failed report only keeps them longer, so it is neither retried nor shown.
 package struct FetchedResults: Sendable {
     /// The task's whole ID.
     package let task: String
@@ -12,10 +12,10 @@ package struct FetchedResults: Sendable {
     private var trees: [BlobDigest] = []
     private var chunks: [Int] = []
     private var lastReport = ContinuousClock.now
-    /// The latest report, which ends after the earlier ones; a download does not wait for it.
+    /// The latest report, which completes after the earlier ones; downloads don't wait for it.
     private var sending: Task<Void, Never>?
 
-    /// How long the results of an array's chunks gather.
+    /// How long the results of an array's chunks are batched before a report.
     private static let interval: Duration = .seconds(1)
     private static let answerWait: Duration = .seconds(5)
 
@@ -32,14 +32,14 @@ package struct FetchedResults: Sendable {
         await results.report()
     }
 
-    /// Notes the outputs of a chunk or a rank, and reports them along with others.
+    /// Adds the outputs of a chunk or a rank to the next batched report.
     package mutating func add(_ tree: BlobDigest, chunk: Int) {
         trees.append(tree)
         chunks.append(chunk)
         if trees.count == FetchedRequest.countMax || .now - lastReport >= Self.interval { send() }
     }
 
-    /// Reports what has gathered.
+    /// Sends the pending results, and waits for all reports.
     package mutating func report() async {
         send()
         await sending?.value

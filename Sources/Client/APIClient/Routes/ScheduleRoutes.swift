@@ -20,17 +20,17 @@ extension Connection {
         try await call(.GET, of: name)
     }
 
-    /// Its runs, oldest first.
+    /// A schedule's runs, oldest first.
     package func runs(of name: String) async throws -> [ScheduleRunView] {
         try await call(.GET, of: name, "/runs")
     }
 
-    /// Pauses or resumes it.
+    /// Pauses or resumes a schedule.
     package func set(schedule name: String, isPaused: Bool) async throws -> ScheduleView {
         try await call(.POST, of: name, isPaused ? "/pause" : "/resume")
     }
 
-    /// Ends it.
+    /// Removes a schedule.
     package func remove(schedule name: String) async throws {
         let _: ScheduleView = try await call(.DELETE, of: name)
     }
@@ -38,7 +38,7 @@ extension Connection {
     private func call<Answer: Decodable>(_ method: HTTPMethod, of name: String, _ rest: String = "")
         async throws -> Answer
     {
-        // Every part of an ID that is worth typing is a valid name too.
+        // Any useful part of an ID also passes as a name, so one check covers both.
         guard TaskFilter.isName(name) else {
             throw InvalidInput(
                 "\(Shell.quoted(name)) is not a schedule's name or ID; see: client schedule list")

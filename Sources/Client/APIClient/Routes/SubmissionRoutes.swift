@@ -5,7 +5,7 @@ import NIOHTTP1
 
 // A submission is repeated until a node has answered; its ID makes that harmless.
 extension Connection {
-    /// Submits a task; once an answer was missed, asks again for up to `absenceMax`.
+    /// Submits a task; after a missed reply, retries for up to `absenceMax`.
     package func submit(_ request: SubmitRequest, absenceMax: Duration = Outage.lengthMax)
         async throws -> SubmitReply
     {
@@ -23,7 +23,7 @@ extension Connection {
         }
     }
 
-    /// Submits what another task did not complete.
+    /// Resubmits the work that an earlier task did not complete.
     package func retry(_ id: String, _ request: RetryRequest) async throws -> SubmitReply {
         do {
             return try await submit(
@@ -59,8 +59,8 @@ extension Connection {
         ("task", id.map { "client status \($0)" } ?? "client list")
     }
 
-    /// Where the cluster may have it despite a failure, the message names the command that shows that:
-    /// a second submission would run it twice.
+    /// Posts with retries; if the submission may have been accepted, the error says how to check,
+    /// since resubmitting would run it twice.
     private func submit<Reply: Decodable>(
         _ request: any Encodable & Sendable, to path: String,
         _ subject: (noun: String, look: String),
@@ -73,7 +73,7 @@ extension Connection {
                 if let reply = reply as? SubmitReply { LastTask.note(reply.task) }
                 return reply
             } catch let error as Unreachable where error.isRefused && !wasMissed {
-                // Where nobody has listened so far, nobody has the task.
+                // No connection has succeeded yet, so no node has the task.
                 throw ClientFailure(error, code: errorCode)
             } catch let error where error.isAway {
                 wasMissed = true

@@ -4,7 +4,7 @@ package import Model
 import NIOHTTP1
 
 extension Connection {
-    /// What `keep` makes of each matching task within a window, and how many are outside it.
+    /// Maps the matching tasks in a window with `keep`, and counts those outside the window.
     package func tasks<Item>(
         in states: [RunState] = [], _ filter: TaskFilter, submitter: String? = nil,
         window: TaskWindow,
@@ -19,11 +19,10 @@ extension Connection {
         return (items, omittedCount)
     }
 
-    /// Hands over the tasks in some states, or in all, that are called so, one after the other in order of
-    /// submission.
+    /// Calls `take` for each task that matches the states and filter, in order of submission.
     ///
-    /// - Returns: How many tasks were left out for `window`.
-    /// - Throws: `Unreachable`, also when only a part of them has come.
+    /// - Returns: How many tasks were outside `window`.
+    /// - Throws: `Unreachable`, even after some tasks were delivered.
     @discardableResult
     package func forEachTask(
         in states: [RunState] = [], _ choice: TaskFilter = TaskFilter(), submitter: String? = nil,
@@ -38,7 +37,7 @@ extension Connection {
         let response = try await send(
             .GET, Connection.path(APIPaths.tasks, parameters), nil,
             accept: APIPaths.frames, timeout: Connection.answerWait)
-        // A node of an earlier version knows neither names nor windows, and sends all tasks.
+        // An older node ignores names and windows, and sends all tasks.
         let omittedCount = response.headers.first(name: TaskWindow.omittedHeader).flatMap {
             Int($0)
         }
@@ -59,7 +58,7 @@ extension Connection {
         in response: HTTPClientResponse, _ states: [RunState], _ body: (TaskView) throws -> Void
     ) async throws {
         guard response.headers.first(name: "content-type") == APIPaths.frames else {
-            // A node of the version before knows neither frames nor states here.
+            // An older node sends one JSON array, and ignores the state filter.
             let all: [TaskView] = try await collect(response).decoded()
             for task in all where states.isEmpty || states.contains(task.state) { try body(task) }
             return

@@ -3,11 +3,11 @@ package import ControlAPI
 import Model
 
 extension Connection {
-    /// The task that a person means by an ID, a part of one, or a name.
+    /// Finds a task by ID, partial ID or name.
     ///
-    /// A name wins over a short part of an ID, and a long part over a name. Of several tasks with the name
-    /// it is the newest, and a note on standard error says so. For the role `user`, its own tasks come
-    /// before those of others. With `orScript`, the word may also be the script of an unfinished task.
+    /// A name wins over a short partial ID, and a long one over a name. Of several tasks with the
+    /// name, the newest is used, with a notice. For the role `user`, the caller's own tasks come
+    /// first. With `orScript`, the word may also be an unfinished task's script.
     package func findTask(_ word: String, orScript: Bool = false) async throws -> TaskView {
         let idOrName = try Self.expanded(word)
         var failure = Connection.noTask(idOrName)
@@ -37,10 +37,9 @@ extension Connection {
         return try await task(named.id)
     }
 
-    /// The ID, or the part of one, for the task that a command is about to stop, signal or enter.
+    /// The full or partial ID of the task that a command is about to stop, signal or enter.
     ///
-    /// It is the task of `findTask`. But if the word also names another task that has not finished, it
-    /// is refused.
+    /// Resolves like `findTask`, but throws if the word also names another unfinished task.
     package func onlyTask(_ word: String) async throws -> String {
         let idOrName = try Self.expanded(word)
         guard TaskID(idOrName) == nil else { return idOrName }
@@ -52,7 +51,7 @@ extension Connection {
         do {
             if Self.isLongID(idOrName) { byID = try await task(idOrName).id }
         } catch let error as ServerError where [.notFound, .conflict].contains(error.code) {
-            // It only looks like a part of an ID.
+            // The word is a name that only looks like a partial ID.
         }
         let id = byID ?? named.id
         let open = try await tasks(
@@ -72,19 +71,19 @@ extension Connection {
         return id
     }
 
-    /// Whether a word can be a part of an ID; any other might lead to another route.
+    /// Whether a word can be a partial ID; other text in a URL might hit another route.
     static func isID(_ word: String) -> Bool {
         !word.isEmpty && word.allSatisfy { $0.isHexDigit || $0 == "-" } || MemberID(word) != nil
     }
 
-    /// Whether a word has so much of an ID that no name, such as `A` or `42`, matches one by chance.
+    /// Whether a word is a partial ID too long to collide with a name such as `A` or `42`.
     private static func isLongID(_ word: String) -> Bool {
         isID(word) && (MemberID(word)?.array ?? word).count >= longIDLengthMin
     }
 
     private static let longIDLengthMin = 8
 
-    /// Whether a word surely means a task: it is one's name, or a long part of its ID.
+    /// Whether a word is certainly a task: its name, or a long part of its ID.
     package func namesTask(_ word: String) async throws -> Bool {
         if word == "@last" || word.hasPrefix("@last_") { return true }
         if Self.isLongID(word), (try? await task(word)) != nil { return true }
@@ -92,7 +91,7 @@ extension Connection {
         return try await newestTask(named: word) != nil
     }
 
-    /// Puts the ID of the array named `A` into `A_17`, which would otherwise match another's ID.
+    /// Replaces the array name `A` in `A_17` with its ID, so that it can't match another ID.
     private func withArrayID(_ word: String) async throws -> String {
         guard let member = MemberID(word), !Self.isLongID(word),
             let named = try await newestTask(named: member.array)
@@ -101,7 +100,7 @@ extension Connection {
         return MemberID(array: named.id, index: member.index).description
     }
 
-    /// Puts its ID in place of `@last`, also in `@last_17`.
+    /// Replaces `@last` with the last task's ID, also in `@last_17`.
     private static func expanded(_ word: String) throws -> String {
         if word.isEmpty { throw InvalidInput("'' is not a valid task ID; see: client list") }
         guard word == "@last" || word.hasPrefix("@last_") else { return word }
@@ -123,7 +122,7 @@ extension Connection {
         let name: String
         let id: String
         let olderCount: Int
-        /// Whose tasks were looked at; `nil` for everyone's.
+        /// The submitter whose tasks were searched; `nil` for everyone.
         var submitter: String?
 
         func announce() {
@@ -148,7 +147,7 @@ extension Connection {
         return try await newest(of: access.name) ?? named
     }
 
-    /// People call a task after its script, as `train` for `python train.py`.
+    /// Finds an unfinished task by its script's name, such as `train` for `python train.py`.
     private func task(running word: String) async -> (id: String, script: String)? {
         guard !Self.isID(word) else { return nil }
         let open = try? await tasks(

@@ -12,14 +12,14 @@ extension Connection {
             .GET, Self.path(APIPaths.task(id), [("wait", seconds?.description)]), timeout: timeout)
     }
 
-    /// The same; `nil` if the node does not know it.
+    /// A task by its ID; `nil` if the node does not have it.
     package func task(ifKept id: String) async throws -> TaskView? {
         do { return try await task(id) } catch let error as ServerError
             where error.code == .notFound
         { return nil }
     }
 
-    /// Cancels a task, an array or a member that waits.
+    /// Cancels a task, an array or a queued member.
     package func cancel(_ id: String, timeout: Duration = answerWait) async throws {
         try await ask(.POST, "\(APIPaths.task(id))/cancel", timeout: timeout)
     }
@@ -51,7 +51,7 @@ extension Connection {
         try await call(.GET, "\(APIPaths.task(id))/why")
     }
 
-    /// What a running task uses.
+    /// A running task's resource usage.
     package func stats(of id: String, rank: Int? = nil, timeout: Duration = answerWait) async throws
         -> StatsView
     {
@@ -72,7 +72,7 @@ extension Connection {
         return try await call(.GET, "\(APIPaths.members(id))?\(query)")
     }
 
-    /// Has the node of a task or rank give its present files, or those that it keeps of an attempt.
+    /// Snapshots the current files of a task or rank, or the kept files of an attempt.
     package func snapshot(of id: String, rank: Int?, attempt: Int? = nil, below path: String?)
         async throws -> TreeView
     {
@@ -81,7 +81,7 @@ extension Connection {
             .POST, route, SnapshotRequest(path: path, attempt: attempt), timeout: BlobAPI.treeWait)
     }
 
-    /// Gives up a task's results.
+    /// Discards a task's results.
     package func discard(_ task: TaskView) async throws {
         do {
             try await ask(.POST, "\(APIPaths.task(task.id))/discard")
@@ -90,7 +90,7 @@ extension Connection {
         }
     }
 
-    /// Hands over a task whenever it changes, until its end is confirmed; outlasts the node's restarts.
+    /// Calls `take` on each change of a task until its end is confirmed; survives node restarts.
     package func watch(_ id: String, _ take: (TaskView) throws -> Void) async throws {
         while true {
             let body = try await Outage.outlast {
@@ -98,7 +98,7 @@ extension Connection {
             }
             do {
                 for try await event in EventData(body: body, node: name) {
-                    // After a gap comes the task's state, which has its whole history.
+                    // Skip gap events: the next event has the task's whole history.
                     guard let task = try? JSONDecoder().decode(TaskView.self, from: event.data)
                     else { continue }
                     try take(task)

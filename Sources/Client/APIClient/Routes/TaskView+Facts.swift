@@ -6,7 +6,7 @@ extension TaskView {
     /// When the task finished; `nil` if it has not, or no node knows when.
     package var endTime: WallTime? { isTerminal ? WallTime(api: ended) : nil }
 
-    /// For how long its newest attempt ran, or has run so far.
+    /// How long the task's newest attempt ran, or has run so far.
     package func runTime(at now: WallTime) -> Duration? {
         guard let start = WallTime(api: started) else { return nil }
         if state == .running { return now - start }
@@ -15,10 +15,10 @@ extension TaskView {
         return isTerminal ? WallTime(api: end).map { $0 - start } : nil
     }
 
-    /// Why the outputs cannot be had, when no reachable node has them.
+    /// Why the outputs are unavailable, when no reachable node has them.
     package var lossText: String { results?.absence ?? "no reachable node has them" }
 
-    /// What the task has left: one entry for each rank, if it has ranks.
+    /// The task's outputs: one entry for each rank, if it has ranks.
     package var allOutputs: [OutputsView] { (ranks?.map(\.outputs) ?? [outputs]).compactMap { $0 } }
 
     /// Refuses a rank that the task lacks; a node of an earlier version would ignore it.
@@ -35,7 +35,7 @@ extension TaskView {
 }
 
 extension ResultsView {
-    /// Why no node may have them any more, if that is known.
+    /// Why the results may be gone from all nodes, if that is known.
     package var absence: String? {
         if let removal {
             let cause =

@@ -5,12 +5,12 @@ package import ControlAPI
 /// Waiting for one after another could miss a result: a finished task is retained only for a while.
 package struct TaskWaiter {
     let connection: Connection
-    /// Those that have not ended, as far as is known, in the order in which they are asked for.
+    /// The tasks not yet seen to end, in polling order.
     private var open: [TaskView]
-    /// The others; a failure for one that was dropped before its end was seen.
+    /// The ended tasks by ID; a failure if one was collected before its end was seen.
     private var ends: [String: Result<TaskView, ServerError>] = [:]
 
-    /// When all of them are looked at again.
+    /// When all open tasks are next polled.
     private var due = ContinuousClock.now
 
     /// How long one request waits for an end, in seconds.
@@ -23,10 +23,10 @@ package struct TaskWaiter {
         for task in tasks { note(task, hasWaited: false) }
     }
 
-    /// Waits until a task has ended, and notes what becomes of the others meanwhile.
+    /// Waits until a task has ended, and records the other tasks' ends meanwhile.
     ///
-    /// - Throws: `ServerError` when the node knows the task no more; what keeps it from answering,
-    ///   when it stays away.
+    /// - Throws: `ServerError` if the node no longer has the task; the node's error after a long
+    ///   outage.
     package mutating func end(of id: String) async throws -> TaskView {
         while true {
             if let end = ends[id] { return try end.get() }
@@ -34,7 +34,7 @@ package struct TaskWaiter {
         }
     }
 
-    /// Looks at each task that has not ended, and waits for the first of them.
+    /// Polls the open tasks, and long-polls the first.
     private mutating func look() async throws {
         let tasks = open
         if due <= .now {
@@ -57,7 +57,7 @@ package struct TaskWaiter {
     }
 
     private mutating func note(_ task: TaskView, hasWaited: Bool) {
-        // A request that waits also waits, within limits, for the copy of the outputs.
+        // A long poll also waits, within limits, until the outputs are copied.
         let isCopying = task.unconfirmed && !task.allOutputs.isEmpty && !hasWaited
         // Only an array's last result tells whether all its files were stored.
         let lacksResults = task.unconfirmed && task.array != nil && task.spec?.files != nil
@@ -69,7 +69,7 @@ package struct TaskWaiter {
         ends[id] = end
     }
 
-    /// How long the first task may be waited for: all others are looked at twice while they are kept.
+    /// How long to wait for the first task, so that the others are polled twice before they expire.
     static func waitSeconds(for tasks: [TaskView]) -> Int {
         let shortest = tasks.dropFirst().compactMap(\.retainSeconds).min()
         return shortest.map { max(1, Int(min($0 / 2, Double(waitSecondsMax)))) } ?? waitSecondsMax

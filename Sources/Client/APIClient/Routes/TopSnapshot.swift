@@ -25,7 +25,7 @@ package struct TopSnapshot: Encodable, Sendable {
 }
 
 extension TopSnapshot {
-    /// Asks a node.
+    /// Fetches the snapshot from a node.
     package init(from node: Connection) async throws {
         let running = [
             ("state", "running"), ("order", "newest"), ("stale", "true"),

@@ -2,23 +2,23 @@ import Foundation
 import Glibc
 import OperatingSystem
 
-/// This program as `SSH_ASKPASS`: it ends an ssh that wants a password which nobody can give.
+/// This program as `SSH_ASKPASS`: it kills an ssh that prompts for a password nobody can enter.
 ///
-/// `BatchMode` does not reach a jump host's ssh, but variables do. An ssh that gets no answer sends an
-/// empty password three times, and hosts ban users who fail often.
+/// A jump host's ssh inherits environment variables, but not `BatchMode`. Without an answer ssh
+/// sends an empty password three times, and hosts ban users who fail often.
 package enum Askpass {
     /// Precedes the question on ssh's standard error.
     static let mark = "ssh could not ask:"
 
-    /// Holds the user's own program, or nothing.
+    /// The variable with the user's own askpass program; empty for none.
     private static let programVariable = "MAGPIE_SSH_ASKPASS"
-    /// Holds the ID of the ssh that the client has started.
+    /// The variable with the PID of the ssh that the client started.
     private static let processVariable = "MAGPIE_SSH_PROCESS"
-    /// How questions about a key begin; without an answer, ssh just tries its next key.
+    /// Prefixes of prompts for a key; without an answer, ssh just tries its next key.
     private static let keyQuestions = ["Enter passphrase for ", "Enter PIN for "]
     private static let usualPrograms = ["/usr/bin/ssh-askpass", "/usr/libexec/openssh/ssh-askpass"]
 
-    /// The program that ssh itself would ask through.
+    /// The askpass program that ssh would use by itself.
     ///
     /// Source: ssh(1), "Environment".
     static var usersProgram: String? {
@@ -29,10 +29,10 @@ package enum Askpass {
         return variables["SSH_ASKPASS"] ?? usualPrograms.first(where: Files.isExecutable)
     }
 
-    /// Has all questions of an ssh come here; with `passesOn`, they go on to the user's program.
+    /// Makes this program ssh's askpass; with `passesOn`, prompts go on to the user's program.
     static func install(in ssh: inout Invocation, passesOn: Bool) {
         var variables = ProcessInfo.processInfo.environment
-        // An upgrade may have deleted the program.
+        // An upgrade may have deleted this executable.
         let (link, path) = ("/proc/\(getpid())/exe", Files.realPath("/proc/self/exe"))
         variables["SSH_ASKPASS"] = path.hasPrefix("/proc/") ? link : path
         variables["SSH_ASKPASS_REQUIRE"] = "force"
@@ -42,7 +42,7 @@ package enum Askpass {
         ssh.processIDVariable = processVariable
     }
 
-    /// Deals with ssh's question, and returns the exit code; `nil` unless ssh has called it for that.
+    /// Handles an ssh prompt, and returns the exit code; `nil` if not run as askpass.
     package static func run(_ words: [String]) -> Int32? {
         guard words.count == 2, getenv(programVariable) != nil else { return nil }
         let (variables, asker) = (ProcessInfo.processInfo.environment, getppid())

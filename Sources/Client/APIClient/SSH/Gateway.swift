@@ -1,18 +1,18 @@
 import Foundation
 import OperatingSystem
 
-/// The way that ssh's configuration prescribes to a host; hosts with equal ones share a jump host.
+/// The jump host or proxy that ssh's configuration sets for a host; equal values share one.
 package enum Gateway: Hashable, Sendable {
     /// The value of `ProxyJump`.
     case jump(String)
     /// The value of `ProxyCommand`.
     case command(String)
 
-    /// The configuration may run commands and look names up.
+    /// The timeout for `ssh -G`, which may run commands and resolve names.
     private static let lookupTimeMax: Duration = .seconds(10)
     private static let settingsSizeBytesMax = 1 << 20
 
-    /// `nil` for a host that ssh connects to itself.
+    /// Looks up a host's gateway; `nil` if ssh connects directly.
     package init?(of host: SSHHost) {
         let settings = Self.settings(of: host)
         let found =

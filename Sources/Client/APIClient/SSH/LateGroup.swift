@@ -1,7 +1,7 @@
 import Glibc
 import OperatingSystem
 
-/// Gives a bridge a group that its user has joined after the login; ssh's master connections last for hours.
+/// Gives a bridge a group that its user joined after logging in; ssh master connections last hours.
 enum LateGroup {
     private static let sg = "/usr/bin/sg"
 

@@ -1,22 +1,21 @@
 import OperatingSystem
 
-/// Ends the programs that ssh has started if its login does not finish, even if the client is killed.
+/// Kills ssh's child processes if the login does not finish, even if the client is killed.
 ///
-/// ssh leaves them behind. A jump host's ssh would stay at its prompt, and send what is typed next as the
-/// password.
+/// ssh leaves them behind. A jump host's ssh would stay at its prompt, and send what is typed next
+/// as the password.
 final class ProxyWatcher {
     private let ssh: Child
     private var shell: (child: Child, input: Descriptor)?
     private var watched: [Substring] = []
 
-    /// After this signal, ssh restores the terminal.
+    /// The watcher's script; it uses SIGALRM, after which ssh restores the terminal.
     private static let script =
         #"while read -r line; do ids=$line; done; [ -z "$ids" ] || kill -ALRM $ids"#
     private static let processCountMax = 64
 
     init(of ssh: Child) { self.ssh = ssh }
 
-    /// Looks which programs ssh has now.
     func look() {
         var (found, index) = (Self.children(of: "\(ssh.id)"), 0)
         while index < found.count, found.count < Self.processCountMax {
@@ -35,7 +34,7 @@ final class ProxyWatcher {
         _ = shell?.input.write("\(found.joined(separator: " "))\n".utf8)
     }
 
-    /// Stops watching; the programs go on only after a login.
+    /// Stops watching, and kills the watched processes unless the login succeeded.
     func finish(isLoggedIn: Bool) {
         guard let shell = shell.take() else { return }
         if isLoggedIn { _ = shell.input.write("\n".utf8) }

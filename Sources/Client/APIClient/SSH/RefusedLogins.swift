@@ -14,12 +14,12 @@ struct RefusedLogins {
         let end: ContinuousClock.Instant
     }
 
-    /// At most two for each node of the command's list.
+    /// The recent refusals; at most two for each node of the command's list.
     private var entries: [Place: Entry] = [:]
     private var gateways: [SSHHost: Gateway?] = [:]
     private let findGateway: @Sendable (SSHHost) -> Gateway?
 
-    /// With these, four logins fall into ten minutes; fail2ban bans at five by default.
+    /// This backoff allows four logins in ten minutes; fail2ban bans at five by default.
     static let firstPause: Duration = .seconds(25)
     static let pauseMax: Duration = .seconds(600)
     private static let pauseFactor = 4
@@ -28,7 +28,7 @@ struct RefusedLogins {
         self.findGateway = findGateway
     }
 
-    /// The failure that a login would repeat; one that may ask is not held up by one that could not.
+    /// The recent refusal that blocks a login; one without prompts blocks no login that may prompt.
     mutating func obstacle(to host: SSHHost, mayAsk: Bool, at now: ContinuousClock.Instant)
         -> SSHFailure?
     {

@@ -7,17 +7,17 @@ import NIOHTTP2
 import NIOPosix
 import Splice
 
-/// The far end of an `SSHTunnel`: joins each stream on standard input and output to this machine's daemon.
+/// The far end of an `SSHTunnel`: connects each stream on stdin and stdout to the local daemon.
 package enum SSHBridge {
-    /// The only argument of a client that is a bridge.
+    /// The argument that makes the client run as a bridge.
     package static let argument = "ssh-bridge"
-    /// Ends what login scripts print; HTTP/2 follows.
+    /// The marker between the output of login scripts and the start of HTTP/2.
     static let greeting = "\0magpie-bridge-1\n"
     /// The exit code of `remoteCommand` on a host without a client.
     static let missingCode: Int32 = 97
-    /// Starts the bridge.
+    /// The shell command that starts the bridge.
     ///
-    /// Without `!`, `\` and line breaks, sh, csh and fish all read it alike.
+    /// It avoids `!`, `\` and line breaks, so that sh, csh and fish all parse it alike.
     static let remoteCommand = """
         exec /bin/sh -c 'for c in "$HOME/.local/lib/magpie/current/client" \
         /opt/magpie/current/client "$(command -v client)" "$HOME/.local/bin/client"; \
@@ -38,7 +38,7 @@ package enum SSHBridge {
             .flatMap(\.closeFuture).get()
     }
 
-    /// Always one of this machine: a home that hosts share may hold a list that leads back here.
+    /// The daemon's socket, always local: a node list in a shared home could loop back here.
     private static var socket: String {
         let environment = ProcessInfo.processInfo.environment
         let chosen = NodeList.names(in: environment["MAGPIE_NODE"] ?? "")

@@ -1,25 +1,25 @@
 import Foundation
 import Glibc
 
-/// ssh has ended before the bridge answered.
+/// ssh exited before the bridge answered.
 ///
-/// ssh has one exit code for all of its own failures, so its words must tell them apart.
+/// ssh has one exit code for all of its own failures, so only its messages tell them apart.
 struct SSHFailure: Error {
     let host: SSHHost
-    /// As a shell gives it.
+    /// ssh's exit code, as a shell reports it.
     let code: Int32
     /// The end of what ssh and the host have printed.
     let said: String
-    /// Whether it took so long at a terminal that the user may have typed a password.
+    /// Whether the login took so long at a terminal that the user may have typed a password.
     var mayHaveAsked = false
 
     static let notStartedCode: Int32 = 98
     private static let ownCode: Int32 = 255
     private static let usageCode: Int32 = 64
     private static let linesShownMax = 3
-    /// How often a login is repeated that a busy sshd has turned away.
+    /// The most retries of a login that a busy sshd has dropped.
     private static let busyRetriesMax = 5
-    /// The same where a silent proxy may just as well have been refused.
+    /// The most retries when a proxy closed silently, which could also be a refused login.
     private static let doubtfulRetriesMax = 2
 
     var refusal: SSHRefusal? { code == Self.ownCode ? SSHRefusal(said: said) : nil }
@@ -32,7 +32,7 @@ struct SSHFailure: Error {
         return isDoubtful ? Self.doubtfulRetriesMax : Self.busyRetriesMax
     }
 
-    /// The failure in words, with what to do.
+    /// The failure as a user-facing error, with a remedy.
     var unreachable: Unreachable {
         let lines = said.split(whereSeparator: \.isNewline).suffix(Self.linesShownMax)
         let login = "ssh \(host.port == nil ? host.description : host.node)"

@@ -5,10 +5,10 @@ package import ControlAPI
 /// No name has a character that a shell or `ssh` would act on, because `ProxyCommand` and `Match exec`
 /// put names into shell text.
 package struct SSHHost: Hashable, Sendable, CustomStringConvertible {
-    /// What marks a node as one that ssh reaches.
+    /// The prefix of nodes that are reached through ssh.
     package static let scheme = "ssh://"
 
-    /// `nil` leaves the user to ssh's configuration.
+    /// The login name; `nil` leaves it to ssh's configuration.
     let user: String?
     /// A name, an alias of ssh's configuration, or an address without brackets.
     package let host: String

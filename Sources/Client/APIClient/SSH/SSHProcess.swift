@@ -6,7 +6,7 @@ import Synchronization
 
 /// The user's `ssh`, running `SSHBridge` on a host.
 ///
-/// It ends with this process, however that ends.
+/// ssh always exits with this process, even after a crash.
 final class SSHProcess: Sendable {
     private enum State {
         case new
@@ -18,22 +18,22 @@ final class SSHProcess: Sendable {
     private let prompts: SSHPrompts
     private let state = Mutex(State.new)
 
-    /// How long a login may take for which nobody is asked anything.
+    /// The timeout of a login that can't prompt at the terminal.
     private static let loginTimeMax: Duration = .seconds(30)
-    /// After how long a person sees what ssh says: it may wait for a touch, or a visit to a page.
+    /// The delay before ssh's messages are shown: it may wait for a key touch or a web login.
     private static let quietTime: Duration = .seconds(3)
-    /// How often a login looks at the time, and at what ssh has started.
+    /// How often a login checks its timeout and ssh's child processes.
     private static let lookInterval: Duration = .milliseconds(20)
     /// How long ssh may take to exit after the end of its output.
     private static let exitTimeMax: Duration = .seconds(2)
     /// How long the client's exit waits for that of ssh.
     private static let reapTimeMax: Duration = .milliseconds(100)
-    /// How much a login script may print.
+    /// The most bytes that login scripts may print.
     private static let chatterSizeBytesMax = 1 << 20
-    /// How much of it, and of ssh's own messages, is kept for an error.
+    /// How much of the login scripts' output, and of ssh's messages, is kept for an error.
     private static let tailSizeBytesMax = 2 << 10
 
-    /// Those that `exit` ends and waits for: in a container, nobody else may reap them.
+    /// The ssh processes to stop and reap at exit: in a container, nothing else may reap them.
     private static let unreaped: Mutex<[SSHProcess]> = {
         atexit { SSHProcess.reapAll() }
         return Mutex([])
@@ -47,7 +47,7 @@ final class SSHProcess: Sendable {
     func start() async throws -> Descriptor {
         try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation { login in
-                // The kernel ends ssh with the thread that has started it.
+                // A dedicated thread: ssh gets its death signal when the starting thread exits.
                 Thread.detachNewThread { [self] in
                     do { try run { login.resume(returning: $0) } } catch {
                         login.resume(throwing: error)
@@ -59,10 +59,10 @@ final class SSHProcess: Sendable {
         }
     }
 
-    /// Ends ssh with the signal after which it restores a terminal that it is asking on.
+    /// Stops ssh with SIGALRM, after which it restores the terminal if it is at a prompt.
     func stop() {
         state.withLock {
-            // With its group, if it leads one: a jump host's ssh may still be connecting.
+            // Signal its process group, if any: a jump host's ssh may still be connecting.
             if case .running(let id) = $0, kill(-id, SIGALRM) != 0 { kill(id, SIGALRM) }
             $0 = .ended
         }
@@ -74,13 +74,13 @@ final class SSHProcess: Sendable {
         while !unreaped.withLock({ $0.isEmpty }), .now < deadline { usleep(500) }
     }
 
-    /// Stays until ssh has ended; throws only before `ready`.
+    /// Runs ssh and blocks until it exits; throws only before `ready` is called.
     private func run(ready: (Descriptor) -> Void) throws {
         let (ssh, link, errors) = try spawn()
         Self.unreaped.withLock { $0.append(self) }
         defer { Self.unreaped.withLock { $0.removeAll { $0 === self } } }
         var (printed, said) = ([UInt8](), [UInt8]())
-        // Without a terminal, `stop` reaches all of them.
+        // Without a terminal, `stop` signals ssh's whole group, so no watcher is needed.
         let (proxies, begin) = (prompts.usesTerminal ? ProxyWatcher(of: ssh) : nil, WakingClock.now)
         let isReady = awaitGreeting(link, errors, &printed, &said) { proxies?.look() }
         let mayHaveAsked = prompts.usesTerminal && WakingClock.now - begin > Self.quietTime
@@ -105,7 +105,7 @@ final class SSHProcess: Sendable {
 
     private func spawn() throws -> (ssh: Child, link: Descriptor, errors: Descriptor) {
         let isAttended = prompts.usesTerminal
-        // Never a master, whose end would cut off others. The timeout includes a jump host's prompts.
+        // No master mode: its exit would cut off others. The timeout covers jump host prompts.
         let settings = [
             "ControlMaster=no", "ServerAliveInterval=5", "ServerAliveCountMax=3",
             "ConnectTimeout=\(isAttended ? 30 : 10)",

@@ -3,11 +3,11 @@ package import OperatingSystem
 
 /// Where `ssh`, and the `ssh` that it starts for a jump host, may ask the user.
 package enum SSHPrompts: Sendable {
-    /// Nowhere.
+    /// No prompts.
     case never
     /// Only for a jump host, and only through the user's own `SSH_ASKPASS` program.
     case offTerminal
-    /// At the terminal, or without one through that program.
+    /// At the terminal or, without one, through the user's `SSH_ASKPASS` program.
     case allowed
 
     /// Whether ssh has a terminal on which it can ask.
@@ -17,7 +17,7 @@ package enum SSHPrompts: Sendable {
 
     var usesTerminal: Bool { self == .allowed && Self.hasTerminal }
 
-    /// The `ssh` that gives `command` to a host's login shell; each setting is one of `ssh -o`.
+    /// The `ssh` invocation that runs `command` on a host; `settings` are passed with `-o`.
     package func ssh(
         to host: SSHHost, running command: String, settings: [String] = [], flags: [String] = []
     ) -> Invocation {

@@ -3,12 +3,12 @@ import Foundation
 
 /// A login has failed for want of a password, a key, or trust in a host's key.
 package struct SSHRefusal: WordedError {
-    /// The last things that ssh has said about it.
+    /// The last lines of ssh's error output.
     package let message: String
-    /// Whether it was the login to a jump host.
+    /// Whether a jump host refused the login.
     package let isByGateway: Bool
 
-    /// Not "Permission denied, please try again", which a right password may follow.
+    /// Messages of a final refusal; not "please try again", which a right password may follow.
     private static let signs = [
         Askpass.mark, "Permission denied (", "Host key verification failed",
         "Too many authentication failures",
@@ -17,7 +17,7 @@ package struct SSHRefusal: WordedError {
     private static let hangUps = ["_exchange_identification", "closed by UNKNOWN port 65535"]
     private static let linesShownMax = 2
 
-    /// `nil` if what ssh has said is about another failure.
+    /// Parses ssh's error output; `nil` if the failure is not a refused login.
     package init?(said: String) {
         guard Self.signs.contains(where: said.contains) else { return nil }
         isByGateway = Self.hangUps.contains(where: said.contains)

@@ -36,7 +36,7 @@ final class SSHTunnel: Sendable {
     /// Why the bridge could not join the latest connection to its daemon.
     var refusal: Unreachable? { state.withLock { $0.refusal } }
 
-    /// Logs in, unless the session is still there; one call at a time.
+    /// Logs in, unless the session is still open; not safe to call concurrently.
     func open(prompts: SSHPrompts) async throws {
         guard !isOpen else { return }
         state.withLock { $0.refusal = nil }
@@ -74,7 +74,7 @@ final class SSHTunnel: Sendable {
         state.withLock { $0.session = link }
     }
 
-    /// The socket loses its name at once: no other user can reach it, and no crash leaves it behind.
+    /// Listens on an unlinked socket, which no other user can reach and no crash leaves behind.
     private func listen() async throws {
         let folders = ["/tmp", "/dev/shm", NSTemporaryDirectory()].map {
             "\($0)/magpie-\(UUID().uuidString)"

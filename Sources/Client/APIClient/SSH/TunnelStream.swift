@@ -16,9 +16,9 @@ final class TunnelStream: ChannelDuplexHandler {
     static let causeHeader = "magpie-cause"
     static let remedyHeader = "magpie-remedy"
 
-    /// How much may be under way: twice ssh's own window, as ours is renewed only when half is used.
+    /// The flow-control window: twice ssh's own, since ours is renewed only when half is used.
     private static let windowSizeBytes = 4 << 20
-    /// More than a daemon lets one user have.
+    /// The stream limit, above the number of connections that a daemon allows one user.
     private static let streamCountMax = 8_192
 
     private let onHeaders: (HPACKHeaders, TunnelStream) -> Void
@@ -42,7 +42,7 @@ final class TunnelStream: ChannelDuplexHandler {
         stream.targetWindowSize = windowSizeBytes
         stream.outboundBufferSizeHighWatermark = SpliceEnd.bufferSizeBytesMax
         stream.outboundBufferSizeLowWatermark = SpliceEnd.bufferSizeBytesMax / 2
-        // Both ends are one user's, and what a web server takes for a flood is how streams end here.
+        // Disable flood protection: one user owns both ends, and streams normally end by reset.
         connection.maximumSequentialEmptyDataFrames = .max
         connection.maximumConnectionGlitches = .max
         connection.maximumRecentlyResetStreams = streamCountMax
@@ -83,7 +83,7 @@ final class TunnelStream: ChannelDuplexHandler {
         typealias InboundIn = HTTP2Frame
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-            // The side that finds such an error sends this.
+            // The side that detects a connection error sends GOAWAY.
             if case .goAway = unwrapInboundIn(data).payload { context.close(promise: nil) }
         }
     }

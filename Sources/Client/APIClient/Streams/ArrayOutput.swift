@@ -7,7 +7,7 @@ package struct ArrayOutput {
     private let connection: Connection
     private let array: String
     private let keepsOrder: Bool
-    /// It knows whether output was missing.
+    /// Prints the output, and records whether any was missing.
     package private(set) var printer: MemberPrinter
     private var ended = RangeSet<Int>()
     /// The ended chunks that have something to print.
@@ -21,7 +21,7 @@ package struct ArrayOutput {
         (self.keepsOrder, self.printer) = (keepsOrder, printer)
     }
 
-    /// Prints all that these chunks make printable.
+    /// Records newly ended chunks, and prints all output that is now ready.
     package mutating func take(_ chunks: [ChunkView]) async throws {
         for chunk in chunks where !ended.contains(chunk.number) {
             ended.insert(number: chunk.number)
@@ -33,7 +33,7 @@ package struct ArrayOutput {
         try await print(below: keepsOrder ? firstOpen : .max)
     }
 
-    /// Prints what waited for chunks that never ran.
+    /// Prints the output that was held back behind chunks that never ran.
     package mutating func finish() async throws { try await print(below: .max) }
 
     /// Prints the output of all ended chunks in order, as `client logs` does.

@@ -1,8 +1,8 @@
-/// Reads a stream ahead of its consumer, which then takes all that has gathered at once.
+/// Reads a stream ahead into a buffer, which the consumer takes in batches.
 ///
 /// One consumer at a time. The reading ends when this object is released.
 package final class Backlog<Element: Sendable>: Sendable {
-    /// Hands over an element with its weight, and waits while the backlog is full.
+    /// Adds an element with its weight, and waits while the backlog is full.
     package typealias Add = @Sendable (Element, _ weight: Int) async throws -> Void
 
     private actor Buffer {
@@ -10,7 +10,7 @@ package final class Backlog<Element: Sendable>: Sendable {
         private var elements: [Element] = []
         private var weight = 0
         private var end: Result<Void, any Error>?
-        /// The producer while it is full, or the consumer while it is not.
+        /// The suspended producer if the buffer is full, or else the suspended consumer.
         private var waiter: CheckedContinuation<Void, Never>?
 
         init(weightMax: Int) { self.weightMax = weightMax }

@@ -1,6 +1,6 @@
 package import ControlAPI
 
-/// Learns of an array's ended chunks, each once, over broken connections and restarts of the node.
+/// Delivers each ended chunk of an array once, across disconnects and node restarts.
 package struct ChunkFeed {
     let connection: Connection
     /// The array's whole ID.
@@ -10,16 +10,16 @@ package struct ChunkFeed {
 
     /// How many ranges of chunk numbers one request names, so that its URL stays short.
     static let rangesMax = 2_000
-    /// How many frames gather while earlier chunks are handled; each batch costs a few round trips.
+    /// How many frames are buffered while chunks are handled; a batch costs a few round trips.
     private static let framesMax = 2_048
 
-    /// Begins with no chunk handled.
+    /// Starts with no chunk handled.
     package init(of array: String, _ connection: Connection) {
         self.connection = connection
         self.array = array
     }
 
-    /// Hands over the chunks as they end; if `handle` throws, the next call has them again.
+    /// Passes chunks to `handle` as they end; if it throws, the next call repeats them.
     ///
     /// - Returns: The array once it has ended.
     package mutating func follow(
@@ -33,7 +33,7 @@ package struct ChunkFeed {
         }
     }
 
-    /// Hands over the chunks that have ended so far.
+    /// Passes the chunks that have ended so far to `handle`.
     package mutating func readEnded(handle: ([ChunkView]) async throws -> Void) async throws {
         _ = try await NodeAbsence.outlasting(connection, task: array) { noteSign in
             _ = try await read(follows: false, handle) { _ in noteSign() }
@@ -41,7 +41,7 @@ package struct ChunkFeed {
         }
     }
 
-    /// The first ranges of some chunk numbers, as the API takes them.
+    /// Formats the first `rangesMax` ranges of chunk numbers for the API.
     static func text(of numbers: RangeSet<Int>) -> String {
         numbers.ranges.prefix(rangesMax).map {
             $0.count == 1 ? "\($0.lowerBound)" : "\($0.lowerBound)-\($0.upperBound - 1)"

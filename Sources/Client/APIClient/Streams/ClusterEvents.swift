@@ -2,17 +2,17 @@ import Console
 import ControlAPI
 package import Foundation
 
-/// The changes of all tasks and nodes, over broken connections.
+/// The event stream of all tasks and nodes, resumed after disconnects.
 struct ClusterEvents {
     var connection: Connection
-    /// How long the node may stay away.
+    /// How long reconnecting is retried.
     var absenceMax = Outage.lengthMax
     /// Tells the user of a lost connection, or of missing events.
     var notify: (String) -> Void = { Output.notice($0) }
 
-    /// Hands over the data of each event; it ends only with an error.
+    /// Passes each event's data to `take`, until an error occurs.
     ///
-    /// - Throws: `Unreachable` when the first connection fails, or the node stays away.
+    /// - Throws: `Unreachable` when the first connection fails, or reconnecting times out.
     ///   `ClientFailure` when the only node shuts down.
     func follow(_ take: (Data) throws -> Void) async throws {
         var connection = connection
@@ -56,7 +56,7 @@ struct ClusterEvents {
 }
 
 extension Connection {
-    /// Hands over the data of each event in the cluster; it ends only with an error.
+    /// Passes the data of each cluster event to `take`, until an error occurs.
     package func followEvents(_ take: (Data) throws -> Void) async throws {
         try await ClusterEvents(connection: self).follow(take)
     }

@@ -2,13 +2,12 @@ import AsyncHTTPClient
 import ControlAPI
 import NIOCore
 
-/// Server-sent events; the node is read no faster than they are taken.
+/// A stream of server-sent events, read no faster than they are consumed.
 struct EventData: AsyncSequence, AsyncIteratorProtocol {
     private var body: HTTPClientResponse.Body.AsyncIterator
-    /// How people would name the node.
     private let node: String
     private var lines = EventLines()
-    /// What has come and was not taken yet, the next one last.
+    /// The buffered events, in reverse order.
     private var waiting: [StreamEvent] = []
 
     /// The ID to resume after, once `next` has thrown or returned `nil`.

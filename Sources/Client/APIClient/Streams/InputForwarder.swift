@@ -10,14 +10,14 @@ import OperatingSystem
 
 /// Forwards standard input to a task or exec session, and resumes after a lost connection.
 ///
-/// One chunk at a time is under way: the program's node answers when it has room for more, and says
-/// up to where it has taken what was sent, so that nothing is lost or given twice.
+/// One chunk is in flight at a time. The program's node replies when it can take more, with the
+/// offset that it has accepted, so that nothing is lost or duplicated.
 package final class InputForwarder: @unchecked Sendable {
-    /// To whom input goes.
+    /// The destination of the input.
     package enum Receiver: Sendable {
-        /// A call that is open.
+        /// An open exec session.
         case execSession(String, inputAt: UInt64)
-        /// A task; the link opens calls to its input itself.
+        /// A task, to which the forwarder opens attach sessions itself.
         case task(String)
     }
 
@@ -26,7 +26,7 @@ package final class InputForwarder: @unchecked Sendable {
     private let terminal: Terminal?
     private let lock = NSLock()
     private let source = DispatchQueue(label: "magpie.input")
-    /// The open call, and the only node that knows it.
+    /// The open session, and the only node that knows it.
     private var execSession: (id: String, node: Connection)?
     private var tasks: [Task<Void, Never>] = []
     private var pending: PendingInput
@@ -35,7 +35,7 @@ package final class InputForwarder: @unchecked Sendable {
     private static let chunkSizeBytesMax = 64 << 10
     private static let pause: Duration = .milliseconds(100)
 
-    /// With a terminal, its changes of size are passed on too.
+    /// Creates a forwarder; with a terminal, it forwards resizes too.
     package init(connection: Connection, sendsInput: Bool, terminal: Terminal?) {
         self.connection = connection
         self.sendsInput = sendsInput
@@ -60,7 +60,7 @@ package final class InputForwarder: @unchecked Sendable {
         lock.withLock { self.tasks = tasks }
     }
 
-    /// The program has ended; its task tells whether its input was closed early.
+    /// Stops forwarding after the program's end; `task` shows whether its input closed early.
     package func end(of task: TaskView? = nil) {
         let tasks = lock.withLock {
             if task?.has(.inputClosed) == true { pending.lose(AttemptFact.inputClosed.rawValue) }
@@ -70,7 +70,7 @@ package final class InputForwarder: @unchecked Sendable {
         for task in tasks { task.cancel() }
     }
 
-    // MARK: The call
+    // MARK: The session
 
     private func connect(to id: String, on node: Connection, at place: UInt64) {
         lock.withLock {
@@ -79,7 +79,7 @@ package final class InputForwarder: @unchecked Sendable {
         }
     }
 
-    /// Keeps a call to a task's input open until the task has ended.
+    /// Keeps an attach session to a task's input open until the task has ended.
     private func holdExecSession(to task: String) async {
         while !Task.isCancelled {
             do {
@@ -97,10 +97,10 @@ package final class InputForwarder: @unchecked Sendable {
                     return nil
                 }
             } catch let error as ServerError where error.code == .conflict {
-                // Queued, or ended, or its node has lost the input; the task's state tells.
+                // The task is queued or ended, or its node lost the input; check which.
                 if await isOver(task, error) { return }
             } catch {
-                // The node is away; whoever reads the task's output tells of it.
+                // The node is unreachable; the reader of the task's output reports that.
                 if !(error is ServerError) { lock.withLock { pending.missedNode() } }
             }
             lock.withLock { execSession = nil }
@@ -148,7 +148,7 @@ package final class InputForwarder: @unchecked Sendable {
         }
     }
 
-    /// Sends what is pending; whether the node has said something about it.
+    /// Sends the pending input; returns whether the node acknowledged the request.
     private func sendOnce() async -> Bool {
         let (known, input) = lock.withLock { (self.execSession, pending) }
         guard let execSession = known else { return false }
@@ -161,7 +161,7 @@ package final class InputForwarder: @unchecked Sendable {
         return true
     }
 
-    /// Waits for input; on a thread that may block.
+    /// Reads the next input, on a thread that may block.
     private func read() async {
         let bytes = await withCheckedContinuation { continuation in
             source.async { continuation.resume(returning: InputForwarder.chunk(of: 0)) }
@@ -169,7 +169,7 @@ package final class InputForwarder: @unchecked Sendable {
         lock.withLock { pending.read(bytes) }
     }
 
-    /// What comes next; nothing at the end.
+    /// Reads the next chunk; empty at end of file.
     static func chunk(of descriptor: Int32) -> [UInt8] {
         Descriptor(borrowing: descriptor).read(atMost: chunkSizeBytesMax) ?? []
     }

@@ -4,17 +4,17 @@ package import Model
 
 /// Which part of a task's output is asked for.
 package struct LogSelection {
-    /// How many of the last lines, and of which attempt.
+    /// The number of last lines to show, and the attempt to read.
     package var tail, attempt: UInt32?
-    /// Of which rank.
+    /// The rank whose output is read.
     package var rank: Int?
     /// Whether only standard error, or only standard output; `nil` for both.
     package var isError: Bool?
     /// Whether each line comes with its time.
     package var hasTimes = false
-    /// Of which period.
+    /// The time range of the output.
     package var since, until: WallTime?
-    /// Whether the node may shorten lines as by `BriefLine`; one of 0.5.0 or earlier does not.
+    /// Whether the node may shorten lines with `BriefLine`; nodes up to 0.5.0 ignore it.
     var isBrief = false
 
     /// Selects everything.
@@ -34,9 +34,9 @@ package struct LogSelection {
     }
 }
 
-/// Reads a task's output, each frame once, over broken connections and restarts of the node.
+/// Reads a task's output, each frame once, across disconnects and node restarts.
 package struct LogFeed {
-    /// How reading came to its end.
+    /// The outcome of reading a task's output.
     package struct Ending {
         /// The task, if it has ended.
         package var task: TaskView?
@@ -44,7 +44,7 @@ package struct LogFeed {
         package var gap: String?
         /// Whether output was gone before it was read.
         package var hasGap = false
-        /// Whether either holds.
+        /// Whether any output is missing.
         package var lacksOutput: Bool { hasGap || gap != nil }
     }
 
@@ -53,12 +53,12 @@ package struct LogFeed {
     private let selection: LogSelection
     private(set) var cursor: String?
     private var absence = NodeAbsence()
-    /// When there was output, or could have been.
+    /// The start of the wait for output: the last frame received, or the last disconnect.
     private var lastOutput = WakingClock.now
     private var isGapTold = false
     private(set) var hasGap = false
 
-    /// How long the output of a task that has ended may stay away: until a lost node is known as such.
+    /// How long an ended task's output is waited for: until a lost node is declared dead.
     private static let outputAbsenceMax: Duration = .seconds(20)
 
     /// Prepares to read from the task with this whole ID.
@@ -66,7 +66,7 @@ package struct LogFeed {
         (self.task, self.selection, self.connection) = (task, selection, connection)
     }
 
-    /// Hands over the frames that there are, or with `follows` all up to the task's end.
+    /// Passes the existing frames to `take`, or with `follows` all up to the task's end.
     package mutating func read(follows: Bool, _ take: (LogFrame) throws -> Void) async throws
         -> Ending
     {
@@ -85,14 +85,14 @@ package struct LogFeed {
         return try await request(follows: false, take) ?? Ending(hasGap: hasGap)
     }
 
-    /// Notes what a frame says of the output; what a lost attempt lacks is no loss to a later one.
+    /// Records a frame's cursor and gap; a new attempt clears an earlier attempt's gap.
     mutating func heed(_ frame: LogFrame) {
         if frame.hasGap == true { hasGap = true }
         if frame.isNewAttempt == true { hasGap = false }
         if let next = frame.cursor { cursor = next }
     }
 
-    /// Returns `nil` if the answer ends before the output does.
+    /// Reads one response; returns `nil` if it ends before the output does.
     private mutating func request(follows: Bool, _ take: (LogFrame) throws -> Void) async throws
         -> Ending?
     {
@@ -100,7 +100,7 @@ package struct LogFeed {
         let body = try await connection.stream(path, accept: APIPaths.frames)
         // The node was there until the connection broke.
         defer { absence.noteSign() }
-        // Output is shown once its cursor is known: after a break it is not shown twice.
+        // Hold frames until their cursor arrives, so that a reconnect shows none twice.
         var held: [LogFrame] = []
         return try await connection.readFrames(in: body) { (frames: [LogFrame]) in
             lastOutput = WakingClock.now
@@ -119,7 +119,7 @@ package struct LogFeed {
         }
     }
 
-    /// The output can't be had now: the task's end is still to be learned.
+    /// Checks whether the task has ended while its output is unavailable; `nil` means retry.
     private mutating func ending(without error: ServerError) async throws -> Ending? {
         guard selection.attempt == nil, error.isPassing || error.code == .notFound else {
             throw error
@@ -132,7 +132,7 @@ package struct LogFeed {
             return nil
         }
         absence.noteSign()
-        // A node that is only slow, or asked too much, will give the output later.
+        // A node that is only slow or overloaded will send the output later.
         let isWorthWaiting =
             error.code == .overloaded
             || error.code == .unavailable && WakingClock.now - lastOutput < Self.outputAbsenceMax

@@ -10,7 +10,7 @@ import Glibc
 package struct MemberPrinter {
     /// What precedes each line of a member; `nil` for output as it is.
     package var tag: ((UInt32) throws -> String)?
-    /// Puts its time before each line, if set.
+    /// If set, prefixes each line with a timestamp.
     package var stamps: LineTimestamper?
     /// Writes bytes to a descriptor.
     var write: ([UInt8], Int32) throws(WriteFailure) -> Void = LiveLine.deliver
@@ -19,12 +19,12 @@ package struct MemberPrinter {
     /// Whether a node could not read some of the output.
     package private(set) var hasGap = false
 
-    /// How far standard output or standard error of the current member has come.
+    /// The print position in the current member's standard output or standard error.
     private struct Stream {
         let descriptor: Int32
         let isTerminal: Bool
         var printedBytes = 0
-        /// Those that came on this connection.
+        /// The bytes received on the current connection.
         var receivedBytes = 0
         var isLineOpen = false
     }
@@ -40,7 +40,7 @@ package struct MemberPrinter {
     private static let noticesMax = 20
     private static let newline = UInt8(ascii: "\n")
 
-    /// Prints output as it is.
+    /// Creates a printer without prefixes.
     package init() {}
 
     /// Expects the current chunk again from its start.
@@ -48,7 +48,6 @@ package struct MemberPrinter {
         for index in streams.indices { streams[index].receivedBytes = 0 }
     }
 
-    /// Prints the frames that came together.
     mutating func print(_ frames: [LogFrame]) throws {
         for frame in frames {
             if frame.hasGap == true { hasGap = true }

@@ -1,6 +1,6 @@
 import Console
 
-/// Decides for how long a command that follows a task goes on asking a node that is away.
+/// Decides how long a command that follows a task keeps retrying an unreachable node.
 struct NodeAbsence {
     private var outage = Outage()
     private var isTold = false
@@ -26,7 +26,7 @@ struct NodeAbsence {
         Output.notice("\(loss); reconnecting")
     }
 
-    /// Repeats a request until it returns a value, over broken connections and restarts of the node.
+    /// Retries a request until it returns a value, across disconnects and node restarts.
     ///
     /// `request` calls its argument whenever the node has sent something.
     static func outlasting<Value>(

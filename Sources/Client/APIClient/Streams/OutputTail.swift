@@ -1,14 +1,14 @@
 import Console
 package import ControlAPI
 
-/// Reads the end of a failed task's output, in which hints find their evidence.
+/// Reads the end of a failed task's output, to show it or derive hints from it.
 package enum OutputTail {
     /// How many of the last lines are read.
     private static let lineCount: UInt32 = 30
     private static let shownCount = 10
     /// How many characters are shown of each end of a long line.
     private static let shownEdgeCount = 250
-    /// How long the log may be silent for a hint, which is not worth a long wait.
+    /// The log's idle timeout; a hint is not worth a long wait.
     private static let logWaitMax: Duration = .seconds(5)
 
     /// The last lines of a task, or of an array's first failed member; `nil` if they cannot be had.
@@ -18,7 +18,7 @@ package enum OutputTail {
         return try? await lines(of: task, rank: nil, node).joined(separator: "\n")
     }
 
-    /// Prints the last few of them on standard error, if the task, a member or a rank has failed.
+    /// Prints the log's last lines on standard error, if the task, a member or a rank failed.
     package static func show(for task: TaskView, _ connection: Connection) async {
         guard task.array.map({ $0.failedIndices != nil }) ?? (task.state == .failed) else { return }
         let failed = task.ranks?.filter { $0.state == .failed }
@@ -29,7 +29,7 @@ package enum OutputTail {
             if !last.isEmpty { Output.notice("the last lines of '\(command)':") }
             for line in last { Output.error("  " + cut(line.replacing("\t", with: "    "))) }
         } catch {
-            // A log that is gone, or is another user's, is no news about the task.
+            // Say nothing about a log that is gone, or is another user's.
             guard error.isPassing || !(error is ServerError) else { return }
             Output.notice("the end of the log could not be read just now; try: \(command)")
         }

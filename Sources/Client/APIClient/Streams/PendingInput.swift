@@ -1,43 +1,43 @@
 import Model
 
-/// What was read here for a program, as far as it has not said that it has it.
+/// Buffers local input for a program until its node acknowledges it.
 struct PendingInput {
-    /// What is to be sent, perhaps again.
+    /// The unacknowledged bytes.
     private(set) var bytes: [UInt8] = []
-    /// Where that begins in all of the input, in bytes.
+    /// The offset of `bytes` in the whole input.
     private(set) var place: UInt64 = 0
-    /// Whether nothing follows it.
+    /// Whether the input ends after `bytes`.
     private(set) var isAtEnd: Bool
     /// Why some of the input did not arrive; `nil` when all is well.
     private(set) var loss: String?
 
     private let isTyped: Bool
-    /// When a task last waited for its input, or did not run yet; `nil` when nobody asks.
+    /// When the task was last seen queued or awaiting input; `nil` if not tracked.
     private var lastSign: ContinuousClock.Instant?
-    /// Whether a call was open, and whether the node could not be reached since the last one began.
+    /// Whether a session was ever open, and whether the node was unreachable since the last.
     private var wasConnected = false
     private var isCutOff = false
 
-    /// After how long without a sign of it a task's input may have ended: its node waits for
-    /// `ExecSessionCommand.silenceMax`, and may have heard of us for the last time a little earlier.
+    /// The silence after which a task's input may have been closed: its node waits
+    /// `ExecSessionCommand.silenceMax`, and its timer may have started a little earlier.
     static let absenceMax = ExecSessionCommand.silenceMax - .seconds(3)
 
-    /// Begins with nothing; where nothing is sent, that is all.
+    /// Starts empty; without `isSent`, the input has already ended.
     init(isTyped: Bool, isSent: Bool) {
         self.isTyped = isTyped
         isAtEnd = !isSent
     }
 
-    /// Whether the program has all that there was, or will be.
+    /// Whether the input has ended, and all of it is acknowledged.
     var isWhole: Bool { isAtEnd && bytes.isEmpty }
 
-    /// This came in; nothing at the end.
+    /// Appends a chunk; an empty one means end of file.
     mutating func read(_ chunk: [UInt8]) {
         bytes += chunk
         isAtEnd = chunk.isEmpty
     }
 
-    /// A call to the program has begun: its node has taken the input up to there.
+    /// Starts a session whose node has accepted the input up to offset `taken`.
     mutating func connected(at taken: UInt64) {
         (wasConnected, isCutOff) = (true, false)
         let isKnown = taken >= place && taken - place <= UInt64(bytes.count)
@@ -45,27 +45,26 @@ struct PendingInput {
             return lose("some of the input was lost on its way to the task")
         }
         confirm(upTo: taken)
-        // A terminal has no past: what is typed now goes on where the node is.
+        // Typed input is not replayed: continue at the node's offset.
         place = taken
     }
 
-    /// The program's node has taken the input up to there.
+    /// Drops the input that the node has acknowledged, up to offset `taken`.
     mutating func confirm(upTo taken: UInt64) {
         guard taken > place else { return }
         bytes.removeFirst(min(bytes.count, Int(clamping: taken - place)))
         place = taken
     }
 
-    /// The task waits for its input, or does not run yet.
+    /// Notes that the task is queued or awaiting input.
     mutating func heard(at now: ContinuousClock.Instant) { lastSign = now }
 
-    /// The node could not be reached.
     mutating func missedNode() { isCutOff = wasConnected }
 
-    /// The task has ended.
+    /// Checks for lost input at the task's end.
     ///
-    /// What it did not want to read is no loss; but its input may have been ended for it while nobody
-    /// could send any.
+    /// Input that the task chose not to read is no loss, but its input may have been closed during
+    /// an outage.
     mutating func taskEnded(at now: ContinuousClock.Instant) {
         defer { lastSign = nil }
         guard let lastSign, !isTyped else { return }
@@ -80,7 +79,7 @@ struct PendingInput {
         }
     }
 
-    /// No more input arrives, for this reason; the first one counts.
+    /// Records why input was lost; the first reason is kept.
     mutating func lose(_ reason: String) {
         if !isWhole { loss = loss ?? reason }
     }

@@ -3,7 +3,7 @@ enum NearMiss {
     /// Longer words are not compared.
     private static let lengthMax = 64
 
-    /// The candidate that is one or two slips away, or else the shortest that begins with the word.
+    /// The candidate within one or two edits, or else the shortest that begins with the word.
     static func of(_ word: String, among candidates: [String]) -> String? {
         let typed = Array(word.lowercased().utf8)
         guard (2...lengthMax).contains(typed.count) else { return nil }

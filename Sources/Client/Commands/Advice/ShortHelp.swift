@@ -1,4 +1,4 @@
-/// What `-h` prints for the commands that take a task's options: one screen of 24 by 80, with the prompt.
+/// The `-h` text of commands with task options; it fits 24 by 80, with the prompt.
 enum ShortHelp {
     static let run = """
         Run a command as a task on any node of the cluster.

@@ -2,13 +2,13 @@ import ArgumentParser
 import Console
 import Foundation
 
-/// An option that a command lacks, and what its user probably wants.
+/// An unknown option, with advice on what the user probably meant.
 ///
-/// The parser has no advice for the commands that end in a program: it takes such a word for that.
+/// The parser gives none for commands that end in a program: it takes the option for the program.
 struct UnknownOption {
     /// The option as it was typed, without its value.
     private let flag: String
-    /// What follows it, which may also be the program.
+    /// The option's value or the next word, which may be the program.
     private let value: String?
     /// The command's long options, without dashes.
     private let known: [String]

@@ -43,7 +43,7 @@ struct DrainWatcher {
         return status
     }
 
-    /// Asks again after a pause; `nil` if a signal comes first.
+    /// Fetches the drain status after a pause; `nil` if a signal comes first.
     private func poll(until interruption: Interruption) async throws -> DrainStatusView? {
         try await withThrowingTaskGroup(of: DrainStatusView?.self) { group in
             group.addTask {
@@ -59,7 +59,7 @@ struct DrainWatcher {
         }
     }
 
-    /// What to say about a draining node; a line is repeated only when its topic changes.
+    /// Progress lines for a draining node; a line is reprinted only when its topic changes.
     static func progress(_ status: DrainStatusView) -> [(topic: String, text: String)] {
         let prefix = "draining \(status.node): "
         guard status.waitingFor == "tasks" else {

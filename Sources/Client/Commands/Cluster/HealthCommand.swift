@@ -48,7 +48,7 @@ struct HealthCommand: AsyncParsableCommand {
             }
     }
 
-    /// Release 0.2.0 counts every other node as fine, without knowing.
+    /// Adds a note for a 0.2.0 daemon, which reports other nodes as healthy unchecked.
     static func markingOlderDaemon(_ health: HealthView) -> HealthView {
         guard health.unconfirmed == nil else { return health }
         var health = health
@@ -61,7 +61,7 @@ struct HealthCommand: AsyncParsableCommand {
         return health
     }
 
-    /// A monitor that reads the output gets a report in the usual form, also without a daemon.
+    /// A health report for an unreachable daemon, so that monitors get the usual format.
     private static func report(of error: Unreachable) -> HealthView {
         var health = HealthView(
             healthy: false, canStartWork: false, summary: "The cluster's state is unknown.",

@@ -18,7 +18,7 @@ struct ImageCommand: AsyncParsableCommand {
         ], defaultSubcommand: ImageListCommand.self)
 }
 
-/// `client image ls`: all names.
+/// `client image ls`: lists image names.
 struct ImageListCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ls", abstract: "List images.",
@@ -51,7 +51,7 @@ struct ImageListCommand: AsyncParsableCommand {
     }
 }
 
-/// `client image import`: takes a file or a directory in.
+/// `client image import`: imports a file or a directory.
 struct ImageImportCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "import", abstract: "Import an image from a file or directory.",
@@ -119,7 +119,7 @@ struct ImagePullCommand: AsyncParsableCommand {
     }
 }
 
-/// `client image rm`: takes names away.
+/// `client image rm`: removes image names.
 struct ImageRemoveCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "rm", abstract: "Remove image names.",
@@ -137,7 +137,7 @@ struct ImageRemoveCommand: AsyncParsableCommand {
     }
 }
 
-/// `client image prune`: makes room on one node.
+/// `client image prune`: frees disk space on one node.
 struct ImagePruneCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "prune", abstract: "Delete unused images from one node.",

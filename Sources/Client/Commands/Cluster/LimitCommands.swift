@@ -44,7 +44,7 @@ struct LimitsListCommand: AsyncParsableCommand {
     }
 }
 
-/// Whose limits a command changes.
+/// The arguments that select a submitter's limits, or the default.
 struct LimitOwner: ParsableArguments {
     @Argument(help: "Unix user or API token name, as 'client list -o wide' shows it.")
     var submitter: String?
@@ -59,7 +59,7 @@ struct LimitOwner: ParsableArguments {
         }
     }
 
-    /// Sends a change, and shows the limits that it has led to.
+    /// Sends a change, and prints the resulting limits.
     func send(to node: String?, _ fill: (inout LimitRequest) throws -> Void) async throws {
         var request = LimitRequest(submitter: submitter)
         try fill(&request)

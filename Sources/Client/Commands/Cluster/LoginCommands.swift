@@ -5,7 +5,7 @@ import ControlAPI
 import Foundation
 import Secrets
 
-/// `client login`: keeps a node's token and certificate for later commands.
+/// `client login`: saves a node's token and certificate for later commands.
 struct LoginCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "login", abstract: "Log in to a node's TCP API with a token.",
@@ -72,14 +72,13 @@ struct LoginCommand: AsyncParsableCommand {
         }
     }
 
-    /// What the token allows.
     private static func access(
         _ connection: Connection, isPinned: Bool
     ) async throws -> AccessView {
         do {
             return try await connection.access()
         } catch let error as Unreachable where error.isDistrusted && isPinned {
-            // It was the right one a moment ago.
+            // The certificate matched a moment ago, so it is CA-signed or no longer valid.
             throw ClientFailure(
                 "login \(connection.name): the node's certificate is signed by a CA, or is "
                     + "no longer valid; to trust the CA, use --ca FILE or --ca system")
@@ -123,7 +122,6 @@ struct LoginCommand: AsyncParsableCommand {
         }
     }
 
-    /// Asks a question that is answered with yes or no, at the terminal.
     private static func confirm(_ question: String) -> Bool {
         guard let terminal = fopen("/dev/tty", "r+") else { return false }
         defer { fclose(terminal) }

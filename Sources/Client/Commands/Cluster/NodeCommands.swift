@@ -4,7 +4,7 @@ import Console
 import ControlAPI
 import Foundation
 
-/// `client nodes`: the membership view, and what a person can say about a member.
+/// `client nodes`: lists and administers the cluster's members.
 struct NodesCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "nodes", abstract: "List, drain, resume, forget or evict nodes.",
@@ -57,7 +57,7 @@ struct NodesListCommand: AsyncParsableCommand {
         let hasResources = nodes.contains { $0.resources?.isEmpty == false }
         let hasReasons = nodes.contains { $0.drain?.reason != nil }
         let hasProblems = nodes.contains { $0.problems?.isEmpty == false }
-        // A daemon that reports no node's problems also takes release 0.2.0 for 0.1.0.
+        // A daemon too old to report problems also shows release 0.2.0 as 0.1.0.
         let isDaemonOlder = nodes.allSatisfy { $0.problems == nil }
         let current = nodes.filter(\.state.isMember)
         let hasVersions = !isWide && Set(current.map(\.version)).count > 1
@@ -131,7 +131,7 @@ struct ForgetCommand: AsyncParsableCommand {
     func run() async throws { try await common.connection.forget(node: node) }
 }
 
-/// `client nodes evict`: shuts a node's key out for good.
+/// `client nodes evict`: bans a node's key for good.
 struct EvictCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "evict", abstract: "Permanently ban a node from the cluster.",

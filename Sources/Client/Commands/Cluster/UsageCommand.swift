@@ -3,7 +3,7 @@ import ArgumentParser
 import Console
 import Model
 
-/// `client usage`: what each submitter's tasks have taken of the cluster.
+/// `client usage`: the resources that each submitter's tasks have used.
 struct UsageCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "usage", abstract: "Show resource usage and task counts by submitter.",

@@ -5,7 +5,7 @@ import Foundation
 /// A usage report as a table for people, and as CSV.
 struct UsageTable {
     private struct Column: Sendable {
-        /// Its name in CSV, as in JSON.
+        /// The column's name in CSV and JSON.
         let key: String
         let title: String
         var isWideOnly = false

@@ -3,10 +3,10 @@ import Synchronization
 
 /// The open connections of `client dashboard`.
 ///
-/// When there is no room, the oldest connection without a session is closed. So another local user
-/// cannot lock the browser out by holding connections.
+/// At the limit, the oldest connection without a session is closed. So another local user cannot
+/// lock the browser out by holding connections.
 final class BrowserConnections: Sendable {
-    /// Half of what a node allows one address; a browser opens six.
+    /// The connection limit: half of a node's limit per address; a browser opens six.
     static let countMax = 128
 
     private struct Entry {
@@ -14,7 +14,7 @@ final class BrowserConnections: Sendable {
         var hasSession = false
     }
 
-    /// The oldest comes first; `nil` once all were closed.
+    /// The connections, oldest first; `nil` after `closeAll`.
     private let entries = Mutex<[Entry]?>([])
 
     /// Tracks a connection until it closes; closes it at once if all others have sessions.

@@ -11,13 +11,13 @@ struct BrowserResponse {
         "connection", "keep-alive", "transfer-encoding", "upgrade", "trailer", "set-cookie",
         "www-authenticate",
     ]
-    /// Keep other sites from framing or embedding a response, and from learning its address.
+    /// Headers that keep other sites from framing or embedding a response, or learning its URL.
     private static let isolationHeaders = [
         ("x-content-type-options", "nosniff"), ("x-frame-options", "DENY"),
         ("referrer-policy", "same-origin"), ("cross-origin-opener-policy", "same-origin"),
         ("cross-origin-resource-policy", "same-origin"),
     ]
-    /// For all but the page's files: a task's output must not run as a page, or stay in a cache.
+    /// Headers for data responses: a task's output must not run as a page, or be cached.
     private static let dataHeaders = [
         ("content-security-policy", "sandbox"), ("cache-control", "no-store"),
     ]
@@ -25,7 +25,7 @@ struct BrowserResponse {
     let request: HTTPRequestHead
     let channel: any Channel
 
-    /// Sends an error, as text to a person and as the API's error body to the page, and closes.
+    /// Sends an error, as text if HTML is accepted and otherwise as API JSON, and closes.
     func refuse(_ refusal: DashboardGate.Refusal) async throws {
         if request.headers["accept"].contains(where: { $0.contains("text/html") }) {
             return try await finish(
@@ -78,7 +78,7 @@ struct BrowserResponse {
         try await send(.head(head))
     }
 
-    /// Returns when the kernel has taken the part.
+    /// Writes a part, and returns once the kernel has it.
     private func send(_ part: HTTPServerResponsePart) async throws {
         try await channel.writeAndFlush(part).get()
     }

@@ -34,7 +34,7 @@ struct DashboardGate: Sendable {
         "/open/" + sessions.makeLink(for: user, at: now)
     }
 
-    /// Judges a request; `peer` looks up the local user who sent it.
+    /// Checks and routes a request; `peer` looks up the local user who sent it.
     mutating func judge(
         _ request: HTTPRequestHead, at now: ContinuousClock.Instant, peer: () -> uid_t?
     ) -> Verdict {
@@ -88,7 +88,7 @@ struct DashboardGate: Sendable {
         .refuse(Refusal(status: status, code: code, message: text))
     }
 
-    /// Refuses what another site makes a browser send, directly or by rebinding its name to loopback.
+    /// Refuses cross-site requests, including those through DNS rebinding to loopback.
     private static func checkSource(of request: HTTPRequestHead) -> Refusal? {
         let hosts = request.headers["host"]
         guard hosts.count == 1, isLoopback(hosts[0]) else {

@@ -31,9 +31,9 @@ struct DashboardSessions: Sendable {
     }
 
     static let linkLifetime: Duration = .seconds(300)
-    /// The most unused links; one more replaces the oldest.
+    /// The limit of unused links; a new one evicts the oldest.
     static let linkCountMax = 16
-    /// The most sessions; one more replaces the least recently used.
+    /// The limit of sessions; a new one evicts the least recently used.
     static let sessionCountMax = 64
 
     private var links: [Link] = []

@@ -16,9 +16,9 @@ enum CompactTaskTable {
     /// No terminal shows more of a command than this.
     private static let commandLengthMax = 512
 
-    /// The last group of an ID: 48 random bits, whereas its beginning is the time of submission.
+    /// Shortens an ID to its last group, 48 random bits; its start is the submission time.
     ///
-    /// Twelve digits without a hyphen are never the prefix of an ID either.
+    /// Twelve digits without a hyphen can't be mistaken for an ID's prefix.
     static func shortID(_ id: String) -> String {
         guard let member = MemberID(id) else { return String(id.suffix(12)) }
         return MemberID(array: shortID(member.array), index: member.index).description

@@ -3,9 +3,9 @@ import ControlAPI
 import Model
 import Workspace
 
-/// The words in which the client tells what has become of results, and how long they are kept.
+/// Formats the state of a task's results, and how long they are kept.
 enum ResultText {
-    /// What bounds the results of a schedule's runs.
+    /// Describes the retention limit on the results of a schedule's runs.
     static let scheduleBound =
         "kept for the newest 100 runs, or fewer if they are large; get them with 'client cp'"
 
@@ -14,7 +14,7 @@ enum ResultText {
         "October", "November", "December",
     ]
 
-    /// A local day, such as `30 March`; with the year if it is far, and the whole time if it is near.
+    /// A local day, such as `30 March`; with the year if distant, or the full time if near.
     static func day(_ time: WallTime, now: WallTime) -> String {
         let text = ClockZone.local.text(time)
         let date = text.prefix(10).split(separator: "-").compactMap { Int($0) }
@@ -76,7 +76,7 @@ enum ResultText {
 }
 
 extension ResultsView {
-    /// Whether they were fetched, to follow their size.
+    /// The results' fetch state, as text shown after their size.
     var text: String {
         switch state {
         case .unfetched where unfetched.count == total.count: "not fetched"

@@ -1,7 +1,7 @@
 import Console
 import ControlAPI
 
-/// A `Table` of any length in flat memory; it prints nothing before the last row fixes the widths.
+/// A `Table` of any length in constant memory; it prints once all rows have set the widths.
 struct SpooledTable {
     private let spool = Spool()
     private var widths: [Int]

@@ -26,7 +26,7 @@ extension StatusPage {
         ]
     }
 
-    /// One line for each parent, the awaited ones first.
+    /// One line for each dependency, unmet ones first.
     var dependencyFields: [Field] {
         let all = task.dependencies ?? []
         let shown = (all.filter { !$0.met } + all.filter(\.met))
@@ -44,7 +44,7 @@ extension StatusPage {
         return (lines + rest).map { ("After", $0) }
     }
 
-    /// What a grid has given the first members that failed.
+    /// The grid values of the first failed members.
     private var failedValues: String? {
         guard task.spec?.grid != nil, let grid = try? task.spec?.checkedGrid(),
             let failed = try? IndexRanges(task.array?.failedIndices ?? "").indices

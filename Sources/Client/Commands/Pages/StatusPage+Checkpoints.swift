@@ -3,7 +3,7 @@ import ControlAPI
 import Workspace
 
 extension StatusPage {
-    /// What is kept and set aside, how to resume from each, the warnings, and where each attempt began.
+    /// Lines on kept and set-aside checkpoints, resuming, warnings, and each attempt's start.
     var checkpointFields: [Field] {
         guard let folder = task.spec?.checkpoint ?? task.checkpoint?.folder else { return [] }
         let folders = (task.keptCheckpoints.first?.folders ?? [folder]).map(Shell.quoted)
@@ -32,7 +32,7 @@ extension StatusPage {
         let remark =
             kept.message.map { "; \($0)" } ?? (kept.final ? ", taken at the end of an attempt" : "")
         let text = "\(CheckpointText.time(of: kept, now: now)), \(UsageText.size(kept.files))"
-        // A node of an earlier version has only the newest, and no name for it.
+        // An older node has only the newest checkpoint, and no name for it.
         guard let name = kept.name else {
             return [
                 (label, text + remark), ("  Copy", command("cp", "\(shortID):\(kept.folder)", ".")),
@@ -65,9 +65,9 @@ extension StatusPage {
         ]
     }
 
-    /// Retries the task, and ends it if it is open; `nil` for a member that cannot be retried.
+    /// The command to retry the task and cancel it if open; `nil` if a member can't be retried.
     ///
-    /// The retry comes first, and waits: a cancel takes a checkpoint, which may displace the chosen one.
+    /// The retry goes first and waits: a cancel takes a checkpoint, which may evict the chosen one.
     private func retryCommand(_ options: [String]) -> String? {
         guard task.member == nil || task.isTerminal && task.state != .complete else { return nil }
         return command("retry", options + [shortID])

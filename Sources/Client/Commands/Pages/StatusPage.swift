@@ -50,7 +50,7 @@ struct StatusPage {
         return ranks.isEmpty ? lines : lines + [""] + ranks
     }
 
-    /// Tasks from before an upgrade, and their retries, have this policy unasked.
+    /// Notes the `rerun` policy, which pre-upgrade tasks and their retries have by default.
     private var outageText: String? {
         guard task.state == .running, task.spec?.onPartition == "rerun" else { return nil }
         return "kill it (--on-partition rerun)"
@@ -77,7 +77,7 @@ struct StatusPage {
         ] + queueFields
     }
 
-    /// `client why` adds each node's reason, and the task's place in the queue.
+    /// Lines on why the task waits, with a pointer to `client why` for details.
     private var waitFields: [Field] {
         guard let wait = task.shownWait else { return [] }
         let hasDetails = ["turn", "no_room", "kept_room", "no_eligible_node", "ranks"].contains(
@@ -86,7 +86,6 @@ struct StatusPage {
             + [("Details", hasDetails ? command("why", shortID) : nil)]
     }
 
-    /// A wait as `status` and `why` show it.
     static func fields(of wait: WaitView) -> [Field] {
         [("Waiting", wait.reason), ("Time left", wait.timeLeft), ("Remedy", wait.remedy)]
     }
@@ -241,7 +240,7 @@ struct StatusPage {
             + (missingFiles + keptFiles).flatMap(findingFields)
     }
 
-    /// What nodes keep of the attempts without storing it, and an attempt that completed unheard.
+    /// Notices on attempts' unstored files, and on an attempt that completed while cut off.
     private var keptFiles: [StoppedAttempts.Finding] {
         task.attempts.compactMap { attempt in
             let (number, outputs) = (attempt.attempt, attempt.outputs ?? [])
@@ -304,7 +303,7 @@ struct StatusPage {
         return "\(size), \(results.text)" + (until.map { "; kept until \($0)" } ?? "")
     }
 
-    /// What the line about outputs does not say: a checkpoint is gone, or the results of some chunks.
+    /// Describes a removed checkpoint or chunk results, which the outputs line omits.
     private var removalText: String? {
         guard task.outputs?.lost != true, task.ranks == nil, let results = task.results,
             results.kept?.isThere != false,
@@ -329,7 +328,7 @@ struct StatusPage {
 }
 
 extension PauseView {
-    /// Since when the task is paused, and what ends that; in local time.
+    /// When the pause began, and when it times out, in local time.
     var text: String {
         func local(_ time: String?) -> String? {
             WallTime(api: time).map { ClockZone.local.text($0) }

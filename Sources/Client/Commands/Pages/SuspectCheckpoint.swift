@@ -9,12 +9,12 @@ import Workspace
 struct SuspectCheckpoint {
     /// The attempt that failed.
     let attempt: Int
-    /// The name of the checkpoint before, and the task that keeps it: this one, or a retry's original.
+    /// The previous checkpoint's name, and its task: this task, or a retry's original.
     var earlier: (name: String, task: String)?
 
-    /// Among how many of the submitter's newest tasks of the same name an original is looked for.
+    /// How many of the submitter's newest same-named tasks are searched for a retry's original.
     private static let searchedCountMax = 1_000
-    /// How many of those are looked at; tasks that were claimed together share a token.
+    /// How many matching tasks are fetched; tasks claimed together share a token.
     private static let candidatesMax = 16
 
     /// `nil` unless the task's newest checkpoint is suspect.
@@ -29,7 +29,7 @@ struct SuspectCheckpoint {
         earlier = task.previousCheckpoint?.name.map { ($0, task.id) }
     }
 
-    /// The same; for a retry that has no checkpoint of its own, with the one before its original's.
+    /// Finds a suspect checkpoint; for a retry without its own, also searches the original.
     static func find(in task: TaskView, _ connection: Connection) async -> SuspectCheckpoint? {
         guard var suspect = SuspectCheckpoint(of: task) else { return nil }
         guard suspect.earlier == nil, task.member == nil, let start = task.checkpoint,
@@ -43,7 +43,7 @@ struct SuspectCheckpoint {
             guard let original = try? await connection.task(id),
                 original.keptCheckpoints.contains(where: { $0.name == start.name })
             else { continue }
-            // Before a folder that was set aside comes the checkpoint that stood in its place.
+            // For a set-aside folder, the earlier checkpoint is the one that was kept instead.
             let before = [original.checkpoint, original.previousCheckpoint].compactMap { $0 }.first
             {
                 $0.name != start.name && $0.time <= start.time

@@ -47,7 +47,7 @@ struct ArrayArguments: ParsableArguments {
     @Flag(help: "Print the members' output in order of index, not in the order in which they end.")
     var keepOrder = false
 
-    /// Sets what is known before the entries are read.
+    /// Applies the array flags to the request; the entries are read later.
     func read(into request: inout RunRequest) throws {
         let isDetached = request.isDetached
         (request.isTagged, request.keepsOrder) = (tag, keepOrder)

@@ -22,7 +22,7 @@ struct PlacementArguments: ParsableArguments {
         try spec.set(\.pids, from: pids)
         try spec.set(\.resources, from: resources)
         try spec.set(\.constraints, from: constraints)
-        // After the constraints, to which a model is added.
+        // Set GPUs after the constraints, since a GPU model adds one.
         try spec.set(\.gpus, from: gpus)
         try spec.set(\.nodes, from: nodes)
         try spec.set(\.launcher, from: launcher)

@@ -5,7 +5,7 @@ import ArgumentParser
 import Console
 import Submission
 
-/// `client run`: submits a task, and unless told otherwise stays with it to its end.
+/// `client run`: submits a task and, unless detached, follows it to its end.
 struct RunCommand: SubmittingCommand {
     static let configuration = CommandConfiguration(
         commandName: "run", abstract: "Run a command as a task on any node of the cluster.",
@@ -93,7 +93,7 @@ struct RunCommand: SubmittingCommand {
     var command: [String] = []
 
     func run() async throws {
-        // What follows no known option counts as the command, a wish for help too.
+        // The parser puts unknown options, even help flags, into the command.
         if command.first == "-h" { throw CleanExit.message(ShortHelp.run) }
         if command.first == "--help" { throw CleanExit.helpRequest(self) }
         guard !dryRun else { return try await request().describe() }
@@ -102,7 +102,7 @@ struct RunCommand: SubmittingCommand {
         try await request.run(on: common.connection)
     }
 
-    /// A plain name after `--node` is meant as the place to run.
+    /// Rejects a plain name after `--node`, where the user probably meant a constraint.
     private func refuseNodeName() throws {
         guard let name = common.node?.nonEmpty, !name.contains(where: ":/".contains),
             UInt32(name) == nil,
@@ -121,7 +121,7 @@ struct RunCommand: SubmittingCommand {
     }
 
     func request() throws -> RunRequest {
-        // The parser takes what it does not know for the command.
+        // The parser treats an unknown option as the command.
         if let first = command.first, first.hasPrefix("-"), first != "--" {
             let option = UnknownOption(command, of: Self.self)
             let usual =

@@ -37,12 +37,12 @@ extension SubmittingCommand {
 }
 
 extension [String] {
-    /// The words that give an option these values.
+    /// The command-line words that pass these values to `flag`.
     func typed(_ flag: String) -> [String] {
         flatMap { $0.hasPrefix("-") ? ["\(flag)=\($0)"] : [flag, $0] }
     }
 
-    /// A command without the `--` that only told where options end.
+    /// The command without the `--` that ends the options.
     var withoutSeparator: [String] {
         prefix(2).firstIndex(of: "--").map { Array(self[..<$0] + self[($0 + 1)...]) } ?? self
     }

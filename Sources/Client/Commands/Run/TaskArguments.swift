@@ -33,7 +33,7 @@ struct TaskArguments: ParsableArguments {
         if tty, let size = Terminal.sizeHere { spec.terminal = size }
     }
 
-    /// The options that a project would add to, without the variables' values.
+    /// The typed options that a project extends, with variables' values left out.
     var typedOptions: [String] {
         envFile.typed("--env-file") + environment.map { $0.keyAndValue?.key ?? $0 }.typed("--env")
             + (workdir.map { [$0] } ?? []).typed("--workdir")

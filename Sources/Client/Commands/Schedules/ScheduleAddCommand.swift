@@ -83,7 +83,7 @@ struct ScheduleAddCommand: SubmittingCommand {
         do {
             try await reporting { try await add() }
         } catch var failure as ClientFailure where failure.code == 125 {
-            // What is shared with `client run` has that command's name and exit code.
+            // Errors from shared code carry the name and exit code of `client run`.
             (failure.command, failure.code) = ("schedule add", 1)
             if failure.consequence != nil { failure.consequence = "no schedule was added" }
             throw failure
@@ -117,7 +117,7 @@ struct ScheduleAddCommand: SubmittingCommand {
         let zone = tz ?? localZone ?? "UTC"
         var (request, run) = try request(zone: zone)
         let connection = try common.connection
-        // Before a long upload or pull.
+        // Check the expression before a long upload or pull.
         try await connection.check(cron: request.cron, zone: zone)
         let (id, submission) = try await run.prepare(on: connection)
         (request.id, request.spec) = (id, try submission.uploadedSpec())
@@ -135,7 +135,7 @@ struct ScheduleAddCommand: SubmittingCommand {
         Output.line(reply.schedule.id)
     }
 
-    /// The parser takes an option that it does not know for the command.
+    /// Rejects an unknown option, which the parser treats as the command.
     private func refuseUnknownOption() throws {
         guard let word = command.first, word.hasPrefix("-"), word != "--" else { return }
         if word == "-h" { throw CleanExit.message(ShortHelp.scheduleAdd) }

@@ -4,7 +4,7 @@ import Console
 import ControlAPI
 import Model
 
-/// Schedules and their runs, for people.
+/// Formats schedules and their runs.
 enum ScheduleText {
     /// The table of schedules, and below it why some cannot fire.
     ///

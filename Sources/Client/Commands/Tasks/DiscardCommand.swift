@@ -45,7 +45,6 @@ struct DiscardCommand: AsyncParsableCommand {
         if hasFailed { throw ClientExit(1) }
     }
 
-    /// Returns the task's ID.
     private func discard(_ name: String, _ connection: Connection) async throws -> String {
         let task = try await connection.findTask(name)
         if name == task.name, let owner = task.submitter,

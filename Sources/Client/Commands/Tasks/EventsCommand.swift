@@ -45,7 +45,7 @@ struct EventsCommand: AsyncParsableCommand {
         try await connection.watch(task.id) { try show(TaskEvent.history(of: $0), except: &shown) }
     }
 
-    /// Shows those that were not shown yet; a late report may come between earlier ones.
+    /// Prints the events not shown yet; a late report may fall between earlier events.
     private func show(_ events: [TaskEvent], except shown: inout Set<TaskEvent>) throws {
         for event in events where shown.insert(event).inserted { try show(event) }
     }
@@ -95,7 +95,7 @@ struct RepeatFilter {
     mutating func isRepeat(_ task: TaskView) -> Bool {
         if latest.count == Self.countMax, latest[task.id] == nil { latest = [:] }
         var task = task
-        // The stages of its ranks are no events of a task.
+        // Changes of a task's ranks don't count as events.
         if task.ranks != nil { (task.ranks, task.waitsFor) = (nil, nil) }
         let hash = task.hashValue
         return latest.updateValue(hash, forKey: task.id) == hash
@@ -110,7 +110,6 @@ enum EventFormat: String, ExpressibleByArgument, CaseIterable {
 
 /// Something that has happened to a task.
 struct TaskEvent: Codable, Hashable {
-    /// When, if that is known.
     var time: String?
     /// `submitted`, `claimed`, `started`, how the attempt ended, or `ended` for the task itself; an
     /// array that starts no more chunks has `stopped`.
@@ -128,7 +127,6 @@ struct TaskEvent: Codable, Hashable {
         case exitCode = "exit_code"
     }
 
-    /// For people.
     var line: String {
         var words = [ClockZone.local.text(time ?? "-", showsMilliseconds: true), event]
         if let attempt { words.append("attempt=\(attempt)") }
@@ -140,7 +138,7 @@ struct TaskEvent: Codable, Hashable {
         return words.joined(separator: "  ")
     }
 
-    /// The newest event; that of an array that has not ended is its progress at this moment.
+    /// The task's newest event; for an unfinished array, its current progress.
     static func latest(of task: TaskView) -> TaskEvent? {
         guard let array = task.array, !task.isTerminal else { return history(of: task).last }
         return TaskEvent(
@@ -148,7 +146,7 @@ struct TaskEvent: Codable, Hashable {
             reason: ArrayText.counts(array))
     }
 
-    /// All that is known to have happened, attempt by attempt.
+    /// The task's known events, attempt by attempt.
     static func history(of task: TaskView) -> [TaskEvent] {
         var events = [
             TaskEvent(time: task.submitted, event: "submitted", submitter: task.submitter)

@@ -56,7 +56,7 @@ struct ForwardCommand: AsyncParsableCommand {
         Output.notice("task \(ended.id) has ended (\(ended.state))")
     }
 
-    /// Refuses now what every connection would be refused for.
+    /// Throws up front the error that every connection would get.
     private func check(_ task: TaskView, port: UInt16, _ node: Connection) async throws {
         guard task.array == nil else {
             throw ClientFailure(

@@ -78,7 +78,7 @@ struct ListCommand: AsyncParsableCommand {
         try writer.flush()
     }
 
-    /// Hands over the lines for a terminal with so many columns, or with `nil` for a pipe.
+    /// Passes the table's lines to `take`; `columns` is the terminal's width, or `nil` for a pipe.
     func table(
         _ connection: Connection, columns: Int?, now: WallTime, _ take: (String) throws -> Void
     ) async throws {
@@ -113,8 +113,7 @@ struct ListCommand: AsyncParsableCommand {
         try take(Screen.cut("\(hidden)\(hint).", to: columns))
     }
 
-    /// The state, with what it does not say: a wish that waits, an end that is not confirmed, a node
-    /// that is out of reach.
+    /// The task's state, annotated if it is canceling, unconfirmed, paused or unreachable.
     static func shownState(of task: TaskView) -> String {
         if task.unconfirmed { return "\(task.state) (unconfirmed)" }
         if task.pause != nil, !task.cancelRequested { return "\(task.state) (paused)" }
@@ -127,7 +126,7 @@ struct ListCommand: AsyncParsableCommand {
             ? "\(task.state) (canceling)" : task.state.name
     }
 
-    /// Hands over the tasks that the options select, and returns how many older ones are left out.
+    /// Calls `take` for each selected task, and returns how many older ones are left out.
     @discardableResult
     private func forEachSelected(_ connection: Connection, _ take: (TaskView) throws -> Void)
         async throws -> Int

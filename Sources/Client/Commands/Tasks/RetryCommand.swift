@@ -7,7 +7,7 @@ import ControlAPI
 import Model
 import Workspace
 
-/// `client retry`: submits again what did not complete.
+/// `client retry`: resubmits a task, or an array's incomplete members.
 struct RetryCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "retry", abstract: "Run a task, or the rest of an array, again.",
@@ -62,7 +62,7 @@ struct RetryCommand: AsyncParsableCommand {
         await nameEdits(since: task, retry: reply.task.id, connection)
     }
 
-    /// People fix a script and then retry, which runs the old one.
+    /// Warns of local edits since the submission, since a retry runs the old files.
     private func nameEdits(since task: TaskView, retry id: String, _ connection: Connection) async {
         guard task.spec?.files?.inputs != nil, let folder = task.spec?.resultFolder else { return }
         guard let origins = UploadCacheFolder()?.origins(for: task.id), origins.knowsUpload else {

@@ -24,12 +24,11 @@ struct StatsCommand: AsyncParsableCommand {
     @Argument(help: .tasks)
     var ids: [String] = []
 
-    /// How long the pause between two measurements is.
     private static let interval: Duration = .seconds(1)
     /// The most running attempts that a node lists in one answer.
     private static let chunkCountMax = 10_000
 
-    /// When a task was measured, for the share of a core since then.
+    /// A task's previous sample, for computing its CPU percentage.
     private struct Mark {
         var time: ContinuousClock.Instant
         var cpuSeconds: Double
@@ -58,7 +57,7 @@ struct StatsCommand: AsyncParsableCommand {
         }
     }
 
-    /// The named tasks; of several, unknown ones are told about and left out.
+    /// Looks up the named tasks; if there are several, reports and skips unknown ones.
     private func findTasks(_ connection: Connection) async throws -> [TaskView] {
         var found: [TaskView] = []
         for id in ids {
@@ -73,7 +72,7 @@ struct StatsCommand: AsyncParsableCommand {
         return found
     }
 
-    /// Measures what was asked for; of several, those that don't run are told about and left out.
+    /// Samples the selected tasks; if there are several, skips those that are not running.
     private func measure(_ named: [TaskView], _ connection: Connection) async throws -> (
         [StatsView], hasArrays: Bool
     ) {
@@ -90,7 +89,7 @@ struct StatsCommand: AsyncParsableCommand {
             do {
                 stats.append(try await connection.stats(of: id, rank: rank))
             } catch let error as ServerError where ids.count != 1 || wanted.count > 1 || follow {
-                // A task of the whole list may have ended since.
+                // A task from the listing may have ended since.
                 if !ids.isEmpty, !follow { Output.notice(error.message) }
             }
         }
@@ -157,7 +156,7 @@ struct StatsCommand: AsyncParsableCommand {
         }
     }
 
-    /// What a task used of a core since it was measured last.
+    /// A task's CPU use since its last sample, as a percentage of one core.
     private static func share(of task: StatsView, _ marks: inout [String: Mark]) -> String {
         let now = Mark(time: .now, cpuSeconds: task.usage.cpuSeconds)
         let key = "\(task.id) \(task.rank ?? 0)"

@@ -21,9 +21,9 @@ struct StatusCommand: AsyncParsableCommand {
             that resumes from each, and what earlier attempts wrote outside the checkpoint.
             """)
 
-    /// How long the page waits for a running task's usage; it is shown without it after that.
+    /// The timeout for a running task's usage; the page is then shown without it.
     private static let statsWait: Duration = .seconds(3)
-    /// How long it compares the files of earlier attempts with the outputs.
+    /// The time limit for comparing earlier attempts' files with the outputs.
     private static let comparisonWait: Duration = .seconds(5)
 
     @OptionGroup var common: CommonOptions

@@ -25,8 +25,7 @@ struct SubmitterOptions: ParsableArguments {
 
     /// The selected submitter; `nil` if the options select none.
     ///
-    /// - Throws: `InvalidInput` if the node knows no submitters. It would ignore the filter, and show
-    ///   every task as nobody's.
+    /// - Throws: `InvalidInput` if the node is too old for submitters, and would ignore the filter.
     func name(on connection: Connection) async throws -> String? {
         guard isGiven else { return nil }
         var caller: String?

@@ -56,7 +56,7 @@ struct LogsCommand: AsyncParsableCommand {
     func run() async throws {
         let selection = try selection()
         var connection = try common.connection
-        // The whole ID: a part of it may fit more tasks by and by.
+        // Resolve the full ID now: a partial ID may become ambiguous later.
         let task = try await connection.findTask(id)
         try task.check(rank: rank.number)
         connection = connection.following([task])
@@ -133,7 +133,7 @@ struct CancelCommand: AsyncParsableCommand {
         if tasks.count == 1 { try? await nameChildren(of: tasks[0], connection) }
     }
 
-    /// What a head job has submitted outlives it.
+    /// Lists a canceled head job's child tasks, which keep running.
     private func nameChildren(of id: String, _ connection: Connection) async throws {
         let head = try await connection.findTask(id)
         guard head.spec?.container.withClient == true else { return }
@@ -159,7 +159,7 @@ struct CancelCommand: AsyncParsableCommand {
     }
 }
 
-/// `client wait`: stays until tasks have ended.
+/// `client wait`: blocks until tasks have ended.
 struct WaitCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "wait",
@@ -184,7 +184,7 @@ struct WaitCommand: AsyncParsableCommand {
         let own = targets.selector.isGiven ? Variables.own.listedTask : nil
         let ids = try await targets.tasks(in: [], connection).filter { $0 != own }
         var tasks: [TaskView] = []
-        // All are looked up first: a mistyped ID must not come out after hours.
+        // Look up all tasks first, so that a mistyped ID fails now and not after hours.
         for id in ids { tasks.append(try await connection.findTask(id)) }
         var ends = TaskWaiter(of: tasks, connection)
         var code: Int32 = 0

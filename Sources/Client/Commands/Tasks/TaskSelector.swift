@@ -20,7 +20,7 @@ struct TaskSelector: ParsableArguments {
 
     var isGiven: Bool { !name.isEmpty || !label.isEmpty || owner.isGiven }
 
-    /// Tasks are named one way: what both together mean, everybody would guess otherwise.
+    /// Requires either IDs or selector options; both together would be ambiguous.
     func check(_ ids: [String]) throws {
         guard isGiven != ids.isEmpty else { return }
         throw ValidationError(
@@ -29,7 +29,7 @@ struct TaskSelector: ParsableArguments {
                 : "Specify the tasks by ID, --name, --label, --mine or --submitter.")
     }
 
-    /// Hands over the selected tasks in some states, and returns how many `window` leaves out.
+    /// Calls `take` for each selected task in `states`; returns how many `window` leaves out.
     @discardableResult
     func forEachTask(
         in states: [RunState], window: TaskWindow = TaskWindow(), isUnfetched: Bool = false,
@@ -41,9 +41,9 @@ struct TaskSelector: ParsableArguments {
             isUnfetched: isUnfetched, take)
     }
 
-    /// The tasks with these IDs, or those in some states that are called so.
+    /// The IDs as given, or those of the selected tasks in `states`.
     ///
-    /// - Throws: `ClientFailure` when nobody is called so: a mistyped name must not look like success.
+    /// - Throws: `ClientFailure` if no task matches: a mistyped name must not look like success.
     func tasks(
         or ids: [String], in states: [RunState], _ connection: Connection
     ) async throws -> [String] {
@@ -73,7 +73,7 @@ struct TaskTargets: ParsableArguments {
 
     func validate() throws { try selector.check(ids) }
 
-    /// The IDs as given, or those of the selected tasks in some states.
+    /// The IDs as given, or those of the selected tasks in `states`.
     func tasks(in states: [RunState], _ connection: Connection) async throws -> [String] {
         try await selector.tasks(or: ids, in: states, connection)
     }

@@ -1,6 +1,6 @@
 import ControlAPI
 
-/// One count of the queue's history as a line of bars, oldest first.
+/// A bar chart of one series in the queue's history, oldest first.
 struct Sparkline {
     private static let bars = Array("▁▂▃▄▅▆▇█")
 

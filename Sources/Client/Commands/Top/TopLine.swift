@@ -14,7 +14,7 @@ struct TopLine: Equatable {
         case alarm = "1;7;31"
     }
 
-    /// Control characters are already escaped.
+    /// The escaped text.
     private(set) var text: String
     var style: Style
 
@@ -22,7 +22,6 @@ struct TopLine: Equatable {
         (self.text, self.style) = (TerminalText.escaped(text), style)
     }
 
-    /// The line, shortened to a width.
     func cut(to columns: Int) -> TopLine { TopLine(Screen.cut(text, to: columns), style) }
 
     /// The line, broken at spaces; continuations are indented.
@@ -38,7 +37,6 @@ struct TopLine: Equatable {
         return lines.map { TopLine($0, style) }
     }
 
-    /// What to write to a terminal.
     func terminalText(usesColor: Bool) -> String {
         usesColor && style != .plain ? "\u{1B}[\(style.rawValue)m\(text)\u{1B}[0m" : text
     }

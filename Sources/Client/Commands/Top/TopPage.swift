@@ -15,9 +15,9 @@ struct TopPage {
     var staleness: (age: Duration, cause: String)?
     /// The table that is shown alone; `nil` for all.
     private var focus: TopTable.Kind?
-    /// The first visible row of that table.
+    /// The first visible row of the focused table.
     private var offset = 0
-    /// How many of its rows were visible last.
+    /// How many rows of the focused table fit at the last draw.
     private var pageRowCount = 1
 
     init(_ snapshot: TopSnapshot) {
@@ -38,7 +38,7 @@ struct TopPage {
         }
     }
 
-    /// Everything, for output that is printed once.
+    /// All lines of the page, for output that is printed once.
     func allLines(width: Int) -> [TopLine] {
         [title] + health(width: width) + counts(width: width)
             + tables(width: width).flatMap { table in
@@ -113,7 +113,7 @@ struct TopPage {
 
     /// Divides the room evenly among the tables; one that needs less leaves the rest to the others.
     private static func shared(_ all: [TopTable], room: Int) -> [TopLine] {
-        // A table is worth a blank line, its header, a row and the count of the other rows.
+        // A table needs at least a blank line, its header, a row and the count of other rows.
         var tables = all
         while tables.map({ 2 + min($0.count, 2) }).reduce(0, +) > max(room, 0) {
             tables.removeLast()

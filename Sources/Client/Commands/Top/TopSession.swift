@@ -25,7 +25,6 @@ struct TopSession {
     private var screen: FullScreen
     private var page: TopPage
     private var received = ContinuousClock.now
-    /// Why the last poll failed, if it did.
     private var failure: String?
 
     init(_ first: TopSnapshot, of node: Connection, interval: Duration, usesColor: Bool) {
@@ -68,7 +67,7 @@ struct TopSession {
         }
     }
 
-    /// Returns whether to go on.
+    /// Handles an event; returns `false` to quit.
     private mutating func handle(_ event: Event) async -> Bool {
         switch event {
         case .tick: break

@@ -4,7 +4,7 @@ import ControlAPI
 package struct ExportList {
     /// Whether it has `ALL`.
     package let takesAll: Bool
-    /// A name without a value keeps the one that it has.
+    /// The listed variables; a name without a value keeps its current one.
     package let items: [(name: String, value: String?)]
 
     /// Reads the option's value.

@@ -51,14 +51,14 @@ package enum JobOptions {
         ([.srun], .refused("start one step for each program"), "multi-prog"),
     ]
 
-    /// The options that a variable can set, with the end of its name where that is not the option's.
+    /// The options that a variable can set, with `=SUFFIX` where the variable's name differs.
     private static let variables = """
         account array=ARRAY_INX constraint cpus-per-gpu error exclusive export gpus gpus-per-node
         gpus-per-task gres input job-name mem=MEM_PER_NODE mem-per-cpu mem-per-gpu no-requeue open-mode
         output partition qos requeue reservation signal time=TIMELIMIT wait wckey
         """
 
-    /// The same for `srun`, whose variables follow no rule.
+    /// The variables that set options of `srun`; their names follow no rule.
     private static let srunVariables = """
         cpus-per-task=SRUN_CPUS_PER_TASK export=SLURM_EXPORT_ENV kill-on-bad-exit=SLURM_KILL_BAD_EXIT
         label=SLURM_LABELIO overlap=SLURM_OVERLAP unbuffered=SLURM_UNBUFFEREDIO wait=SLURM_WAIT

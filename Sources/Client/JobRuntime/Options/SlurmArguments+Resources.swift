@@ -3,7 +3,7 @@ import ControlAPI
 import Model
 
 extension SlurmArguments {
-    /// By either spelling of the option.
+    /// The value of `--ntasks-per-node` or `--tasks-per-node`.
     package var tasksPerNode: Int? {
         get throws { try count("ntasks-per-node") ?? count("tasks-per-node") }
     }
@@ -60,7 +60,7 @@ extension SlurmArguments {
         return least...most
     }
 
-    /// The largest count of anything.
+    /// The upper bound of all counts in options.
     private static let countMax = 1 << 14
 
     /// Reads `NAME[:TYPE][:COUNT]`.
@@ -81,9 +81,9 @@ extension SlurmArguments {
 }
 
 extension Int {
-    /// The largest of so many even shares.
+    /// The largest share when this number is split evenly `count` ways.
     package func share(among count: Int) -> Int { (self + count - 1) / count }
 
-    /// So many even shares, largest first.
+    /// This number split into `count` even shares, largest first.
     func shares(among count: Int) -> [Int] { (0..<count).map { (self - $0).share(among: count) } }
 }

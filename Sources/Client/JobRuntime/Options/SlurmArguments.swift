@@ -8,11 +8,11 @@ package struct SlurmOption: Sendable {
     /// What Magpie does about an option.
     package enum Support: Equatable, Sendable {
         case honoured
-        /// A step has what its job has, so there it is ignored with a warning.
+        /// Honoured for jobs; a step inherits it, and ignores the option with a warning.
         case honouredForJobs
-        /// It does not change the result, so it is ignored with a warning.
+        /// The option does not change the result, so it is ignored with a warning.
         case harmless
-        /// It would change the result; the text says why it cannot, or what to use.
+        /// Ignoring the option would change the result; the text gives a reason or alternative.
         case refused(String)
     }
 
@@ -20,10 +20,10 @@ package struct SlurmOption: Sendable {
     package let name: String
     let letter: Character?
     let value: Value
-    /// Whether it works, is ignored or is refused.
+    /// Whether the option works, is ignored or is refused.
     package let support: Support
 
-    /// How help shows it.
+    /// The option as shown in help.
     package var synopsis: String {
         (letter.map { "-\($0), " } ?? "    ") + "--\(name)"
             + (value == .required ? "=VALUE" : value == .optional ? "[=VALUE]" : "")
@@ -44,7 +44,7 @@ package struct SlurmOption: Sendable {
 /// A command line, read by the rules of `getopt_long`; of two settings the later one counts.
 package struct SlurmArguments: Sendable {
     private var settings: [(option: SlurmOption, value: String)] = []
-    /// The words that are no options.
+    /// The positional arguments.
     package private(set) var operands: [String] = []
 
     /// Reads the words.
@@ -65,7 +65,7 @@ package struct SlurmArguments: Sendable {
         operands += rest
     }
 
-    /// The same, with `defaults` for what it does not set.
+    /// These arguments, with `defaults` for the options that they don't set.
     package func overriding(_ defaults: SlurmArguments) -> SlurmArguments {
         var merged = self
         merged.settings = defaults.settings + settings
@@ -89,7 +89,7 @@ package struct SlurmArguments: Sendable {
             .flatMap { $0.value.fields(separatedBy: ",") }.filter { !$0.isEmpty }
     }
 
-    /// Some of its options, as a command line.
+    /// The chosen options, as command-line words.
     package func words(where isChosen: (SlurmOption) -> Bool) -> [String] {
         settings.filter { isChosen($0.option) }.map { option, value in
             "--\(option.name)" + (option.value == .none ? "" : "=\(value)")
@@ -102,17 +102,17 @@ package struct SlurmArguments: Sendable {
         return names.isEmpty ? nil : names.sorted().map { "--\($0)" }.joined(separator: ", ")
     }
 
-    /// The one warning about all options that have no effect.
+    /// The warning about all ignored options.
     var warning: String? {
         names(with: .harmless).map { "ignored, since Magpie has no such setting: \($0)" }
     }
 
-    /// Writes that warning, if there is one.
+    /// Prints the warning about ignored options, if any.
     package func warn(as tool: SlurmTool) {
         if let warning { Output.error("\(tool.rawValue): warning: \(warning)") }
     }
 
-    /// Refuses words that are no options.
+    /// Throws if there are positional arguments.
     package func expectNoOperands() throws {
         guard let word = operands.first else { return }
         throw ClientFailure(slurmUsage: "Unrecognized option: \(word)")

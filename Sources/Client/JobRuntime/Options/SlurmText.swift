@@ -100,7 +100,7 @@ package enum SlurmText {
         return names
     }
 
-    /// The shortest common form of some names, such as `node[1-3]`.
+    /// Compresses host names into a list such as `node[1-3]`.
     package static func hostList(_ names: [String]) -> String {
         let parts = names.map { name -> (prefix: String, digits: String) in
             let count = name.reversed().prefix { $0.isASCII && $0.isNumber }.prefix(9).count
@@ -134,7 +134,7 @@ package enum SlurmText {
                 separator: ",")
     }
 
-    /// A text with `fill` before it, up to a width.
+    /// Pads a text on the left to a width.
     package static func padded(_ text: String, _ width: Int, _ fill: Character = " ") -> String {
         String(repeating: fill, count: max(0, width - text.count)) + text
     }

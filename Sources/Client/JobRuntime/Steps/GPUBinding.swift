@@ -8,7 +8,7 @@ package enum GPUBinding: Equatable {
     case single(tasks: Int)
     case map([Int])
 
-    /// `nil` for a kind that Magpie lacks, such as `closest`.
+    /// Parses the value; warns and returns `nil` for an unsupported kind, such as `closest`.
     package init?(_ text: String, warningAs tool: SlurmTool) {
         let parts = String(text.trimmingPrefix("verbose,")).fields(separatedBy: ":")
         let words = parts.count == 2 ? parts[1].fields(separatedBy: ",") : []
@@ -26,7 +26,7 @@ package enum GPUBinding: Equatable {
         }
     }
 
-    /// The GPUs of the task with this place on its node; after the last GPU comes the first.
+    /// The GPUs of the task with this index on its node, wrapping around after the last GPU.
     func gpus(ofTask local: Int, among gpus: [Int]) -> [Int] {
         guard !gpus.isEmpty else { return [] }
         let places: [Int] =

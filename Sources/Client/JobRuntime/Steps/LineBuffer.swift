@@ -13,7 +13,7 @@ struct LineBuffer: Sendable {
         (self.label, self.isUnbuffered) = (Array(label.utf8), isUnbuffered)
     }
 
-    /// What may be written now; `nil` stands for the end of the output.
+    /// Adds output, and returns what can be written now; `nil` means end of output.
     mutating func take(_ part: [UInt8]?) -> [UInt8] {
         let lineEnd = part?.lastIndex(of: Self.newline).map { held.count + $0 + 1 } ?? 0
         held += part ?? []

@@ -2,26 +2,26 @@ import Model
 
 /// A step's tasks on one node.
 package struct NodeTasks: Equatable, Sendable {
-    /// Where their standard input comes from, unless each has a file.
+    /// The source of the tasks' standard input, unless each has a file.
     enum Source: Int, Sendable {
         case nothing
-        /// The only reader shares that of `srun`.
+        /// The single reading task inherits the standard input of `srun`.
         case inherited
-        /// The same, and its output too.
+        /// The single reading task inherits both input and output of `srun`.
         case terminal
-        /// Each gets all that `srun` sends.
+        /// Each reading task gets a copy of the input that `srun` sends.
         case sent
     }
 
-    /// The node's place among the step's.
+    /// The node's index among the step's nodes.
     var place = 0
     var ranks: [Int] = []
-    /// The step's GPUs here; none if it has named none, and sees all.
+    /// The step's GPUs on this node; empty if it requested none, and so sees all.
     var gpus: [Int] = []
     /// For each of `ranks`, the GPUs that it sees; none if it sees what `srun` does.
     var visibleGPUs: [[Int]] = []
     var source = Source.nothing
-    /// The only task that has that source; `nil` for all.
+    /// The only task that reads from `source`; `nil` for all.
     var reader: Int?
     /// The files that are opened on the node; all else passes through `srun`.
     var output, error, input: OutputPattern?

@@ -1,6 +1,6 @@
 import ControlAPI
 
-/// Lets the tasks of a step find each other as one MPI job, by the wire protocol of PMI-1 that MPICH speaks.
+/// A PMI-1 server, the protocol by which MPICH joins a step's tasks into one MPI job.
 struct PMIServer {
     enum Action: Equatable {
         case answer(task: Int, String)
@@ -14,7 +14,7 @@ struct PMIServer {
     private var atBarrier: [Int] = []
     /// The tasks between `MPI_Init` and `MPI_Finalize`.
     private var active: Set<Int> = []
-    /// A task that has ended; no barrier is complete without it.
+    /// A task that has ended, if any; no barrier can complete after that.
     private var ended: Int?
 
     /// `shares` has the number of tasks on each node, largest first.
@@ -26,7 +26,7 @@ struct PMIServer {
         values = ["PMI_process_mapping": "(vector,\(blocks.joined(separator: ",")))"]
     }
 
-    /// A task has sent a line such as `cmd=get kvsname=N key=K`.
+    /// Handles a task's request, such as `cmd=get kvsname=N key=K`.
     mutating func receive(_ line: String, from task: Int) -> [Action] {
         let fields = Dictionary(
             line.fields(separatedBy: " ").compactMap(\.keyAndValue).map { ($0.key, $0.value) }
@@ -69,7 +69,7 @@ struct PMIServer {
         }
     }
 
-    /// The others would wait for ever for a task that ends too early.
+    /// Aborts the step if a task ends too early, since the others would wait for ever.
     mutating func taskEnded(_ task: Int) -> [Action] {
         ended = task
         guard active.contains(task) || !atBarrier.isEmpty else { return [] }

@@ -7,7 +7,7 @@ import Model
 package struct ShellState: Equatable, Sendable {
     private let command: [[UInt8]]
     private let variables: Variables
-    /// What the job began with on the caller's node.
+    /// The job's initial variables on the caller's node.
     private let original: Variables
     private let limits: SoftLimits
     private let folder: String

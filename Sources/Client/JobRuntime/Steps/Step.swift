@@ -13,7 +13,7 @@ package struct Step {
     private let supervisor: JobLink
     private let grant: StepGrant
 
-    /// Returns when the job has room for the step.
+    /// Reserves the step's resources, blocking until the job has room.
     package init(_ arguments: SlurmArguments, in site: JobSite) throws {
         Descriptor.fillStandardStreams()
         self.site = site
@@ -44,7 +44,7 @@ package struct Step {
         }
     }
 
-    /// Returns the highest exit code of its tasks.
+    /// Runs the step, and returns its tasks' highest exit code.
     package func run() throws -> Int32 {
         let signals = try Descriptor.catching(JobProgram.passedSignals)
         var variables = options.variables
@@ -52,7 +52,7 @@ package struct Step {
         let isStandalone = command.contains { $0.contains("--standalone".utf8) }
         layout.leaveRendezvous(in: &variables, isStandalone: isStandalone, site)
         let streams = try StepStreams(options, variables)
-        // Only now: the files that all tasks share are named from the caller's folder.
+        // Change folder only now: the tasks' shared files are relative to the caller's folder.
         if let folder = options.folder, chdir(folder) != 0 {
             throw ClientFailure(errno: errno, to: "enter \(folder)")
         }
@@ -72,7 +72,7 @@ package struct Step {
             Thread.detachNewThread { Self.read(link, of: host, streams, events) }
         }
         if tasks.source == .sent {
-            // In the background of a terminal it has no input, and must not be stopped for reading.
+            // A background `srun` must not be stopped for reading the terminal.
             signal(SIGTTIN, SIG_IGN)
             streams.sendInput(to: links)
         }
@@ -95,7 +95,7 @@ package struct Step {
         return JobLink(own)
     }
 
-    /// Writes a node's output, and passes its other messages on; a slow reader holds up no signal.
+    /// Writes a node's output, and forwards its other messages; a slow reader delays no signal.
     private static func read(
         _ link: JobLink, of host: String, _ streams: StepStreams, _ events: JobLink
     ) {

@@ -14,9 +14,9 @@ enum StepEntry {
         kill(id, number)
     }
 
-    /// The `srun` that an exec session becomes; it has the container's variables, and lacks the job's.
+    /// The `srun` that an exec session runs, with the job's variables added.
     static func process(_ words: [String]) throws -> JobProcess {
-        // It fails for a repeated request, so that no step runs twice.
+        // The symlink fails for a repeated request, so that no step runs twice.
         guard symlink("\(getpid())", JobSite.entry(words.first ?? "")) == 0 else {
             throw ClientFailure(errno: errno, to: "register the step")
         }

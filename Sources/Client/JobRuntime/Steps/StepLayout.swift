@@ -11,7 +11,7 @@ struct StepLayout {
 
     var taskCount: Int { shares.reduce(0, +) }
 
-    /// What the options leave open comes from the caller's `variables`.
+    /// Computes the layout; the caller's `variables` supply defaults for missing options.
     init(_ arguments: SlurmArguments, _ variables: Variables, in site: JobSite) throws {
         var allowed = try Self.allowedNodes(arguments, among: site.hosts)
         shares = try Self.shares(arguments, variables, allowedCount: allowed.count, in: site)
@@ -28,7 +28,7 @@ struct StepLayout {
         else {
             throw Self.refusal("More processors requested than permitted", in: site)
         }
-        // A step inside a step uses what that one has.
+        // A nested step uses the outer step's resources.
         let isInner = variables[.step] != nil
         var wish = try arguments.gpuWish
         if wish == nil, !isInner, !arguments.has("gres"),
@@ -71,20 +71,20 @@ struct StepLayout {
         ClientFailure("Unable to create step for job \(site.id): \(cause)")
     }
 
-    /// The ranks on one of its nodes.
+    /// The ranks on one of the step's nodes.
     func ranks(at place: Int) -> [Int] {
         let first = shares[..<place].reduce(0, +)
         return Array(first..<first + shares[place])
     }
 
-    /// The GPUs that each task on one of its nodes sees; none if it sees what `srun` does.
+    /// The GPUs that each task on a node sees; empty if it sees the same as `srun`.
     func visibleGPUs(at place: Int, _ grant: StepGrant, _ site: JobSite) -> [[Int]] {
         let held = grant.gpus[place]
         let gpus = held.isEmpty && binding != .all ? Array(0..<site.gpus) : held
         return (0..<shares[place]).map { binding.gpus(ofTask: $0, among: gpus) }
     }
 
-    /// Which of its nodes has a task.
+    /// The index of the step's node that runs a rank.
     func place(ofRank rank: Int) -> Int {
         var end = 0
         return shares.prefix { share in
@@ -93,7 +93,7 @@ struct StepLayout {
         }.count
     }
 
-    /// Sets the variables that all its tasks have.
+    /// Sets the variables common to all of the step's tasks.
     func describe(_ grant: StepGrant, in variables: inout Variables, _ site: JobSite) {
         threads.apply(to: &variables, job: site.variables)
         variables[.step] = "\(grant.number)"
@@ -109,7 +109,7 @@ struct StepLayout {
             site.variables["MAGPIE_HOSTS"]?.fields(separatedBy: ",").first
     }
 
-    /// Removes what tells torchrun that all of the job's nodes are one group, unless this step is that group.
+    /// Removes torchrun's job-wide `PET_` variables, unless the step is that job-wide group.
     func leaveRendezvous(in variables: inout Variables, isStandalone: Bool, _ site: JobSite) {
         let isPartial = shares.count < site.hosts.count
         guard site.hosts.count > 1, isPartial || isStandalone || shares[0] > 1 else { return }

@@ -1,26 +1,25 @@
 import Glibc
 
-/// Decides how long the processes that a step's tasks have left behind may go on: while they work.
+/// Decides when to kill a step's leftover processes: they may run on while they are busy.
 ///
 /// So `program > >(gzip >out.gz)` gives a whole file, and an idle server holds nothing up.
 struct StepLeftovers {
     enum Verdict: Equatable {
         case wait
-        /// With the names of those that are left.
+        /// Kill the remaining processes, which have these names.
         case kill([String])
     }
 
-    /// When to look again.
     private(set) var deadline: ContinuousClock.Instant
     private let end: ContinuousClock.Instant
     private var last: [pid_t: ProcessTree.Status]
 
     /// The wait ends after so long without work.
     static let window: Duration = .milliseconds(200)
-    /// A tenth of that.
+    /// The most CPU ticks that count as idle: a tenth of `window`.
     private static let idleTicksMax = 2
 
-    /// The last task has ended.
+    /// Starts the wait, after the last task has ended.
     init(_ processes: [pid_t: ProcessTree.Status], at now: ContinuousClock.Instant) {
         (last, deadline, end) = (processes, now + Self.window, now + JobProgram.killWait)
     }

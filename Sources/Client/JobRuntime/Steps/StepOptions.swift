@@ -7,7 +7,7 @@ struct StepOptions {
     let limits: SoftLimits
     let output, error, input: OutputPattern?
     let killsOnFailure: Bool
-    /// How long the other tasks may outlast the first.
+    /// How long the other tasks may run after the first has ended.
     let wait: Duration?
     let timeLimit: Duration?
     /// The task that `--input` names in place of a file.
@@ -67,7 +67,7 @@ struct StepOptions {
 }
 
 extension SlurmArguments {
-    /// The task that alone gets standard input; as in Slurm, a number that no task has is a file.
+    /// The only task that gets standard input; as in Slurm, an out-of-range number is a file name.
     package func inputTask(among count: Int) -> Int? {
         self["input"].flatMap { Int($0) }.flatMap { (0..<count).contains($0) ? $0 : nil }
     }

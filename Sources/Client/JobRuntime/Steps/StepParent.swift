@@ -7,7 +7,7 @@ import OperatingSystem
 
 /// The parent of a step's tasks on one node.
 ///
-/// It adopts their orphans, so the step is its descendants. None outlives `srun`.
+/// It adopts their orphans, so all of the step's processes descend from it. None outlives `srun`.
 struct StepParent {
     private let link: JobLink
     private let site: JobSite
@@ -17,14 +17,15 @@ struct StepParent {
     private var pmiSockets: [Int: Descriptor] = [:]
     private var inputs = TaskInputs()
     private var leftovers: StepLeftovers?
-    /// The way to `srun` through the output's thread, which may be held up; signals must not be.
+    /// Queues reports to `srun` through the output thread, so blocked output delays no signal.
     private let reports: (queue: DispatchQueue, sender: JobLink, receiver: JobLink)
 
     /// Whether the node has sent SIGTERM to all processes.
     private var isStoppedByNode = false
     private var ownStop: ContinuousClock.Instant?
 
-    /// How long it waits for that after the first node's stop; `client kill` reaches only the first.
+    /// How long to wait for this node's own SIGTERM after the first node's stop; `client kill`
+    /// reaches only the first node.
     private static let nodeStopWait: Duration = .seconds(5)
 
     /// Runs the tasks that `srun` sends.
@@ -90,7 +91,7 @@ struct StepParent {
         isSent.wait()
     }
 
-    /// Whether what the tasks have left behind gets more time.
+    /// Whether the tasks' leftover processes get more time.
     private mutating func awaitsLeftovers() -> Bool {
         guard waitpid(-1, nil, WNOHANG) >= 0 else { return false }
         let processes = ProcessTree().ownDescendants
