@@ -47,13 +47,13 @@ func inspection(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     )
 }
 
-/// The test targets that simulate whole clusters in their own code.
+/// The test targets that simulate whole clusters in their own code, and so are optimised.
 ///
-/// Optimising any other would take longer than it saves when its tests run. So would LLVM's passes for
-/// these: most of the gain comes from specialising generics.
+/// For other tests, optimising costs more build time than it saves. These skip LLVM's passes for
+/// the same reason: most of the gain comes from specialising generics.
 let optimisedTests: Set = ["RaftTests", "TableTests"]
 
-/// What test targets share, or their virtual cluster, in a module of its own so that it is optimised.
+/// A module for shared test code or a virtual cluster; separate so that it is optimised.
 func harness(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .target(
         name: name, dependencies: dependencies, path: "Tests/Harnesses/\(name)",
@@ -70,12 +70,12 @@ func tests(_ name: String, _ dependencies: [Target.Dependency], exclude: [String
         linkerSettings: [.unsafeFlags(["-use-ld=lld"])])
 }
 
-/// Links a program with Swift's libraries in it: it runs where there are none, starts sooner, and is
-/// quicker by a tenth or more.
+/// Links Swift's libraries statically, so a program runs without them installed, starts sooner, and
+/// is at least 10% faster.
 ///
-/// `Packaging/Static` adds those of C++ and SQLite, which would take a twentieth of a start to bind.
-/// Its names are not exported: nobody looks them up, and each start would read them.
-/// Packed relocations would need glibc 2.36.
+/// `Packaging/Static` adds the C++ and SQLite libraries, whose dynamic binding would take 5% of
+/// startup. Symbols are not exported: nothing looks them up, and each start would read them. Packed
+/// relocations would need glibc 2.36.
 let selfContained: [LinkerSetting] =
     [
         .unsafeFlags([
@@ -83,7 +83,7 @@ let selfContained: [LinkerSetting] =
             "-L\(Context.packageDirectory)/Packaging/Static",
         ])
     ]
-    // What Foundation consists of: modules that were compiled to be linked with either kind don't say.
+    // Foundation's libraries: modules compiled for both static and dynamic linking don't list them.
     + ["CoreFoundation", "_FoundationICU", "_FoundationCShims", "_FoundationCollections"].map {
         .linkedLibrary($0)
     }
@@ -100,14 +100,14 @@ let withoutSwiftRuntime: [LinkerSetting] = [
     ])
 ]
 
-/// Links a C program so that it loads nothing at all, and runs in any container.
+/// Links a C program fully statically, so that it runs in any container.
 let withoutLibraries: [LinkerSetting] = [
     .unsafeFlags(["-nostartfiles", "-static-executable", "-use-ld=lld"])
 ]
 
-/// A program that consists of a library's command line.
+/// An executable that only runs a library's command line.
 ///
-/// Apart from the library, because all that is linked with it, tests too, would take the settings over.
+/// It is separate, or all that links the library, tests too, would inherit its linker settings.
 func program(_ name: String, of library: String) -> Target {
     .executableTarget(
         name: name, dependencies: [.byName(name: library)], path: "Sources/Programs/\(library)",
@@ -165,7 +165,7 @@ let package = Package(
 
         // The rules of a node, from the bottom up (ARCHITECTURE.md). A target may also import what its
         // dependencies may.
-        core("Messaging", ["Gossip"]),  // What a node says to peers and clients.
+        core("Messaging", ["Gossip"]),  // Messages to peers and clients.
         core("Table", ["CRDT", "Gossip"]),  // Which tasks exist, and their state.
         core("Content", ["Messaging", "Table"]),  // Files and images.
         core("Execution", ["Content", "Lock"]),  // Containers, checkpoints and logs.
@@ -174,7 +174,7 @@ let package = Package(
         core("Reports", ["Scheduling", "Administration"]),  // Status, waits and health.
         core("Cluster", ["Reports"]),  // `Node`, which routes between them.
 
-        // The surroundings of a real node.
+        // The I/O layer of a real node.
         .target(
             name: "OperatingSystem", dependencies: ["Model", "CShims"], swiftSettings: settings),
         .target(
@@ -250,11 +250,11 @@ let package = Package(
         client("Setup", ["APIClient", argumentParser]),
         client("Client", ["Slurm", "Setup", argumentParser], in: "Commands"),
 
-        // What simulator, benchmarks and tests read of the core's insides; no shipped program has it.
+        // Access to the core's internals for simulator, benchmarks and tests; never shipped.
         inspection("ProtocolInspection", ["Cron", "Gossip", "Lock"]),
         inspection("NodeInspection", ["Cluster", "ProtocolInspection"]),
 
-        // The other interpreter of the core: virtual network, disk and clock.
+        // The core's simulation driver: virtual network, disk and clock.
         .target(
             name: "SimulationHarness", dependencies: ["Cluster", "NodeInspection", "Mutations"],
             path: "Simulations/Harness", swiftSettings: settings),
@@ -285,9 +285,9 @@ let package = Package(
 
         harness("TestSupport", []),
         tests("ModelTests", ["Model"]),
-        // The laws of lattices, for the tests of every target that has some.
+        // Lattice law checks, shared by the tests of all targets that define lattices.
         harness("LatticeLaws", ["CRDT"]),
-        // All decoders, and what damages and judges what they read: for tests, and for Fuzzing/.
+        // All decoders, with input mutators and result checks: for tests and for Fuzzing/.
         .target(
             name: "Fuzzing",
             dependencies: [
@@ -377,8 +377,8 @@ let package = Package(
     ]
 )
 
-// Each target lists all of ours that it is made of, imported or not: where one of them changes a layout, a
-// build that goes on from an earlier one must compile that target, too.
+// Give each target all its transitive dependencies in this package, so that an incremental build
+// recompiles it when any of them changes a type's layout.
 for target in package.targets where target.type != .system {
     var seen: Set<String> = []
     var pending = target.dependencies
@@ -392,7 +392,7 @@ for target in package.targets where target.type != .system {
     target.dependencies = seen.sorted().map { .byName(name: $0) } + own
 }
 
-// The libraries stay listed, so every choice has the same checkouts and compiles them alike.
+// External packages stay listed, so every selection has the same checkouts and build flags.
 let programs = package.products.compactMap { $0 as? Product.Executable }
 var needed = Set(
     chosen?.flatMap { name in programs.first { $0.name == name }?.targets ?? [name] }

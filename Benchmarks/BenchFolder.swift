@@ -1,8 +1,8 @@
 import Foundation
 
-/// A folder for the time of a benchmark, and the report that comes of it.
+/// A benchmark's temporary folder and its JSON report.
 enum BenchFolder {
-    /// Makes a folder of this name, hands it to `body`, and removes it whatever comes.
+    /// Creates a temporary folder, passes it to `body`, and removes it even on error.
     static func use(
         _ name: String, below parent: String? = nil,
         _ body: (String) async throws -> Void

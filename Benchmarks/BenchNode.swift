@@ -5,12 +5,12 @@ import Lock
 import Subprocess
 import SystemPackage
 
-/// A real daemon for the time of a benchmark; ended with SIGTERM.
+/// A real daemon that runs during a benchmark; stopped with SIGTERM.
 struct BenchNode: Sendable {
     let name: String
     let address: String
     let directory: String
-    /// The daemon's process.
+    /// The daemon's process ID.
     let process: Int32
     private let run: Task<Void, any Error>
 
@@ -19,9 +19,9 @@ struct BenchNode: Sendable {
         return FilePath(own.deletingLastPathComponent().appendingPathComponent(program).path)
     }
 
-    /// Runs `body` on a cluster that has all its voters, and ends the daemons whatever comes.
+    /// Runs `body` on a cluster that has all its voters, and stops the daemons even on error.
     ///
-    /// `daemon` is another version's program; the default is the one beside this program.
+    /// `daemon` selects another version's program; the default is the one beside this program.
     static func withCluster<Result>(
         of count: Int, in folder: String, daemon: FilePath = path("daemon"),
         options: [String] = [], _ body: ([BenchNode]) async throws -> Result
@@ -99,7 +99,7 @@ struct BenchNode: Sendable {
         return ticks.reduce(0, +) * 1_000 / Double(sysconf(Int32(_SC_CLK_TCK)))
     }
 
-    /// An address of the node's API, over its local socket.
+    /// The URL of an API path on the node's Unix socket.
     func url(_ path: String) -> String { BenchNode.url(path, of: directory) }
 
     static func url(_ path: String, of directory: String) -> String {
@@ -143,12 +143,12 @@ struct BenchFailure: Error, CustomStringConvertible {
 }
 
 extension String {
-    /// Without the line end that a program printed.
+    /// The string without surrounding whitespace and newlines.
     var trimmed: String { trimmingCharacters(in: .whitespacesAndNewlines) }
 }
 
 extension [String] {
-    /// The subcommand, then these options, then the rest.
+    /// Returns `command` with these options inserted after its first word, the subcommand.
     fileprivate func inserted(after command: [String]) -> [String] {
         Array(command.prefix(1)) + self + command.dropFirst()
     }

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// Benchmarks, apart from the tests; each prints one JSON object.
+/// The benchmarks' command line; each subcommand prints one JSON object.
 @main
 struct BenchmarksCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -14,7 +14,7 @@ struct BenchmarksCommand: AsyncParsableCommand {
         ])
 }
 
-/// Durations in order, and what people ask of them.
+/// Sorted measurements, for computing quantiles.
 struct Sample {
     private let sorted: [Double]
 

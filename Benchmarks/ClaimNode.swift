@@ -9,8 +9,8 @@ import NIOPosix
 import NodeIO
 import NodeInspection
 
-/// A node that does nothing but claim: the shipped membership, lock, transport and store, on one
-/// event loop, with real sockets and a real disk; no table and no containers.
+/// A node that only claims: the shipped membership, lock, transport and store on one event loop,
+/// with real sockets and disk, but no task table or containers.
 final class ClaimNode: @unchecked Sendable {
     let loop: any EventLoop
     private let transport: Transport
@@ -21,17 +21,17 @@ final class ClaimNode: @unchecked Sendable {
     private var lastTicket: UInt64 = 0
     private var wake: (due: Instant, task: Scheduled<Void>)?
     private var gathered: [AcquireRequest] = []
-    /// What the parts have asked for, and nobody has done yet.
+    /// Membership and lock effects that are not yet performed.
     private var undone: [PartEffect] = []
     private var isSettling = false
 
-    /// Who waits for an answer about a task: since when, and what to do then.
+    /// Pending claim requests by task: the start time and the completion callback.
     private var waiting: [TaskID: (since: Instant, answer: (Bool) -> Void)] = [:]
     private var births: UInt64 = 0
     private let origin: UInt64
     private var joined: EventLoopPromise<Void>?
 
-    /// Opens sockets and disk; `isBootstrapNode` begins the cluster.
+    /// Opens the sockets and the store; a bootstrap node also creates the cluster.
     static func open(
         _ number: Int, in folder: String, isBootstrapNode: Bool
     ) async throws -> ClaimNode {
@@ -64,7 +64,7 @@ final class ClaimNode: @unchecked Sendable {
         return node
     }
 
-    /// Joins a node to its transport, on the event loop.
+    /// Lets the transport's hooks reach the node, on the event loop.
     private final class Box: @unchecked Sendable {
         var node: ClaimNode?
     }
@@ -133,7 +133,7 @@ final class ClaimNode: @unchecked Sendable {
         }.get()
     }
 
-    /// How many voters there are, whether this node leads them, and whether it may claim.
+    /// The number of voters, whether this node is the leader, and whether it may claim.
     func state() async throws -> (voters: Int, leads: Bool, mayClaim: Bool) {
         try await loop.submit { [self] in (lock.voters.count, lock.isLeader, lock.mayAcquire) }
             .get()
@@ -147,7 +147,7 @@ final class ClaimNode: @unchecked Sendable {
 
     // MARK: Claiming
 
-    /// Runs claimers, each of which asks for the next task once the last is its node's.
+    /// Runs concurrent claimers; each requests its next task once its last request is answered.
     func claim(by claimers: Int, for span: TimeAmount) async throws -> ClaimCount {
         let count = ClaimCount()
         try await loop.flatSubmit { [self] in
@@ -191,7 +191,6 @@ final class ClaimNode: @unchecked Sendable {
 
     // MARK: The parts
 
-    /// What one of the parts asks for.
     private enum PartEffect {
         case gossip(GossipEffect)
         case lock(LockEffect)
@@ -207,8 +206,7 @@ final class ClaimNode: @unchecked Sendable {
         settle()
     }
 
-    /// Does what the parts ask for, each part's effects in their order; then asks for what claimers
-    /// want meanwhile, together, as a node does it.
+    /// Performs pending effects in order, then batches new claim requests, as a real node does.
     private func settle() {
         guard !isSettling else { return }
         isSettling = true
@@ -300,9 +298,9 @@ final class ClaimNode: @unchecked Sendable {
     }
 }
 
-/// What claimers have got; touched by one event loop at a time.
+/// The claimers' results; accessed by one event loop at a time.
 final class ClaimCount: @unchecked Sendable {
-    /// From asking to having, in milliseconds.
+    /// Milliseconds from each request to its grant.
     var latencies: [Double] = []
     var denials = 0
 }

@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 import NIOCore
 
-/// Claims a second and their latency, beside etcd's compare-and-set on the same disk.
+/// Measures claim throughput and latency against etcd's compare-and-set on the same disk.
 struct ClaimsBenchmark: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "claims",
@@ -36,7 +36,6 @@ struct ClaimsBenchmark: AsyncParsableCommand {
         }
     }
 
-    /// What is under way, for people who wait.
     private func say(_ text: String) {
         FileHandle.standardError.write(Data("\(text)\n".utf8))
     }
@@ -154,7 +153,6 @@ struct ClaimsBenchmark: AsyncParsableCommand {
     }
 }
 
-/// What came of one measurement.
 private struct Round {
     let perSecond: Double
     let p50: Double

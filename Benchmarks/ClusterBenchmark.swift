@@ -28,7 +28,7 @@ struct ClusterBenchmark: AsyncParsableCommand {
         try await phases.follow(node)
         let sample = try await time { try await node.client(["run", "true"]) }
         await phases.stop()
-        // What is left when no task runs: starting the client, one answer.
+        // The baseline without a task: the client's startup and one request.
         let idle = try await time { try await node.client(["list", "-o", "name"]) }
         let (completed, tasksPerSecond) = try await runTasks(on: node)
         let before = nodes.map(\.memory)
@@ -74,7 +74,7 @@ struct ClusterBenchmark: AsyncParsableCommand {
         }
     }
 
-    /// Submits over the local socket; returns how many were acknowledged a second.
+    /// Submits tasks over the local socket; returns the acknowledgements per second.
     private func submit(
         to node: BenchNode, count: Int, constraints: [String]
     ) async throws -> Double {

@@ -3,7 +3,7 @@ import Foundation
 import Model
 import Runner
 
-/// Containers a second and how soon they start, beside the same by hand and under podman.
+/// Measures container throughput and start latency against plain conmon, crun and podman.
 struct ContainersBenchmark: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "containers",
@@ -103,7 +103,6 @@ struct ContainersBenchmark: AsyncParsableCommand {
         return report
     }
 
-    /// What one measurement gave.
     private struct Lap {
         var perSecond: Double
         var milliseconds: [Double]

@@ -3,7 +3,7 @@ import Foundation
 import Gossip
 import Model
 
-/// Parts of the core alone, on one thread, without sockets or disks.
+/// Benchmarks parts of the core in isolation, on one thread, without sockets or disks.
 struct CoreBenchmark: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "core", abstract: "Signatures, encryption, and the codec of specs.")
@@ -39,7 +39,7 @@ struct CoreBenchmark: ParsableCommand {
                 as: UTF8.self))
     }
 
-    /// Microseconds for one operation, over `count` of them.
+    /// The mean microseconds per operation, over `count` runs.
     private func time(_ operation: () -> Void) -> Double {
         let elapsed = ContinuousClock().measure {
             for _ in 0..<count { operation() }

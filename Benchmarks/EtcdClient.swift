@@ -9,11 +9,11 @@ import SystemPackage
 /// Three members of an etcd cluster on loopback, from Debian's package; ended with SIGTERM.
 struct EtcdCluster: Sendable {
     let clientPorts: [Int]
-    /// What the members say of errors, by port.
+    /// The path of each member's error log, by client port.
     private let logs: [Int: String]
     private let runs: [Task<Void, Never>]
 
-    /// `nil` when etcd is not installed.
+    /// `nil` if etcd is not installed.
     static func start(in folder: String) async throws -> EtcdCluster? {
         let program = "/usr/bin/etcd"
         guard FileManager.default.isExecutableFile(atPath: program) else { return nil }
@@ -41,7 +41,7 @@ struct EtcdCluster: Sendable {
                     output: .discarded,
                     error: .fileDescriptor(log, closeAfterSpawningProcess: true)
                 ) { execution in
-                    // Until the benchmark is over.
+                    // Sleep until the benchmark cancels this task.
                     do {
                         try await Task.sleep(for: .seconds(3_600))
                     } catch {
@@ -65,7 +65,7 @@ struct EtcdCluster: Sendable {
         let clock = ContinuousClock()
         let end = clock.now + .seconds(30)
         for port in clientPorts {
-            // A key for each attempt: one whose answer was late may have succeeded.
+            // Each attempt uses a new key, because a timed-out attempt may have succeeded.
             for attempt in 0... {
                 do {
                     let client = try await EtcdClient.connect(port)
@@ -102,7 +102,7 @@ struct EtcdClient: Sendable {
         let channel = try await ClientBootstrap(group: loop)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             .connect(host: "127.0.0.1", port: port).get()
-        // etcd measures its bandwidth with pings; more than these limits allow.
+        // etcd measures bandwidth with pings, which exceed the default control frame limit.
         var connection = NIOHTTP2Handler.ConnectionConfiguration()
         connection.controlFrameRateLimit.maximumCount = .max
         let streams = try await channel.configureHTTP2Pipeline(
@@ -113,12 +113,12 @@ struct EtcdClient: Sendable {
 
     func close() { channel.close(promise: nil) }
 
-    /// Closes the connection later, so that nobody waits for an answer for ever.
+    /// Closes the connection after `delay`, as a timeout for pending requests.
     func close(after delay: TimeAmount) {
         channel.eventLoop.scheduleTask(in: delay) { [channel] in channel.close(promise: nil) }
     }
 
-    /// Compare-and-set: makes the key unless it is there; tells whether it was made.
+    /// Creates the key by compare-and-set unless it exists; returns whether it was created.
     func claim(_ key: String) async throws -> Bool {
         let message = EtcdClient.claimMessage(Array(key.utf8))
         let answered = channel.eventLoop.makePromise(of: [UInt8].self)
@@ -177,7 +177,7 @@ struct EtcdClient: Sendable {
     }
 }
 
-/// Gathers the answer of one call.
+/// Collects the response to one gRPC call.
 private final class UnaryCall: ChannelInboundHandler {
     typealias InboundIn = HTTP2Frame.FramePayload
 

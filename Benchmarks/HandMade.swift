@@ -2,19 +2,19 @@ import OperatingSystem
 import Foundation
 import Glibc
 
-/// Containers that are made without Magpie: what the machine and its tools take by themselves.
+/// Runs containers without Magpie, as a baseline for the cost of the machine and its tools.
 ///
-/// Every function here blocks, and is called on a thread that may.
+/// Every function here blocks, so call it on a thread that may block.
 struct HandMade: Sendable {
-    /// Bundles, and what the tools keep.
+    /// The folder for OCI bundles and the tools' state.
     let folder: String
-    /// `magpie-launch` and the hierarchy that runtimes must not see, before every program.
+    /// The command prefix: `magpie-launch`, which may hide a cgroup hierarchy from runtimes.
     let entrance: [String]
     let runtime: String
     let conmon: String
-    /// The configuration of one of Magpie's own containers, with its compiled filter.
+    /// The OCI configuration of a Magpie container, with its compiled seccomp filter.
     let configuration: Data
-    /// The root file system below all of them, read-only.
+    /// The read-only root file system of all the containers.
     let root: String
 
     private static let groupName = "magpie-bench"
@@ -24,14 +24,14 @@ struct HandMade: Sendable {
     /// Starts `/bin/true` and waits for its end.
     func spawn() throws { try HandMade.run("/bin/true", []) }
 
-    /// `crun run`, which compiles the filter.
+    /// Runs a container with `crun run`, which compiles the seccomp filter itself.
     func run(_ id: String) throws {
         let bundle = try bundle(id, isCompiled: false)
         defer { try? FileManager.default.removeItem(atPath: bundle) }
         try enter(runtime, options + ["run", "-b", bundle, id])
     }
 
-    /// What Magpie does, by hand: conmon, create, start, end, delete.
+    /// Runs a container in Magpie's steps: conmon, create, start, wait, delete.
     func monitored(_ id: String) throws {
         let bundle = try bundle(id, isCompiled: true)
         defer { try? FileManager.default.removeItem(atPath: bundle) }
@@ -46,7 +46,7 @@ struct HandMade: Sendable {
             throw BenchFailure("conmon: \(text)")
         }
         try HandMade.run(runtime, options + ["start", id])
-        // The monitor holds the pipe until it ends, its exit file written.
+        // conmon keeps the pipe open until it has written its exit file and exits.
         while report.read() != nil {}
         try HandMade.run(runtime, options + ["delete", "--force", id])
     }
@@ -65,7 +65,7 @@ struct HandMade: Sendable {
             ])
     }
 
-    /// Removes what the ways above leave by design: groups, and podman's directory.
+    /// Removes the cgroups and podman's run directory, which the runs leave behind.
     func cleanUp() {
         try? FileManager.default.removeItem(atPath: "/run/magpie-bench-\(getpid())")
         let hierarchies = (try? FileManager.default.contentsOfDirectory(atPath: "/sys/fs/cgroup"))

@@ -5,7 +5,7 @@ import Foundation
 import NIOCore
 import NIOHTTP1
 
-/// What tasks that do nothing cost a node in memory, beside themselves.
+/// Measures a node's memory overhead for idle tasks, excluding the tasks' own programs.
 struct IdleBenchmark: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "idle",

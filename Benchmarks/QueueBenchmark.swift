@@ -3,7 +3,7 @@ import Cluster
 import Foundation
 import Model
 
-/// What it costs a node to choose its next task, with a short and a long queue side by side.
+/// Measures how long a node takes to choose its next task, with a short and a long queue.
 struct QueueBenchmark: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "queue", abstract: "Choosing the next task from 1,000 and 100,000 queued.")
@@ -57,22 +57,21 @@ struct QueueBenchmark: ParsableCommand {
     }
 }
 
-/// Whose tasks a queue holds.
 private struct QueueMix {
     let name: String
     var submitters = 1
     var priorities = 1
-    /// How many fit, behind all others, which lack a GPU, a licence, cores or memory in turn.
+    /// How many tasks fit the node; all earlier ones lack a GPU, a licence, cores or memory.
     var fittingCount = Int.max
 }
 
 /// A full node on which one task ends at a time, while its queue keeps its length.
 private final class BackloggedNode {
-    /// Means in microseconds.
+    /// Mean times in microseconds.
     struct Times {
-        /// One pass, from its start until it has no further task.
+        /// One stealing pass, until it finds no further task.
         var choice = 0.0
-        /// That, and queueing, claiming and ending one task.
+        /// One stealing pass, plus queueing, claiming and ending one task.
         var cycle = 0.0
         /// The search for overtaken tasks, which a node makes once a second at most.
         var look = 0.0
@@ -89,7 +88,7 @@ private final class BackloggedNode {
     private var stealer: Stealer
     private var shares: ClusterShares
     private let keys: [QueueKey]
-    /// The line of each running task in the cluster; they end in rotation.
+    /// The queue key of each running task in the cluster; the tasks end in rotation.
     private var running: [QueueKey] = []
     private var random = SeededGenerator(seed: 1)
     private var now = Instant.zero
@@ -149,7 +148,7 @@ private final class BackloggedNode {
         return chosen
     }
 
-    /// The lock grants the task, another one ends, and the line gets a new task.
+    /// Simulates the task's grant, the end of another task, and a new submission to the same queue.
     private func finish(_ task: TaskID) {
         let line = Int(task.value.low)
         stealer.answered(task)
@@ -161,7 +160,7 @@ private final class BackloggedNode {
         offer(Self.small, line)
     }
 
-    /// All tasks arrive in one burst: the costliest case, since their ages decide nothing.
+    /// Queues a task at time zero; equal ages are the costliest case, since they decide nothing.
     private func offer(_ resources: Resources, _ line: Int) {
         stealer.offer(
             TaskID(Wide128(high: random.next(), low: UInt64(line))), resources: resources,

@@ -1,7 +1,7 @@
 import ArgumentParser
 import Foundation
 
-/// The latency of a task on four nodes beside that of a task on one, in an idle cluster.
+/// Compares the latency of a four-node task and a one-node task in an idle cluster.
 struct RanksBenchmark: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ranks",
@@ -17,7 +17,7 @@ struct RanksBenchmark: AsyncParsableCommand {
     private typealias Timing = (started: Double, returned: Double)
 
     private static let nodeCount = 4
-    /// Containers are removed after the client has returned, which must not slow the next command.
+    /// The wait before each command, so that removing the previous containers does not slow it.
     private static let pause = Duration.milliseconds(500)
 
     func validate() throws {
@@ -50,7 +50,7 @@ struct RanksBenchmark: AsyncParsableCommand {
         ]
     }
 
-    /// Runs one task; each of its programs prints the time, by the clock that this process reads too.
+    /// Runs one task; each rank prints its start time, from the same clock as this process.
     private func time(programs count: Int, through node: BenchNode) async throws -> Timing {
         try await Task.sleep(for: Self.pause)
         let options = count > 1 ? ["--nodes", "\(count)"] : []

@@ -3,7 +3,7 @@ import Foundation
 import Model
 import Runner
 
-/// Magpie's own runner, for the time of a benchmark.
+/// Magpie's container runner, wrapped for a benchmark.
 final class RunnerLane: @unchecked Sendable {
     let runner: ContainerRunner
     let configuration: RunnerConfiguration

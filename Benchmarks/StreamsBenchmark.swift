@@ -35,14 +35,14 @@ struct StreamsBenchmark: AsyncParsableCommand {
         try BenchFolder.print(report)
     }
 
-    /// How many times a second all this could be sent.
+    /// Sends `count` frames of `size` bytes, and returns the reciprocal of the elapsed seconds.
     private func rate(
         of count: Int, _ size: Int, from here: StreamLane, to there: StreamLane
     ) async throws -> Double {
         let frame = here.frame(size)
         let clock = ContinuousClock()
         let begin = clock.now
-        // As many as wait at most: what comes on top is dropped.
+        // Send no more than the transport's queue holds; it drops the excess.
         let window = min(count, max(1, (8 << 20) / size))
         var sent = 0
         while sent < count {
@@ -55,7 +55,7 @@ struct StreamsBenchmark: AsyncParsableCommand {
         return 1 / ((clock.now - begin) / .seconds(1))
     }
 
-    /// The time from calling a node with a key of its own to its first frame, both ends' work.
+    /// The mean time from opening a connection until its first frame arrives, including both ends.
     private func handshakeSeconds(
         from here: StreamLane, to there: StreamLane
     ) async throws -> Double {
@@ -98,7 +98,7 @@ struct StreamsBenchmark: AsyncParsableCommand {
     }
 }
 
-/// A transport, and a count of what arrives there.
+/// A transport that counts the frames it receives.
 private final class StreamLane: @unchecked Sendable {
     let transport: Transport
     private let loop: any EventLoop
@@ -127,7 +127,6 @@ private final class StreamLane: @unchecked Sendable {
 
     var id: NodeID { NodeKey(seed: seed).id }
 
-    /// A frame of this sender.
     func frame(_ size: Int) -> [UInt8] {
         var writer = ByteWriter()
         writer.byte(1)
@@ -157,14 +156,13 @@ private final class StreamLane: @unchecked Sendable {
         }.get()
     }
 
-    /// Lets the next frame open a connection of its own.
+    /// Makes the next frame open a new connection.
     func reconnect() async throws {
         let identity = try StreamIdentity(seed: seed)
         try await loop.submit { [self] in transport.replaceIdentity(identity) }.get()
     }
 }
 
-/// Counts bytes up to a number.
 private final class ByteCounter: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 

@@ -2,11 +2,11 @@ import Cluster
 import Model
 import NodeInspection
 
-/// How fast changes are joined, and what the memory allows.
+/// Measures the speed of merging deltas, and memory latency for comparison.
 extension TableBenchmark {
-    /// Deltas of one field as they travel, joined into a replica with all tasks.
+    /// Merges encoded one-field deltas into a replica that has all tasks.
     ///
-    /// In the order of submission, as tasks mostly start, and in any order; then the same once more.
+    /// Deltas come in submission order, as is typical, and in random order; each is merged twice.
     func measureMerges(into report: inout [String: Double]) {
         var random = SeededGenerator(seed: 3)
         var cluster = TableCluster(count: 2)
@@ -37,7 +37,7 @@ extension TableBenchmark {
         measureReads(into: &report)
     }
 
-    /// Reads all messages, then joins all that they carry: each is given away, as a received one is.
+    /// Decodes all messages, then merges each batch, passing ownership as a real receiver does.
     private func merge(
         _ messages: [[UInt8]], into replica: inout TableReplica, expected: Int
     ) -> (perSecond: Double, readPerSecond: Double) {
@@ -55,10 +55,9 @@ extension TableBenchmark {
         return ((count / joining).rounded(), (count / reading).rounded())
     }
 
-    /// What memory of a table's size takes to answer: when each question needs the answer before, and
-    /// when many are asked at a time.
+    /// Measures read latency in a table-sized buffer, for dependent and for independent reads.
     private func measureReads(into report: inout [String: Double]) {
-        // A line for each 64 bytes that a table of so many tasks has; in each the next of one long way.
+        // As many 64-byte cache lines as the table has; each points to the next in a random cycle.
         let lines = tasks * 600 / 64
         var random = SeededGenerator(seed: 7)
         let way = (0..<lines).shuffled(using: &random)

@@ -4,9 +4,9 @@ import Foundation
 import Model
 import NodeIO
 
-/// What tasks take on disk, and what those that are gone leave behind.
+/// Measures the disk size of tasks, and the state left by collected tasks.
 extension TableBenchmark {
-    /// So many tasks are written to a real database, each submitted, claimed and started.
+    /// The most tasks to write to a real database, each submitted, claimed and started.
     private static let diskTasksMax = 20_000
 
     func measureDisk(into report: inout [String: Double]) throws {
@@ -33,15 +33,15 @@ extension TableBenchmark {
             }
             store.flush()
         }
-        // Closed, so that the log is folded into the database.
+        // The store is closed by now, so its write-ahead log is merged into the database.
         let size = try FileManager.default.attributesOfItem(atPath: path)[.size] as? Int ?? 0
         report["disk_bytes_per_task"] = tenth(Double(size) / Double(count))
     }
 
-    /// A million births that were collected, from a thousand lives of nodes.
+    /// Measures the set of collected dots for a million submissions from a thousand boot IDs.
     ///
-    /// Once without those of the tasks that are live and young, as it mostly is; once without
-    /// as many that are scattered among all.
+    /// A tenth of the tasks stay live: first the newest ones, as is typical, then randomly
+    /// scattered ones.
     func measureCollected(into report: inout [String: Double]) {
         let origins = 1_000 as UInt64
         let perOrigin = 1_000 as UInt64

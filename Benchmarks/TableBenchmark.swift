@@ -17,7 +17,6 @@ struct TableBenchmark: ParsableCommand {
 
     @Option(help: "What to measure; may be repeated.") var part: [Part] = Part.allCases
 
-    /// What can be measured by itself.
     enum Part: String, CaseIterable, ExpressibleByArgument {
         case memory, disk, merges, fields, dissemination, join, repair, collected
     }
@@ -46,20 +45,18 @@ struct TableBenchmark: ParsableCommand {
 
     // MARK: Parts
 
-    /// What the process has, as the kernel sees it.
     var residentSizeBytes: Int {
         let pages = (try? String(contentsOfFile: "/proc/self/statm", encoding: .utf8))?
             .split(separator: " ").dropFirst().first.flatMap { Int($0) }
         return (pages ?? 0) * sysconf(Int32(_SC_PAGESIZE))
     }
 
-    /// What the allocator has given out and not got back.
     var allocatedSizeBytes: Int { Int(magpie_allocated_bytes()) }
 
-    /// What an operation costs on one core, however busy the machine is.
+    /// The CPU time of an operation, which is independent of the machine's load.
     func cpuSeconds(_ operation: () -> Void) -> Double {
         func spent() -> Double {
-            // A million ticks a second, as POSIX wants it.
+            // POSIX fixes the rate at a million ticks a second.
             Double(clock()) / 1e6
         }
         let before = spent()
@@ -68,7 +65,7 @@ struct TableBenchmark: ParsableCommand {
     }
 
     func id(_ number: Int) -> TaskID {
-        // As version 7 draws them: a few per millisecond, in order, the rest at random.
+        // Like real UUIDv7s: a few per millisecond, in time order, with the other bits random.
         var random = SeededGenerator(seed: UInt64(number))
         return TaskID(
             at: WallTime(milliseconds: 1_700_000_000_000 + Int64(number) / 4), using: &random)
@@ -98,7 +95,7 @@ struct TableBenchmark: ParsableCommand {
     }
 
     private func measureMemory(into report: inout [String: Double]) {
-        // Takes what the allocator has to give without asking the kernel, so that both sizes are whole.
+        // Use up the allocator's free memory, so that later allocations grow the resident size.
         let ballast = decodedSpecs()
         let empty = residentSizeBytes
         let emptyAllocated = allocatedSizeBytes
@@ -108,7 +105,7 @@ struct TableBenchmark: ParsableCommand {
         let alone = filled()
         let filledSize = residentSizeBytes
         let filledAllocated = allocatedSizeBytes
-        // All are measured while all are there.
+        // Keep all three values alive until every size is measured.
         let count = withExtendedLifetime((ballast, specs, alone)) { Double(specs.count) }
         let specSize = Double(withSpecs - empty) / count
         let specAllocated = Double(specsAllocated - emptyAllocated) / count
@@ -120,7 +117,7 @@ struct TableBenchmark: ParsableCommand {
             Double(filledAllocated - specsAllocated) / count - specAllocated)
     }
 
-    /// The specs alone; no more room than they take, and none that was given back on the way.
+    /// Builds only the specs, in an array of exact capacity so that none is freed by regrowth.
     private func decodedSpecs() -> [TaskSpec] {
         var specs: [TaskSpec] = []
         specs.reserveCapacity(tasks)
@@ -130,7 +127,7 @@ struct TableBenchmark: ParsableCommand {
         return specs
     }
 
-    /// One replica with all tasks, each submitted, claimed and started, that has heard from another one.
+    /// A replica with all tasks submitted, claimed and started, that has merged a peer's delta.
     private func filled() -> TableReplica {
         var cluster = TableCluster(count: 1)
         for number in 0..<tasks {
@@ -138,7 +135,7 @@ struct TableBenchmark: ParsableCommand {
             cluster.step(0, .writeAttempt(id(number), row(number, .claimed)))
             cluster.step(0, .writeAttempt(id(number), row(number, .running)))
         }
-        // What comes from others is looked up by guesses: they have room from the first time on.
+        // Merging a peer's delta allocates the table's position cache, which must be counted too.
         var other = TableCluster(count: 2)
         other.keepsPackets = true
         submit(0, at: 0, in: &other)
@@ -174,7 +171,7 @@ struct TableBenchmark: ParsableCommand {
         report["field_cancel_bytes"] = size(.cancel(id(1)))
     }
 
-    /// Updates at 1,000 a second, each at another replica.
+    /// Measures the spread of 1,000 updates a second, made at the replicas in turn.
     private func measureDissemination(_ count: Int, into report: inout [String: Double]) {
         var cluster = TableCluster(count: count)
         for number in 0..<updates / 2 { submit(number, at: number % count, in: &cluster) }
@@ -210,7 +207,7 @@ struct TableBenchmark: ParsableCommand {
         measureUpdates(&cluster, into: &report)
     }
 
-    /// One field of every task changes: decoded, merged, fingerprinted and encoded for the disk.
+    /// Times one field update per task: decoding, merging, fingerprinting and encoding for disk.
     private func measureUpdates(
         _ cluster: inout TableCluster, into report: inout [String: Double]
     ) {
@@ -222,7 +219,7 @@ struct TableBenchmark: ParsableCommand {
         report["updates_received_per_cpu_s"] = (Double(tasks) / elapsed).rounded()
     }
 
-    /// Differences at random places, once by contexts and once by ranges.
+    /// Measures repair of random differences, once by causal contexts and once by ranges.
     private func measureRepair(into report: inout [String: Double]) {
         var cluster = TableCluster(count: 2, keepsDisks: true)
         for number in 0..<tasks { submit(number, at: 0, in: &cluster) }

@@ -5,7 +5,6 @@ import NodeInspection
 /// Replicas of the task table in one process, over a network that loses nothing and disks that
 /// answer at once.
 struct TableCluster {
-    /// A message under way.
     private struct Packet {
         var from: Int
         var to: Int
@@ -18,24 +17,22 @@ struct TableCluster {
     private var head = 0
     private var disks: [[DurableSpace: [[UInt8]: [UInt8]]]]
     private let keepsDisks: Bool
-    /// Whether what is sent gets lost.
+    /// Whether sent messages are dropped.
     var dropsPackets = false
-    /// Whether what is sent is kept in place of being delivered.
+    /// Whether sent messages are stored in `kept` instead of delivered.
     var keepsPackets = false
-    /// What was kept.
+    /// Messages withheld by `keepsPackets`.
     private var kept: [[UInt8]] = []
-    /// Told of everything that is written.
+    /// Called for every disk write.
     var onWrite: ([DurableWrite]) -> Void = { _ in }
     /// Whether deltas are counted as they arrive; that takes time.
     var countsDeltas = true
 
-    /// How many bytes were sent, envelopes not counted.
+    /// The bytes sent, without envelopes.
     var sentSizeBytes = 0
-    /// How many messages were sent.
     var messageCount = 0
     /// How many deltas arrived anywhere.
     var deltaCount = 0
-    /// The largest message.
     var messageSizeBytesMax = 0
 
     /// Makes `count` empty replicas that know each other; with `keepsDisks`, one may be restarted.
@@ -67,7 +64,7 @@ struct TableCluster {
         }
     }
 
-    /// Adds an empty replica, once; returns its number.
+    /// Adds an empty replica and returns its index; call it at most once.
     mutating func add() -> Int {
         replicas.append(replica(replicas.count))
         introduce()
@@ -107,7 +104,7 @@ struct TableCluster {
         for ticket in tickets { step(index, .persisted(ticket)) }
     }
 
-    /// What was kept since this was called last.
+    /// Returns and clears the withheld messages.
     mutating func takeKept() -> [[UInt8]] {
         defer { kept = [] }
         return kept
@@ -127,7 +124,7 @@ struct TableCluster {
         }
     }
 
-    /// Delivers what is under way, and what that sends, until all is quiet.
+    /// Delivers messages, including replies, until none is in flight.
     mutating func deliver() {
         while head < packets.count {
             let packet = packets[head]
@@ -141,7 +138,7 @@ struct TableCluster {
         head = 0
     }
 
-    /// Lets time pass; whoever wants to be woken is.
+    /// Advances the clock, and wakes each replica whose deadline has passed.
     mutating func wait(_ duration: Duration) {
         now = now + duration
         for index in replicas.indices where replicas[index].nextDeadline ?? now <= now {
@@ -150,7 +147,7 @@ struct TableCluster {
         deliver()
     }
 
-    /// Lets rounds of anti-entropy pass until all replicas know the same; returns how many.
+    /// Runs anti-entropy until the replicas converge; returns the number of rounds.
     mutating func converge(roundsMax: Int) -> Int {
         for round in 0..<roundsMax {
             if isConverged { return round }

@@ -24,7 +24,7 @@ actor TaskPhases {
                     }
                 }
             } catch {
-                // The stream ends with the node.
+                // The stream breaks when the node stops.
             }
         }
     }

@@ -1,15 +1,15 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-// Magpie's decoders under libFuzzer: `Scripts/fuzz`. A package of its own, since everything in it is
-// built with coverage that the fuzzer reads; its sources are the repository's.
+// Runs Magpie's decoders under libFuzzer; see `Scripts/fuzz`. This is a separate package because
+// all of it is built with coverage instrumentation. Its sources are the repository's.
 
 let settings: [SwiftSetting] = [
     .swiftLanguageMode(.v6),
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
-    // Not optimised it is built in a third of the time, and runs half as fast.
+    // -Onone builds in a third of the time, and runs half as fast.
     .unsafeFlags(["-sanitize=fuzzer", "-Onone"]),
     // The lists of decoders name internal types.
     .unsafeFlags(["-enable-testing"]),
@@ -87,7 +87,7 @@ let package = Package(
         .executableTarget(
             name: "Fuzz", dependencies: ["Fuzzing", "LibFuzzer", "Model"], swiftSettings: settings,
             linkerSettings: fuzzer),
-        // Encodings of simulated nodes, for the kept corpus.
+        // Records encodings from simulated nodes for the checked-in corpus.
         .executableTarget(
             name: "Record",
             dependencies: ["Fuzzing", "Model", "Gossip", "ControlAPI", "SimulationHarness"],

@@ -27,7 +27,7 @@ struct ArrayTrial {
         let tasks = try await submit(count, SpecView(command: ["true"]))
         let rate = try await rate(of: count) {
             try await node.client(["cancel", blocker])
-            // Waiting for each would cost the daemon as many requests.
+            // Waiting for every task would cost the daemon one request each.
             try await node.client(["wait"] + tasks.suffix(20))
         }
         try await node.client(["wait"] + tasks)
@@ -48,7 +48,7 @@ struct ArrayTrial {
         return (submit, cancel)
     }
 
-    /// The seconds that a cancel by label takes, and those until the lock has closed every task.
+    /// The seconds until a cancel by label returns, and until the lock has closed every task.
     func cancelByLabel(count: Int) async throws -> (command: Double, closed: Double) {
         var spec = SpecView(command: ["true"])
         (spec.labels, spec.constraints) = (["batch=1"], ["nowhere=1"])
@@ -157,7 +157,6 @@ struct ArrayTrial {
     private func pause() async throws { try await Task.sleep(for: .milliseconds(20)) }
 }
 
-/// How long some work takes.
 func timeInSeconds(_ work: () async throws -> Void) async rethrows -> Double {
     try await ContinuousClock().measure(work) / .seconds(1)
 }

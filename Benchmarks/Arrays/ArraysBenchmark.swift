@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 import SystemPackage
 
-/// Arrays and dependencies on real daemons, beside `xargs`, HyperQueue and an earlier version.
+/// Benchmarks arrays and dependencies against `xargs`, HyperQueue and an earlier version.
 struct ArraysBenchmark: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "arrays",
@@ -152,7 +152,7 @@ private struct Figures {
 
     mutating func aim(_ name: String, _ isMet: Bool) { aims[name] = isMet }
 
-    /// The median.
+    /// The named measurement's median.
     subscript(name: String) -> Double { Sample(values[name] ?? []).quantile(0.5) }
 
     var json: [String: Any] {

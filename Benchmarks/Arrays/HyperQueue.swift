@@ -27,9 +27,9 @@ struct HyperQueue {
         self.python = python
     }
 
-    /// Runs `true` so many times, and returns the seconds that it took.
+    /// Runs `true` `count` times, and returns the elapsed seconds.
     ///
-    /// HyperQueue listens on every address, so it gets a network namespace with loopback alone.
+    /// HyperQueue listens on every address, so it gets a network namespace with only loopback.
     func run(count: Int, in folder: String) async throws -> Double {
         let arguments = [
             "--net", "--pid", "--fork", "--kill-child", "--mount-proc", "sh", "-c",

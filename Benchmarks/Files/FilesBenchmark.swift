@@ -1,7 +1,7 @@
 import ArgumentParser
 import Foundation
 
-/// What sending files to a task costs, beside `tar` and `rsync`.
+/// Measures uploading files for a task, compared with `tar` and `rsync`.
 struct FilesBenchmark: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "files",

@@ -26,7 +26,7 @@ enum FilesWorkload {
                     try FileManager.default.createDirectory(
                         atPath: parent, withIntermediateDirectories: false)
                 }
-                // Sixteen letters, so that it compresses to about half.
+                // Use only 16 letters, so that the text compresses to about half.
                 let text = random.readData(ofLength: 1_024 + number * 997 % 6_144).map {
                     97 + ($0 & 15)
                 }

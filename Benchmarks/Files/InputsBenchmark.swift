@@ -3,7 +3,7 @@ import Foundation
 import Subprocess
 import SystemPackage
 
-/// What inputs and an environment cost a task once its node has them.
+/// Measures the overhead of inputs and an environment that the node has already cached.
 struct InputsBenchmark: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "inputs",
@@ -87,8 +87,8 @@ struct InputsBenchmark: AsyncParsableCommand {
         try FileManager.default.createDirectory(atPath: project, withIntermediateDirectories: true)
         try Self.sweep.write(toFile: "\(project)/sweep.py", atomically: false, encoding: .utf8)
         let shell = Shell(node: node, folder: folder, project: project, venv: venv)
-        // One thread and two at a time on both sides; the daemon offers four cores.
-        // Python at home may keep its bytecode, as it does for most users.
+        // Both commands run two single-threaded processes at a time; the daemon offers four cores.
+        // Local Python may cache its bytecode, as it does for most users.
         let prelude = #"seq 20 >points; . "$VENV/bin/activate"; unset PYTHONDONTWRITEBYTECODE; "#
         let times = try await compare(
             [
@@ -125,7 +125,7 @@ private struct Shell {
     let project: String
     var venv = ""
 
-    /// Times a command line, once the disk has no backlog.
+    /// Syncs the disk, then times a command line.
     func seconds(_ command: String) async throws -> Double {
         try await SystemProgram.run("sync", ["--file-system", folder])
         let begin = ContinuousClock.now
@@ -143,7 +143,7 @@ private struct Shell {
         return (.now - begin) / .seconds(1)
     }
 
-    /// What the daemon has sent to the disk so far.
+    /// The bytes that the daemon has written to disk so far.
     func writtenBytes() throws -> Double {
         let lines = try String(contentsOfFile: "/proc/\(node.process)/io", encoding: .utf8)
         guard let line = lines.split(separator: "\n").first(where: { $0.hasPrefix("write_bytes") }),

@@ -3,12 +3,12 @@ import Glibc
 import Subprocess
 import SystemPackage
 
-/// An rsync daemon on loopback that writes below one folder, and only for those who have its password.
+/// A password-protected rsync daemon on loopback that writes below one folder.
 struct RsyncServer {
     private let port: UInt16
     private let folder: String
 
-    /// Runs the daemon for the time of `body`.
+    /// Runs the rsync daemon while `body` runs.
     static func use<Result>(
         in folder: String, _ body: (RsyncServer) async throws -> Result
     ) async throws -> Result {

@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 import Glibc
 
-/// Real members under all that can happen to them, beside Serf's.
+/// Benchmarks real daemons' membership under faults, against Serf.
 struct MembershipBenchmark: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "membership",
@@ -37,7 +37,7 @@ struct MembershipBenchmark: AsyncParsableCommand {
             try MembershipNetwork.enter(
                 Array(CommandLine.arguments.dropFirst()) + ["--is-inside"])
         }
-        // The number of this process is always the same in here.
+        // In the PID namespace the process ID is constant, so add a random number.
         try await BenchFolder.use("membership-\(Int.random(in: 10_000...99_999))") { folder in
             let signals = MembershipBenchmark.endOnSignals(removing: folder)
             try BenchFolder.print(try await measure(in: folder))
@@ -45,7 +45,7 @@ struct MembershipBenchmark: AsyncParsableCommand {
         }
     }
 
-    /// The first process of a namespace gets no signals unless it asks for them.
+    /// Handles SIGINT and SIGTERM, which PID 1 of a namespace would otherwise ignore.
     private static func endOnSignals(removing folder: String) -> [any DispatchSourceSignal] {
         [SIGINT, SIGTERM].map { number in
             let source = DispatchSource.makeSignalSource(signal: number, queue: .global())
@@ -94,7 +94,6 @@ struct MembershipBenchmark: AsyncParsableCommand {
         ]
     }
 
-    /// What is under way, for people who wait.
     private func say(_ text: String) {
         FileHandle.standardError.write(Data("\(text)\n".utf8))
     }

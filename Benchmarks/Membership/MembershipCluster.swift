@@ -3,17 +3,17 @@ import Glibc
 import Gossip
 import Model
 
-/// The members of one program, as processes, and what they have said of each other.
+/// The member processes of one program, and the states that they have logged for each other.
 final class MembershipCluster {
     let program: any MembershipProgram
     let ledger = MembershipLedger()
     let count: Int
-    /// Its files stay there until all is measured: where many were just deleted, some file systems (ext4
-    /// without a journal) take a millisecond to make a new one.
+    /// The data folder, kept until the end: after many deletions, creating a file can take 1 ms (on
+    /// ext4 without a journal).
     private let folder: String
     private var processes: [Int: WatchedProcess] = [:]
 
-    /// How long a change may take until it is given up, in seconds; shown as this long.
+    /// The timeout for a membership change; a change that times out is reported with this value.
     static let patienceSeconds = 90.0
 
     /// The limit on simultaneous joiners times members.
@@ -28,7 +28,6 @@ final class MembershipCluster {
         self.folder = folder
     }
 
-    /// The members that run.
     var running: [Int] { processes.keys.sorted() }
 
     func others(than members: Int...) -> [Int] { running.filter { !members.contains($0) } }
@@ -39,11 +38,11 @@ final class MembershipCluster {
 
     private var seed: String { place(0).address }
 
-    // MARK: Life
+    // MARK: Lifecycle
 
-    /// Founds the cluster, and has all others join it, as many at once as `joinWorkMax` allows.
+    /// Bootstraps the cluster, and joins the other members in batches limited by `joinWorkMax`.
     ///
-    /// - Returns: The seconds from the start of their programs until every list is full.
+    /// - Returns: The seconds from the first joiner's start until every member list is complete.
     func form() async throws -> Double {
         try start(0, .bootstrapping)
         let ledger = ledger
@@ -77,7 +76,7 @@ final class MembershipCluster {
         }
     }
 
-    /// Starts a member again that was killed or has left.
+    /// Restarts a member that was killed or has left.
     func restart(_ number: Int) throws { try start(number, .returning(seed: seed)) }
 
     func kill(_ number: Int) {
@@ -93,7 +92,7 @@ final class MembershipCluster {
         try await program.leave(place(number), process)
     }
 
-    /// Waits for the end of a member that has left.
+    /// Waits for the process of a member that has left to exit.
     func reap(_ number: Int) { processes.removeValue(forKey: number)?.reap() }
 
     /// Ends all members at once.
@@ -103,8 +102,7 @@ final class MembershipCluster {
         processes = [:]
     }
 
-    /// How each packet of a member to another one begins; `nil` where packets are no secrets of their
-    /// senders anyway.
+    /// The header of the packets that `member` sends; `nil` if packets are not authenticated.
     func header(ofPacketsFrom member: Int) async throws -> [UInt8]? {
         let text = try await program.token(of: place(0))
         guard let token = JoinToken(text), let key = ledger.key(of: member),
@@ -126,7 +124,7 @@ final class MembershipCluster {
 
     // MARK: Waiting
 
-    /// The seconds since then until all running members list each other.
+    /// The seconds from `begin` until all running members list each other.
     func secondsUntilFull(since begin: ContinuousClock.Instant) async throws -> Double {
         let (ledger, members) = (ledger, running)
         guard await wait(until: { ledger.fullSince(among: members) != nil }),
@@ -135,7 +133,7 @@ final class MembershipCluster {
         return (end - begin) / .seconds(1)
     }
 
-    /// The seconds since then until these members show another one so: the first, and the last.
+    /// The seconds from `begin` until the first and the last observer show `subject` in `state`.
     func secondsUntil(
         _ subject: Int, is state: ShownState, by observers: [Int],
         since begin: ContinuousClock.Instant
@@ -148,15 +146,15 @@ final class MembershipCluster {
         return ((first - begin) / .seconds(1), (last - begin) / .seconds(1))
     }
 
-    /// Waits until all is quiet again.
+    /// Waits until all member lists are complete, and then for 3 s more.
     func settle() async throws {
         _ = try await secondsUntilFull(since: .now)
         try await Task.sleep(for: .seconds(3))
     }
 
-    /// Returns whether the condition has come about in time.
+    /// Polls the condition, and returns whether it became true before the timeout.
     ///
-    /// The ledger knows exactly when; this need not look often.
+    /// The ledger records exact times, so polling can be slow.
     func wait(until condition: () -> Bool) async -> Bool {
         let end = ContinuousClock.now + .seconds(MembershipCluster.patienceSeconds)
         while !condition() {

@@ -1,12 +1,12 @@
 import Glibc
 
-/// Somebody outside of the cluster who sends forged datagrams, from several addresses.
+/// Sends forged datagrams from several addresses outside the cluster.
 ///
-/// One address alone would be turned away before a signature is looked at.
+/// A single address would be rate-limited before any signature is checked.
 struct MembershipFlood {
     private static let addresses = (1...16).map { "10.231.200.\($0)" }
 
-    /// Takes the addresses, in the benchmark's own namespace.
+    /// Adds the source addresses to the benchmark's own network namespace.
     static func make() async throws -> MembershipFlood {
         try await Tool.run(
             "/sbin/ip", ["-batch", "-"],
@@ -14,9 +14,9 @@ struct MembershipFlood {
         return MembershipFlood()
     }
 
-    /// Sends packets that begin like a member's and go on at random, until the time is over.
+    /// Sends packets with a member's header and a random body for `seconds`.
     ///
-    /// - Returns: How many the sockets took.
+    /// - Returns: The number of packets that the sockets accepted.
     func send(_ header: [UInt8], to member: Int, perSecond: Int, seconds: Double) -> Int {
         let sockets = MembershipFlood.addresses.map { MembershipFlood.socket(from: $0) }
         defer { for socket in sockets { close(socket) } }
@@ -29,7 +29,7 @@ struct MembershipFlood {
         while true {
             let elapsed = (ContinuousClock.now - begin) / .seconds(1)
             guard elapsed < seconds else { return sent }
-            // What is due by now, in small heaps: a timer is not that fine.
+            // Send all due packets in a burst: timers are too coarse to pace each one.
             while due < Int(elapsed * Double(perSecond)) {
                 for place in stride(from: header.count, to: bytes.count, by: 8) {
                     withUnsafeBytes(of: random.next()) { word in
@@ -38,7 +38,7 @@ struct MembershipFlood {
                         }
                     }
                 }
-                // A signature whose scalar is too large is refused at a glance (RFC 8032, section 5.1.7).
+                // A too large signature scalar would be rejected cheaply (RFC 8032, 5.1.7).
                 bytes[bytes.count - 1] &= 0x0F
                 let result = withUnsafePointer(to: &target) { address in
                     address.withMemoryRebound(to: sockaddr.self, capacity: 1) { address in

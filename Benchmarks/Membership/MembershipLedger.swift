@@ -1,6 +1,6 @@
 import Synchronization
 
-/// How a member shows another one.
+/// The state that one member reports for another.
 enum ShownState: Sendable {
     case alive
     case suspect
@@ -8,19 +8,19 @@ enum ShownState: Sendable {
     case left
 }
 
-/// What a line in a member's log says.
+/// A parsed line of a member's log.
 enum MembershipLine: Sendable {
-    /// The member runs, and its peers call it by this key.
+    /// The member is running, and its peers identify it by this key.
     case ready(key: String)
-    /// It shows the member with this key otherwise than before.
+    /// The member with this key changed state in the logging member's list.
     case changed(key: String, ShownState)
 }
 
-/// What the members' logs have said of each other, and when each line was read.
+/// Records the states that members have logged for each other, and when each line was read.
 final class MembershipLedger: Sendable {
     typealias Instant = ContinuousClock.Instant
 
-    /// One member's word about another.
+    /// One member's report that another has failed.
     struct Change: Sendable {
         let at: Instant
         let observer: Int
@@ -56,7 +56,7 @@ final class MembershipLedger: Sendable {
         }
     }
 
-    /// A member begins another life, and knows nothing yet.
+    /// Clears the records of a member whose process is about to start.
     func begin(_ observer: Int) {
         records.withLock { records in
             records.ready[observer] = nil
@@ -66,7 +66,7 @@ final class MembershipLedger: Sendable {
 
     // MARK: Queries
 
-    /// What others call a member.
+    /// The key by which peers identify a member.
     func key(of member: Int) -> String? { records.withLock { $0.keys[member] } }
 
     func isReady(_ member: Int) -> Bool { records.withLock { $0.ready[member] != nil } }
@@ -76,9 +76,9 @@ final class MembershipLedger: Sendable {
         records.withLock { $0.views.values.joined().count { $0.value.state == .failed } }
     }
 
-    /// Since when each of these members lists all others of them; `nil` when one does not.
+    /// The time since which all `members` list each other; `nil` if any entry is missing.
     ///
-    /// A suspect is listed: only what is shown as failed or left has gone from a list.
+    /// A suspect counts as listed; a member that has failed or left does not.
     func fullSince(among members: [Int]) -> Instant? {
         records.withLock { records in
             var latest: Instant?
@@ -95,7 +95,7 @@ final class MembershipLedger: Sendable {
         }
     }
 
-    /// When these members began to show another one so; `nil` when one of them does not.
+    /// When each observer began to show `subject` in `state`; `nil` if any observer does not.
     func times(
         when subject: Int, is state: ShownState, by observers: [Int]
     ) -> [Instant]? {
@@ -111,7 +111,7 @@ final class MembershipLedger: Sendable {
         }
     }
 
-    /// All that was shown as failed since then, in order.
+    /// All failure reports since `begin`, in order.
     func failures(since begin: Instant) -> [Change] {
         records.withLock { records in
             let numbers = Dictionary(records.keys.map { ($0.value, $0.key) }) { first, _ in first }

@@ -3,24 +3,23 @@ import Glibc
 import Subprocess
 import SystemPackage
 
-/// What can be wrong with the network between members.
 enum NetworkFault: Sendable {
     /// Packets get lost, each with this probability.
     case loss(Double, datagramsAlone: Bool)
-    /// A member hears nothing.
+    /// All packets to this member are dropped.
     case deaf(Int)
-    /// Nothing that a member says is heard.
+    /// All packets from this member are dropped.
     case mute(Int)
-    /// Two members can't hear each other.
+    /// Packets between two members are dropped.
     case cut(Int, Int)
-    /// Members with even numbers can't hear those with odd ones.
+    /// Packets between even-numbered and odd-numbered members are dropped.
     case split
 }
 
-/// One network namespace per member, each with a cable to the benchmark's own, which routes.
+/// One network namespace per member, linked by a veth pair to the benchmark's, which routes.
 ///
-/// All of them, and the processes in them, end with the benchmark (`enter`). Every packet between
-/// members passes the benchmark's namespace once, where faults are rules of its packet filter.
+/// The namespaces and their processes end with the benchmark (see `enter`). Every packet between
+/// members crosses the benchmark's namespace once, where iptables rules inject the faults.
 struct MembershipNetwork: Sendable {
     /// Whether faults can be imposed: they need `iptables`.
     let canFail: Bool
@@ -28,8 +27,8 @@ struct MembershipNetwork: Sendable {
     private static let gateway = "10.231.255.254"
     private static let nodesMax = 250
 
-    /// Has the benchmark begin anew in namespaces of its own, whose first process it is: whatever
-    /// ends it ends all that it has started, and its network is gone with it.
+    /// Re-executes the benchmark as PID 1 of new namespaces, so that its children and its network
+    /// end with it.
     static func enter(_ arguments: [String]) throws -> Never {
         guard geteuid() == 0 else {
             throw BenchFailure(
@@ -45,12 +44,12 @@ struct MembershipNetwork: Sendable {
         throw BenchFailure("/usr/bin/unshare can't be run: \(String(cString: strerror(errno)))")
     }
 
-    /// Makes the namespaces, within those of `enter`.
+    /// Creates the members' network namespaces; call it after `enter`.
     static func make(of count: Int) async throws -> MembershipNetwork {
         guard count <= nodesMax else {
             throw BenchFailure("--nodes \(count): at most \(nodesMax)")
         }
-        // Names of namespaces are files; these are seen by nobody else, and vanish.
+        // Named namespaces are files in /run; a private tmpfs keeps them hidden and temporary.
         try await Tool.run("/usr/bin/mount", ["-t", "tmpfs", "none", "/run"])
         try FileManager.default.createDirectory(
             atPath: "/run/netns", withIntermediateDirectories: true)
@@ -82,13 +81,13 @@ struct MembershipNetwork: Sendable {
 
     private static let filter = "/usr/sbin/iptables-restore"
 
-    /// Even numbers in one half of the network, odd ones in the other.
+    /// A member's IP address; even and odd members are in different subnets.
     static func address(of node: Int) -> String { "10.231.\(node % 2).\(node / 2 + 1)" }
 
     /// The file that names a member's namespace.
     static func namespace(of node: Int) -> String { "/run/netns/n\(node)" }
 
-    /// From now on these faults are there, and no others.
+    /// Replaces the active network faults with these.
     func impose(_ faults: NetworkFault...) async throws {
         let rules = faults.flatMap(MembershipNetwork.rules).map { "-A FORWARD \($0) -j DROP" }
         try await Tool.run(
@@ -96,7 +95,7 @@ struct MembershipNetwork: Sendable {
             input: ["*filter", ":FORWARD ACCEPT [0:0]"] + rules + ["COMMIT"])
     }
 
-    /// From now on the network is sound.
+    /// Removes all network faults.
     func lift() async throws { try await impose() }
 
     private static func rules(of fault: NetworkFault) -> [String] {
@@ -119,7 +118,7 @@ struct MembershipNetwork: Sendable {
     }
 }
 
-/// A program of the system that is run to its end.
+/// Runs a system program to completion.
 enum Tool {
     static func run(_ path: String, _ arguments: [String], input: [String] = []) async throws {
         let result = try await Subprocess.run(

@@ -6,7 +6,6 @@ import NIOCore
 import NIOHTTP1
 import SystemPackage
 
-/// Where one member lives.
 struct MemberPlace: Sendable {
     let number: Int
     let directory: String
@@ -19,24 +18,24 @@ struct MemberPlace: Sendable {
 enum MemberEntrance: Sendable {
     case bootstrapping
     case joining(seed: String, token: String)
-    /// Again, after it was killed or had left.
+    /// The member restarts after it was killed or had left.
     case returning(seed: String)
 }
 
-/// A program that keeps a list of members and writes into its log how it changes.
+/// A program that keeps a member list and logs its changes.
 protocol MembershipProgram: Sendable {
-    /// What it is called in the report.
+    /// The program's name in the report.
     var name: String { get }
 
     func command(of place: MemberPlace, _ entrance: MemberEntrance) -> [String]
 
-    /// What newcomers show to be let in.
+    /// Returns a join token from this member.
     func token(of place: MemberPlace) async throws -> String
 
-    /// Has a member say goodbye.
+    /// Makes a member leave gracefully.
     func leave(_ place: MemberPlace, _ process: WatchedProcess) async throws
 
-    /// What a line of a member's output says; `nil` when it is of no interest.
+    /// Parses a line of a member's output; `nil` if the line is irrelevant.
     func read(_ line: String, of place: MemberPlace) -> MembershipLine?
 }
 
@@ -45,10 +44,10 @@ struct MagpieMembership: MembershipProgram {
     let name = "magpie"
     private let daemon: String
 
-    /// Installs the daemon in a folder, as Serf is installed.
+    /// Copies the daemon into a folder, so that it is installed like Serf.
     ///
-    /// A linker writes its file here and there, and it lies in the page cache in single pages; what was
-    /// copied, or read from a disk, lies there in large pieces, and starts in nine tenths of the time.
+    /// The linker writes out of order, which leaves its output in the page cache as single pages. A
+    /// copy, or a file read from disk, is cached in large pieces and starts in 10% less time.
     init(in folder: String) throws {
         daemon = "\(folder)/daemon"
         try FileManager.default.copyItem(atPath: BenchNode.path("daemon").string, toPath: daemon)
@@ -96,7 +95,7 @@ struct MagpieMembership: MembershipProgram {
     }
 
     private func field(_ name: String, in line: String) -> String? {
-        // By bytes: who reads shares its processors with those who are measured.
+        // Parse bytes for speed: this reader shares the CPUs with the measured daemons.
         line.utf8.split(separator: UInt8(ascii: " ")).first { $0.starts(with: name.utf8) }
             .flatMap { String($0.dropFirst(name.utf8.count)) }
     }
@@ -104,7 +103,7 @@ struct MagpieMembership: MembershipProgram {
 
 /// Serf's agent, from Debian's package.
 ///
-/// Source: Serf documentation, "Agent"; what it logs is its delegate's events.
+/// Source: Serf documentation, "Agent". Its log lines are its delegate's events.
 struct SerfMembership: MembershipProgram {
     static let path = "/usr/bin/serf"
     let name = "serf"

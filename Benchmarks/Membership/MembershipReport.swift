@@ -1,13 +1,13 @@
-/// What is asked of the figures of a membership (`Docs/Internals/Membership.md`).
+/// The goal for one figure of the membership benchmark (`Docs/Internals/Membership.md`).
 struct MembershipAim {
-    /// At most this: the median of times and loads, the worst of what is counted.
+    /// The upper bound on the median for times and loads, and on the worst trial for counts.
     let limit: Double
     let isCount: Bool
 
-    /// `nil` for what is shown for its own sake.
+    /// Looks up a figure's goal; `nil` if it has none.
     ///
-    /// The limits of times hold for 20 members and for 40; what lies between is held to the latter.
-    /// Larger clusters have limits only for counts.
+    /// Time limits are set for 20 and 40 members; sizes in between use those for 40. Larger
+    /// clusters have limits only for counts.
     init?(_ name: String, nodes: Int) {
         let isSmall = nodes <= 20
         switch name {
@@ -52,8 +52,7 @@ struct MembershipReport {
         }
     }
 
-    /// For each figure the medians and worst values side by side, and whether Magpie does what is
-    /// asked of it.
+    /// Each figure's median and worst value per program, and whether Magpie meets its goal.
     var figures: [String: Any] {
         var report: [String: Any] = [:]
         for (name, programs) in values {

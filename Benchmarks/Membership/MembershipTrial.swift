@@ -1,7 +1,7 @@
 import ArgumentParser
 import Glibc
 
-/// What can be measured of a cluster's membership.
+/// A scenario of the membership benchmark.
 enum MembershipPart: String, CaseIterable, ExpressibleByArgument, Sendable {
     case idle
     case kill
@@ -18,7 +18,7 @@ enum MembershipPart: String, CaseIterable, ExpressibleByArgument, Sendable {
     case split
     case flood
 
-    /// Whether the network has to fail for it.
+    /// Whether the scenario needs injected network faults.
     var needsFaults: Bool {
         switch self {
         case .loss, .overload, .deaf, .mute, .cut, .split: true
@@ -27,13 +27,12 @@ enum MembershipPart: String, CaseIterable, ExpressibleByArgument, Sendable {
     }
 }
 
-/// One cluster, from its founding to its end, and what was measured of it.
+/// One cluster's run from bootstrap to shutdown, and its measurements.
 struct MembershipTrial {
     let cluster: MembershipCluster
     let network: MembershipNetwork
-    /// How long it is watched where nothing should happen, in seconds.
+    /// How long to watch the cluster in scenarios where no failure should be reported.
     let watchSeconds: Double
-    /// What was measured, by name.
     private(set) var figures: [String: Double] = [:]
 
     init(_ cluster: MembershipCluster, _ network: MembershipNetwork, watchSeconds: Double) {
@@ -44,7 +43,7 @@ struct MembershipTrial {
 
     private typealias Clock = ContinuousClock
 
-    /// The member to whom things happen: neither the founder nor a seed.
+    /// The member that faults are injected into; never the bootstrap node or a seed.
     private var victim: Int { cluster.count - 1 }
 
     mutating func run(_ parts: [MembershipPart]) async throws {
@@ -71,7 +70,7 @@ struct MembershipTrial {
         }
     }
 
-    /// Counts what is shown as failed, but for what `isDue`.
+    /// Counts the failure reports since `begin`, except those that `isDue` expects.
     private mutating func count(
         _ name: String, since begin: ContinuousClock.Instant,
         unless isDue: (MembershipLedger.Change) -> Bool = { _ in false }
@@ -79,10 +78,10 @@ struct MembershipTrial {
         figures[name] = Double(cluster.ledger.failures(since: begin).count { !isDue($0) })
     }
 
-    // MARK: Nobody is at fault
+    // MARK: No faults
 
     private mutating func idle() async throws {
-        // Until what follows a founding is over: voters are chosen, views compared.
+        // Let bootstrap finish: voters are chosen and member lists are synced.
         try await Task.sleep(for: .seconds(10))
         let begin = Clock.now
         let before = cluster.usages()
@@ -130,7 +129,7 @@ struct MembershipTrial {
         cluster.send(SIGCONT, to: victim)
     }
 
-    /// A member that was taken for failed comes back; and one that was away for a moment alone.
+    /// Restarts a member once after its failure was detected, and once right after a kill.
     private mutating func restart() async throws {
         var begin = Clock.now
         cluster.kill(victim)
@@ -161,7 +160,7 @@ struct MembershipTrial {
         _ = try await cluster.secondsUntilFull(since: begin)
     }
 
-    // MARK: Members that are not quick
+    // MARK: Slow members
 
     private mutating func freeze(for seconds: Int) async throws {
         try await cluster.settle()
@@ -170,14 +169,14 @@ struct MembershipTrial {
         try await Task.sleep(for: .seconds(seconds))
         cluster.send(SIGCONT, to: victim)
         let end = Clock.now
-        // What it is blamed for may become known only after it has woken up.
+        // A false failure report may arrive only after the member has resumed.
         try await Task.sleep(for: .seconds(4))
         let healed = try await cluster.secondsUntilFull(since: end)
         figures["frozen_\(seconds)s_healed_s"] = max(healed, 0)
         count("frozen_\(seconds)s_false", since: begin)
     }
 
-    /// Some members stand still for twelve seconds of thirteen, one tenth of all.
+    /// Freezes a tenth of the members for 12 of every 13 seconds.
     private mutating func slow() async throws {
         let slow = Set(cluster.running.suffix(max(1, cluster.count / 10)))
         let begin = Clock.now
@@ -192,7 +191,7 @@ struct MembershipTrial {
         count("slow_false", since: begin) { slow.contains($0.subject) }
     }
 
-    // MARK: The network is not sound
+    // MARK: Network faults
 
     private mutating func lose() async throws {
         try await watch("loss_10_false", under: .loss(0.1, datagramsAlone: false))
@@ -202,7 +201,7 @@ struct MembershipTrial {
         try await watch("loss_30_false", under: .loss(0.3, datagramsAlone: false))
     }
 
-    /// A minute of 30 % loss; ten seconds after it no member may be shown as failed, nor for 20 s more.
+    /// Drops 30% of packets for 60 s; from 10 to 30 s afterwards no member may be shown as failed.
     private mutating func overload() async throws {
         guard cluster.ledger.fullSince(among: cluster.running) != nil else {
             throw BenchFailure("overload: the member lists are incomplete before any loss")
@@ -227,7 +226,7 @@ struct MembershipTrial {
         count("overload_false", since: begin)
     }
 
-    /// Counts what is shown as failed while something is wrong that should harm nobody.
+    /// Counts failure reports during a network fault that should cause none.
     private mutating func watch(_ name: String, under fault: NetworkFault) async throws {
         let begin = Clock.now
         try await network.impose(fault)
@@ -236,7 +235,7 @@ struct MembershipTrial {
         count(name, since: begin)
     }
 
-    /// One member hears nothing or is not heard, until all others have noticed.
+    /// Drops one member's incoming or outgoing packets until all others report it as failed.
     private mutating func isolate(_ name: String, _ fault: NetworkFault) async throws {
         let victim = victim
         let begin = Clock.now
@@ -244,7 +243,7 @@ struct MembershipTrial {
         let times = await cluster.secondsUntil(
             victim, is: .failed, by: cluster.others(than: victim), since: begin)
         figures["\(name)_noticed_s"] = times.all
-        // Long enough for it to think of the others what it likes.
+        // Give the isolated member time to declare the others failed.
         try await Task.sleep(for: .seconds(15))
         try await network.lift()
         let end = Clock.now
@@ -254,7 +253,7 @@ struct MembershipTrial {
         }
     }
 
-    /// Datagrams that only keys tell from a member's, ten thousand in a second.
+    /// Floods a member with 10,000 forged datagrams per second that fail only authentication.
     private mutating func flood() async throws {
         let flooded = victim
         guard let header = try await cluster.header(ofPacketsFrom: 1) else { return }

@@ -3,17 +3,15 @@ import CShims
 import Foundation
 import Glibc
 
-/// A program whose lines are handed over as it writes them.
+/// A child process whose output lines are passed to a callback as they arrive.
 struct WatchedProcess: Sendable {
     private let child: Child
 
-    /// The process.
     var id: pid_t { child.id }
 
-    /// Starts a program in a network namespace; `heed` gets each line of its output and its errors, on a
-    /// thread of its own.
+    /// Starts a program in a network namespace; `heed` gets its output lines on another thread.
     ///
-    /// It is started from within: `nsenter` would take the time of a second program, a fiftieth of a join.
+    /// Both stdout and stderr are read. `nsenter` is avoided: it would add 2% to a join's time.
     static func start(
         _ command: [String], in namespace: String, heed: @escaping @Sendable (String) -> Void
     ) throws -> WatchedProcess {
@@ -27,13 +25,13 @@ struct WatchedProcess: Sendable {
         return WatchedProcess(child: child)
     }
 
-    /// Starts something in a network namespace.
+    /// Runs `body` with the current thread in a network namespace.
     private static func within(_ namespace: String, _ body: () throws -> Child) throws -> Child {
         let (own, other) = (try Files.open("/proc/thread-self/ns/net"), try Files.open(namespace))
         guard magpie_enter_network(other.number) == 0 else {
             throw Files.failure("enter", namespace)
         }
-        // The thread is everybody's again.
+        // Restore the namespace: other code shares this thread.
         defer {
             precondition(magpie_enter_network(own.number) == 0, "no way back from \(namespace)")
         }
@@ -53,13 +51,12 @@ struct WatchedProcess: Sendable {
 
     func send(_ signal: Int32) { kill(id, signal) }
 
-    /// Waits for its end.
     func reap() { child.wait() }
 
-    /// What the process has used up so far, and what its network namespace has sent.
+    /// The process's CPU and memory use so far, and the traffic of its network namespace.
     var usage: Usage {
         var usage = Usage()
-        // The name, in brackets, may hold spaces.
+        // The process name, in parentheses, may contain spaces.
         let stat = text("stat").split(separator: ")").last?.split(separator: " ") ?? []
         let ticks = stat.dropFirst(11).prefix(2).compactMap { Double($0) }.reduce(0, +)
         usage.processorSeconds = ticks / Double(sysconf(Int32(_SC_CLK_TCK)))
@@ -85,7 +82,7 @@ struct WatchedProcess: Sendable {
         (try? String(contentsOfFile: "/proc/\(id)/\(file)", encoding: .utf8)) ?? ""
     }
 
-    /// A counter of the kernel's: a line of names, then one of numbers, both begin alike.
+    /// Reads a kernel counter from a line of names and a line of values, both prefixed by `family`.
     private func counter(_ file: String, _ family: String, _ name: String) -> Double {
         let lines = text(file).split(separator: "\n").filter { $0.hasPrefix(family) }
             .map { $0.split(separator: " ") }

@@ -1,7 +1,8 @@
-// What the wheel puts on the PATH as `client` and `magpie`: executes the real client in site-packages.
+// The wheel's `client` and `magpie` on the PATH: executes the real client in site-packages.
 //
-// An entry point would add Python's start to each command, and a shell would change the environment that
-// `client slurm sbatch` exports. Scripts/package defines BUILD as the line in the file of that name.
+// An entry point would add Python's startup to each command, and a shell would change the
+// environment that `client slurm sbatch` exports. Scripts/package defines BUILD as the line in the
+// file of that name.
 #define _GNU_SOURCE
 #include <errno.h>
 #include <glob.h>
@@ -13,9 +14,9 @@
 #include <string.h>
 #include <unistd.h>
 
-// From the folder of scripts to that of packages: in an environment, a prefix or a --target.
+// The path from the scripts folder to the packages, in a venv, a prefix or a --target.
 #define PLACES "/../{lib*/*/site-packages,lib*/*/dist-packages,.}/magpie_cluster.programs"
-// TaskClient.program. An environment is sent to a task without the programs.
+// Equals TaskClient.program. Needed in tasks, whose environments lack the programs.
 #define TASK_CLIENT "/dev/.magpie-program"
 
 // Several Pythons may share a prefix, each with another version of the wheel.

@@ -5,7 +5,7 @@
 
 # The optimised programs, which ship.
 release=$root/.build/release
-# The unoptimised ones. A plain `swift build` has other flags, and its own folder.
+# The unoptimised programs. A plain `swift build` has other flags, and its own folder.
 quick=$root/.build/quick/release
 
 # The test targets that need no daemon and only compute.
@@ -14,7 +14,7 @@ MAGPIE_CORE_TESTS=(
     {Administration,Scheduling,Reports,Cluster,Simulation,Architecture}Tests
 )
 
-# Prints the build for a script that needs no optimiser: the quick one, unless only the other exists.
+# Prints the build for a script that needs no optimiser: the quick one, unless only the release build exists.
 cheapest_build() {
     if [[ -x $release/daemon && ! -x $quick/daemon ]]; then echo "$release"; else echo "$quick"; fi
 }
@@ -40,7 +40,7 @@ wrapped_compilers() {
         draft=$(mktemp -d "$directory.XXXXXX")
         install -D -t "$draft/bin" "${files[@]}"
         ln -s "${real%/bin}/lib" "$draft/lib"
-        # Another script may have been faster.
+        # A concurrent script may have created the folder first.
         mv -T "$draft" "$directory" 2>/dev/null || rm -r "$draft"
     fi
     printf '%s\n' "$directory/bin"
@@ -64,7 +64,7 @@ build() {
     fi
     [[ ${*:2} != *Tests* ]] || flags+=(--build-tests) products+=(magpiePackageTests)
     echo "Building ${1#"$root"/} ($kind) …"
-    # The system's headers may have changed since Scripts/lib/cc made these.
+    # Delete Scripts/lib/cc's precompiled headers: the system's headers may have changed.
     rm -f "$1"/*.build/headers.pch
     swift_build "${*:2}" "${flags[@]}" 2>&1 | show_progress "$1.yaml" "${products[@]}"
 }
@@ -73,17 +73,17 @@ build() {
 swift_build() {
     local settings=() variable compilers
     compilers=$(wrapped_compilers)
-    # SwiftPM compiles thirty manifests again whenever a variable is new to it.
+    # SwiftPM recompiles thirty manifests whenever the environment changes.
     for variable in MAGPIE_SCRIPT MAGPIE_PHASE_TIMES SHLVL OLDPWD PWD _; do settings+=(-u "$variable"); done
     settings+=("MAGPIE_BUILD=$1" "MAGPIE_TOOLCHAIN=$(toolchain)" "SWIFT_EXEC=$compilers/swiftc" "CC=$compilers/cc")
     settings+=("SWIFT_EXEC_MANIFEST=$(toolchain)/swiftc")
-    # Otherwise each plan has a library's traits in a random order, and another order compiles it again.
+    # Otherwise a library's traits get a random order in each build plan, which forces a recompile.
     settings+=(SWIFT_DETERMINISTIC_HASHING=1)
     # With jemalloc and huge pages the compiler is about a tenth faster.
     if PATH=$PATH:/sbin ldconfig -p 2>/dev/null | grep -F libjemalloc.so.2 >/dev/null; then
         settings+=(LD_PRELOAD=libjemalloc.so.2 MALLOC_CONF=thp:always)
     fi
-    # `end_with_script` ends the shell, whose end interrupts the build.
+    # `end_with_script` kills the wrapping shell, and --pdeathsig then interrupts the build.
     sh -c '"$@"; exit' sh env --default-signal "${settings[@]}" setpriv --pdeathsig INT swift build "${@:2}"
 }
 

@@ -18,7 +18,7 @@ bootstrap_debian() {
     sources=$(debian_sources)
     [ -n "$sources" ] || fail "apt has no Debian mirror on this machine"
     [[ $sources != *"deb https:"* ]] || include=(--include=ca-certificates)
-    # Proxies and the like. Hooks and further indexes belong to programs that the new system lacks.
+    # Copy apt's proxy settings and the like. Hooks and extra indexes need programs that the new system lacks.
     settings=$1.apt.conf
     apt-config dump --no-empty Acquire | grep -v '^Acquire::IndexTargets' >"$settings"
     mmdebstrap --mode=root --variant=apt "${include[@]}" --aptopt="$settings" \
@@ -50,7 +50,7 @@ minimal_debian() {
     echo '127.0.0.1 localhost' >"$1/etc/hosts"
 }
 
-# test_package ARGUMENT...: runs Scripts/package with light compression. After Debian 12, glibc 2.34 is out of reach.
+# test_package ARGUMENT...: runs Scripts/package with light compression. After Debian 12, it needs this glibc.
 test_package() {
     local own glibc=()
     own=$(getconf GNU_LIBC_VERSION)

@@ -65,7 +65,7 @@ prints() {
     return 1
 }
 
-# await CONDITION COMMAND...: waits until COMMAND succeeds, with growing pauses. The limit only bounds a failing test.
+# await CONDITION COMMAND...: waits until COMMAND succeeds, with backoff. The timeout only bounds a failing test.
 await() {
     local condition=$1 end=$((SECONDS + 300)) output hundredths=102
     shift
@@ -120,7 +120,7 @@ build_release() {
             "$tree/Scripts/lib/common.sh" "${products[@]}"
         return
     fi
-    # The scripts of 0.2.0 make this file again only if it is missing, and not when the system's headers have changed.
+    # Delete a stale precompiled header: the scripts of 0.2.0 rebuild it only if it is missing.
     "$(toolchain)/clang" -x c++-header -std=c++17 -O2 -fPIC -fblocks -include-pch "$headers" -fsyntax-only \
         -Xclang -fmodules-validate-system-headers /dev/null 2>/dev/null || rm -f "$headers"
     "$tree/Scripts/build" "${products[@]}" >&2 || return

@@ -15,7 +15,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/vm.sh"
 
 sudo_password='open $esame'
 lab_hosts_max=200
-# Words before each command on a host, with which a test gives it a deadline.
+# A prefix for each command on a host, which a test can set to add a timeout.
 lab_deadline=()
 lab_packages=(openssh-server sudo python3-venv mount)
 # The host that is a virtual machine, if any. Set it before `open_lab`.
@@ -123,7 +123,7 @@ make_vm() {
     in_system "$lab/$1" bash -s "$2" <"$root/Tests/Scenarios/Machines/set-up-host"
     make_disk "$lab/$1" "$lab/$1.disk"
     umount "$lab/$1"
-    # A bridge between the machine and its link to the lab lets `on` reach it while that link is down.
+    # An extra bridge lets `on` reach the VM while its link to the lab is down.
     ip link add console up address 02:00:00:00:00:fb type bridge
     ip address add 10.54.0.251/24 dev console
     ip tuntap add vm mode tap
@@ -147,7 +147,7 @@ END
 
 hierarchies() { findmnt --list --noheadings --output TARGET --types cgroup,cgroup2 | grep ^/sys/fs/cgroup; }
 
-# Gives this process control groups of its own: nodes name theirs after their data directories, which are alike.
+# Moves this process to the host's own cgroups. Nodes name cgroups after data directories, which hosts have in common.
 enter_groups() {
     local hierarchy group file
     for hierarchy in $(hierarchies); do
@@ -160,7 +160,7 @@ enter_groups() {
     done
 }
 
-# Container runtimes call pivot_root, which fails in a chroot.
+# Boots a host without systemd. Avoids chroot, in which container runtimes' pivot_root fails.
 boot_plainly() {
     # shellcheck disable=SC2046
     exec nsenter --net="/run/netns/$1" unshare --mount --uts --ipc --cgroup --pid --kill-child \
@@ -209,7 +209,7 @@ power_on() {
     for host; do
         [ ! -e "$lab/$host.pid" ] || continue
         (
-            # `tidy_up` ends hosts, which ignore SIGTERM.
+            # Hosts ignore SIGTERM, so leave them to `tidy_up`.
             unset MAGPIE_SCRIPT
             enter_groups "$host"
             ! is_vm "$host" || boot_vm "$host"
@@ -228,12 +228,12 @@ is_booted_or_gone() {
     ! kill -0 "$(<"$lab/$1.pid")" || on "$1" sh -c '[ -s /run/sshd.pid ] && [ ! -e /run/nologin ]'
 }
 
-# Prints the process that a host ends with.
+# Prints the process ID whose death stops a host: its init or its emulator.
 init_of() {
     if is_vm "$1"; then pgrep --pidfile "$lab/$1.pid"; else pgrep --newest --parent "$(<"$lab/$1.pid")"; fi
 }
 
-# power_off HOST...: pulls the plug.
+# power_off HOST...: simulates a power cut.
 power_off() {
     local host init
     for host; do
@@ -250,7 +250,7 @@ remove_groups() {
     done
 }
 
-# on HOST COMMAND...: runs a command as root there, even during an outage. Start daemons from the laptop instead.
+# on HOST COMMAND...: runs a command as root on HOST, even during an outage. Start daemons from the laptop instead.
 on() {
     local init words=("${@:2}")
     if is_vm "$1"; then
@@ -265,7 +265,7 @@ on() {
 # network HOST down|up: begins or ends an outage.
 network() { ip link set dev "$1" "$2"; }
 
-# enter_lab FOLDER ARGUMENT...: restarts the script with these arguments in a running lab, unless it is in there.
+# enter_lab FOLDER ARGUMENT...: restarts the script with these arguments in a running lab, unless already inside.
 enter_lab() {
     lab=$(realpath "$1")
     [ ! -f "$lab/keeper" ] || exec nsenter --target "$(<"$lab/keeper")" --mount --net \
@@ -284,7 +284,7 @@ install_wheel() {
         venv/bin/python "$(echo /usr/share/python-wheels/pip-*.whl)/pip" install -q --no-index --no-deps ./*.whl'
 }
 
-# later_build NUMBER: makes ~/buildNUMBER on the laptop, for --build: the same programs, as of a later commit.
+# later_build NUMBER: makes ~/buildNUMBER on the laptop, for --build: the same programs, labeled as a later commit.
 later_build() {
     laptop sh -ec 'cp -al venv/lib/*/site-packages/magpie_cluster.programs "build$0"
         read -r version time hash <"build$0/BUILD" && rm "build$0/BUILD"

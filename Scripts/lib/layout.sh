@@ -21,7 +21,7 @@ render_help() {
 
 # render_completion PROGRAM SHELL: prints the program's completion script.
 #
-# The daemon has no command for that, and neither has an earlier client that is installed to roll back.
+# The fallback is for the daemon, and for an older client installed to roll back, which lack `completion`.
 render_completion() {
     "$1" completion "$2" 2>/dev/null || "$1" --generate-completion-script "$2"
 }
@@ -65,7 +65,7 @@ lay_out() {
     lay_out_around "$@"
 }
 
-# lay_out_around PROGRAMS PREFIX DIRECTORY: writes all of those files but lib/magpie.
+# lay_out_around PROGRAMS PREFIX DIRECTORY: writes the installed files except lib/magpie.
 lay_out_around() {
     local programs=$1 prefix=$2 directory=$3 unit
     install -d -m 755 "$directory"/{bin,lib/systemd/system,share/magpie,share/doc/magpie}

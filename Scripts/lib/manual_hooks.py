@@ -4,7 +4,7 @@ import re
 
 from mkdocs.structure.pages import Page
 
-# The search weighs titles 1,000 times. A title for developers still ranks below text for users.
+# Search boosts titles 1,000-fold; even so, titles of these pages must rank below text for users.
 DEVELOPER_PAGES = ("Docs/Internals/", "ARCHITECTURE", "HANDBOOK", "CHANGELOG")
 DEVELOPER_WEIGHT = 0.0005
 GUIDE_WEIGHT = 3

@@ -14,7 +14,7 @@ declare -A daemons
 # A command that runs each daemon in its own process, such as setpriv.
 node_wrapper=()
 
-# skip REASON: ends a script that cannot run here, in the way that Scripts/trial knows.
+# skip REASON: ends a script that cannot run here, so that Scripts/trial reports it as skipped.
 skip() {
     echo "SKIPPED: $1" >&2
     exit 77
@@ -86,7 +86,7 @@ enter_project() {
     cd "$work/project" || return
 }
 
-# await_promptly CONDITION COMMAND...: `await` without its backoff, for a moment that is timed or soon over.
+# await_promptly CONDITION COMMAND...: `await` without backoff, for a state that is timed or short-lived.
 await_promptly() {
     local end=$((SECONDS + 300))
     until "${@:2}" >/dev/null 2>&1; do
@@ -113,7 +113,7 @@ start_nodes() {
     [ "$node_count" -lt 3 ] || await "the cluster has its voters" is_cluster_whole
 }
 
-# start_nodes_apart COUNT OPTION...: the same with one CPU and a network namespace each, which tasks may use.
+# start_nodes_apart COUNT OPTION...: `start_nodes` with one CPU and a network namespace each, which tasks may use.
 start_nodes_apart() {
     make_node_networks "$1"
     start_nodes "$@" --cpus 1 --allow-host-network
@@ -205,7 +205,7 @@ serve_rsync() {
     done
 }
 
-# copy_by_rsync DIR NUMBER...: copies from node 1 to all these at once. A search for unchanged blocks would only slow it down.
+# copy_by_rsync DIR NUMBER...: copies from node 1 to these nodes in parallel, without the slower delta algorithm.
 copy_by_rsync() {
     local number copiers=()
     for number in "${@:2}"; do

@@ -6,13 +6,13 @@ source "$(dirname "${BASH_SOURCE[0]}")/layout.sh"
 
 portable_helpers=(/usr/bin/{crun,conmon,slirp4netns,skopeo,zstd,xz})
 
-# bundled_libraries PROGRAM...: prints the libraries that they load, but for those that a manylinux system has.
+# bundled_libraries PROGRAM...: prints the libraries that they load, except those that manylinux guarantees.
 bundled_libraries() {
     env -u LD_LIBRARY_PATH -u LD_PRELOAD ldd "$@" |
         awk '$2 == "=>" && $1 !~ /^lib(c|m|dl|rt|pthread|resolv|gcc_s|z)\.so/ { print $3 }' | sort -u
 }
 
-# require_glibc VERSION FILE...: fails if a file needs a later glibc, or a libgcc that is later than its systems have.
+# require_glibc VERSION FILE...: fails if a file needs a newer glibc, or a newer libgcc than such systems have.
 require_glibc() {
     local file needs
     for file in "${@:2}"; do
@@ -31,7 +31,7 @@ debian_licences() {
     local directory=$1 owners packages package
     # dpkg knows some libraries below /lib and others below /usr/lib.
     owners=$(realpath "${@:2}" | sed 's|^/usr/|/|; s|^|*|' | xargs -d '\n' dpkg-query --search)
-    # The last four are linked statically.
+    # The last four packages are linked statically.
     mapfile -t packages < <(printf '%s\n' "$owners" libc6 libstdc++6 libsqlite3-0 libzstd1 | cut -d: -f1 | sort -u)
     for package in "${packages[@]}"; do
         cp "/usr/share/doc/$package/copyright" "$directory/$package"

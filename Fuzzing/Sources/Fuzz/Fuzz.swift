@@ -3,11 +3,11 @@ import Fuzzing
 import LibFuzzer
 import Model
 
-/// `fuzz`: the decoders of `DecoderTable` under libFuzzer.
+/// `fuzz`: runs the decoders of `DecoderTable` under libFuzzer.
 ///
-/// `fuzz list` names them; `fuzz run NAME ARGUMENTS…` hands libFuzzer's own arguments on; `fuzz
-/// unpack FOLDER` writes the kept corpus as one folder for each decoder; `fuzz pack FOLDER` keeps what
-/// is there.
+/// `fuzz list` names them. `fuzz run NAME ARGUMENTS…` passes the arguments to libFuzzer. `fuzz
+/// unpack FOLDER` writes the checked-in corpus as one folder per decoder; `fuzz pack FOLDER` does
+/// the reverse.
 @main
 struct Fuzz {
     static func main() throws {
@@ -28,7 +28,7 @@ struct Fuzz {
 
     // MARK: Running
 
-    /// The decoder at which libFuzzer throws bytes; set before it begins.
+    /// The decoder under test; set before libFuzzer starts.
     nonisolated(unsafe) private static var decoder = DecoderTable.all[0]
 
     private static func run(_ name: String, _ options: [String]) {
@@ -51,7 +51,7 @@ struct Fuzz {
         exit(status)
     }
 
-    /// Ends the run as a trap would: libFuzzer keeps the input.
+    /// Crashes the process, so that libFuzzer saves the input.
     private static func report(_ violation: String) -> Never {
         fatalError("\(decoder.name) \(violation)")
     }

@@ -6,16 +6,15 @@ import ProtocolInspection
 import Model
 import SimulationHarness
 
-/// What real nodes write, for fuzzing to begin with.
+/// Seed inputs for fuzzing, recorded from nodes' packets and disk rows.
 ///
-/// Everything is offered to all decoders: what one of them takes is a good beginning for it,
-/// wherever it comes from.
+/// Every sample is offered to every decoder, and becomes a seed for each decoder that accepts it.
 struct Recording {
     private var samples: Set<[UInt8]> = []
 
-    /// How many samples of one decoder are written.
+    /// How many samples are written per decoder.
     private static let countMax = 2_000
-    /// About how many packets of a run are looked at: every decoder tries each.
+    /// About how many packets of a run are sampled; limited because every decoder tries each.
     private static let packetsMax = 4_000
 
     init() {
@@ -60,13 +59,13 @@ struct Recording {
         for place in stride(from: 0, to: run.packets.count, by: step) {
             let packet = run.packets[place]
             samples.insert(packet)
-            // As of the cluster for which the decoder of envelopes reads.
+            // The same packet with the cluster ID that the envelope decoder expects.
             samples.insert(
                 packet.prefix(1) + Array("magpie!!".utf8) + packet.dropFirst(9))
-            // Between header and signature is what is said; in that, one part of the node's word.
+            // The message lies between header and signature, and may carry a payload.
             let message = packet.dropFirst(41).dropLast(Signature.sizeBytes)
             samples.insert(Array(message))
-            // Of a datagram with the tag of its encryption, which in simulations hides nothing.
+            // Strip a datagram's 16-byte encryption tag; simulated encryption leaves plaintext.
             samples.insert(Array(message.dropLast(16)))
             for channel in [Channel.datagram, .stream] {
                 guard let payload = GossipInspection.describe(packet, via: channel).payload else {
@@ -83,7 +82,7 @@ struct Recording {
         }
     }
 
-    /// Few runs have any.
+    /// Adds key-ring changes by hand, since few simulated runs have any.
     private mutating func recordRingChanges() {
         let (first, second) = (NodeID(Wide128(high: 1, low: 2)), NodeID(Wide128(high: 3, low: 4)))
         let eviction = Eviction(
@@ -100,7 +99,7 @@ struct Recording {
                 mark: FencingToken(generation: 1, index: 9), kind: change)
             samples.insert(change.encoded)
             samples.insert(ringChange.encoded)
-            // As a certificate: who signs, and the signature.
+            // The change as a certificate, with its signer and signature.
             samples.insert(ringChange.encoded + second.encoded + rotation.signature)
         }
     }
@@ -132,7 +131,7 @@ struct Recording {
             default: return "abcd"
             }
         }
-        // What is inside of one is a beginning, too.
+        // The schemas' properties are seeds too.
         let inner = schemas.values.flatMap { schema in
             (schema["properties"] as? [String: [String: Any]] ?? [:]).values
         }
@@ -148,7 +147,7 @@ struct Recording {
         }
     }
 
-    // MARK: Files and words
+    // MARK: Files and texts
 
     private static let digest = "sha256:" + String(repeating: "0a", count: 32)
 
@@ -178,7 +177,7 @@ struct Recording {
 
         """.utf8)
 
-    /// A directory, a file in it, a link to that, and a whiteout.
+    /// A tar archive with a directory, a file, links to the file, and a whiteout.
     private static let archive: [UInt8] =
         header("d/", "5", size: 0) + header("d/f", "0", size: 3) + [1, 2, 3]
         + [UInt8](repeating: 0, count: 509) + header("d/l", "1", size: 0, link: "d/f")

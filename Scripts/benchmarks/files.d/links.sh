@@ -79,8 +79,7 @@ END
     # ssh does not look for its configuration in HOME.
     printf '#!/bin/sh\nexec /usr/bin/ssh -F %s "$@"\n' "${work@Q}/ssh_config" >"$work/tools/ssh"
     chmod +x "$work/tools/ssh"
-    # sshd overwrites its environment, by which `end_with_script` finds the other processes. Its sessions would
-    # outlast the link, too.
+    # sshd overwrites its environment, so `end_with_script` cannot find it. Its sessions would also outlive the link.
     trap 'exit_code=$?; end_sshd; end_started' EXIT
     nsenter --net=/run/netns/node1 /usr/sbin/sshd -D -e -f "$work/sshd_config" 2>"$work/sshd.log" &
     await "sshd lets us in" ssh near true

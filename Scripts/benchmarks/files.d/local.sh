@@ -38,7 +38,7 @@ case_memory() {
     done
 }
 
-# note_peaks DIRECTION ARGUMENT...: runs the client, and notes its peak, and that of each daemon since its start.
+# note_peaks DIRECTION ARGUMENT...: runs the client, and records its peak memory and each daemon's since its start.
 note_peaks() {
     local node
     quietly /usr/bin/time -f %M -o "$work/peak" client "${@:2}"

@@ -6,7 +6,7 @@
 # new_cluster COUNT: replaces all nodes and files. The client's folder becomes one that tasks can mount as a volume.
 new_cluster() {
     local process
-    # All at once, since a node that leaves by itself first hands its files over.
+    # Kill all daemons at once, since a node that leaves gracefully first hands its files over.
     for process in $(jobs -rp); do [[ " ${daemons[*]} " != *" $process "* ]] || kill -KILL "$process"; done 2>/dev/null
     for process in "${daemons[@]}"; do wait "$process" || true; done 2>/dev/null
     remove_nodes

@@ -46,7 +46,7 @@ case_edit() {
     cp -a data twin
     edit_and_run far
     record "first run with $project files" s '' "$figure" "$theirs"
-    # rsync and the client both take care with files that have only just changed.
+    # Let the files age: rsync and the client both treat just-modified files specially.
     sleep 2
     edit_and_run shared
     for _ in 1 2 3; do
@@ -57,7 +57,7 @@ case_edit() {
     done
 }
 
-# edit_and_run HOST: sets `figure` and `theirs`. Each tool has a copy of the project, so that it must bring its own result.
+# edit_and_run HOST: sets `figure` and `theirs`. Each tool has its own project copy, so each must fetch the result.
 edit_and_run() {
     echo "$EPOCHREALTIME" | tee -a twin/0/0 >>data/0/0
     timed run_by_rsync "$1"
@@ -134,7 +134,7 @@ resume_download() {
     if { kill -s "$1" "$process"; wait "$process"; } 2>/dev/null; then
         fail "the download was complete before SIG$1; raise --large"
     fi
-    # What was under way must not count for the next download.
+    # Let in-flight data drain, so that it does not count for the next download.
     sleep 1
     timed_download far
     record "$large MiB down after SIG$1, beside what was missing" MiB '<= 1.1' "$mib" "$missing_mib"

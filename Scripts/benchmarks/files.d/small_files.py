@@ -7,5 +7,5 @@ from pathlib import Path
 for number in range(int(sys.argv[2])):
     folder = Path(sys.argv[1], str(number // 100))
     folder.mkdir(exist_ok=True)
-    # Sixteen letters, so that it compresses to about half.
+    # Hex digits, so that the text compresses to about half.
     (folder / str(number)).write_text(os.urandom(512 + number * 997 % 3072).hex())

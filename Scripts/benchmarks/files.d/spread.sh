@@ -10,7 +10,7 @@ case_kill() { spread "$input MiB to $nodes nodes, one killed" kill_half_way; }
 # spread LABEL COMMAND: COMMAND runs during the transfer, and sets `victim` if it kills a node.
 spread() {
     local one claims suspicions victim=none
-    # In a larger cluster the input's second copy would share the link, and make the time for one node too long.
+    # Time one transfer on two nodes: in a larger cluster, the input's second copy would share the link and slow it.
     new_cluster 2
     submit_members 1 --constraint node=node2
     await_members node2
@@ -24,13 +24,13 @@ spread() {
     "$2"
     await_members "${!daemons[@]}"
     record "$1, beside one node" s '<= 3' "$figure" "$one"
-    # One copy is what the single transfer took, with its headers and acknowledgements.
+    # The unit is the traffic of the single transfer, including headers and acknowledgements.
     record "$1: most that a node sent" copies '<= 4' \
         "$(calculate "$(senders | awk 'NR == 1 { print $1 }') / 2 ^ 20 / $(cut -d ' ' -f 2 <<<"$one")")"
     release_members
     record "$1: leases lost" incidents '<= 0' "$(metric_sum leases_lapsed_total)"
     record "$1: suspicions" incidents '<= 0' $(($(count_suspicions) - suspicions))
-    # The victim's claims are gone with its metrics, so its member's second attempt does not count.
+    # A killed node's claim count is lost with its metrics, so its member's second attempt is not counted as a repeat.
     [ "$victim" != node2 ] || claims=0
     record "$1: attempts repeated" incidents '<= 0' $(($(metric_sum claims_granted_total) - claims - nodes))
 }
@@ -98,7 +98,7 @@ metric_sum() {
     echo "$sum"
 }
 
-# Prints how often a node has logged that a living one is suspect or dead.
+# Prints how often a node has logged a running node as suspect or dead.
 count_suspicions() {
     local node
     for node in "${!daemons[@]}"; do cat "$work/$node.log"; done |

@@ -30,7 +30,7 @@ def line(rows: list[list[str]]) -> list[str]:
     ours, theirs = (summary([row[field] for row in rows], unit) for field in (3, 4))
     judged = ours[0]
     if theirs:
-        # Noise can make a difference of two times negative.
+        # Noise can make a difference between two timings negative.
         judged = ours[0] / theirs[0] if ours[0] >= 0 and theirs[0] > 0 else math.nan
     return [
         work,

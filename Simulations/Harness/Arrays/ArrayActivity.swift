@@ -1,4 +1,4 @@
-/// What a run counts about arrays and dependencies, to show that its checks had something to check.
+/// Array and dependency events that a run counts, to show that its checks were exercised.
 package enum ArrayActivity: String, Sendable, CaseIterable {
     /// All members of an array have succeeded.
     case arrayComplete
@@ -12,15 +12,15 @@ package enum ArrayActivity: String, Sendable, CaseIterable {
     case hugeArrayCanceled
     /// An array has ended with more than one page of results.
     case arrayWithSeveralPages
-    /// An array was collected, and has left one interval of births.
+    /// An array was collected, leaving one interval of submission dots.
     case arrayCollected
     /// The program of a chunk has started.
     case chunkStarted
-    /// The same, for a chunk that had run before.
+    /// The program of a chunk that had run before has started again.
     case chunkRestarted
-    /// The same, for a chunk that has entries.
+    /// The program of a chunk that has `entries` has started.
     case chunkWithEntries
-    /// A chunk has failed, and has named the members that did.
+    /// A chunk has failed, and has listed its failed members.
     case chunkPartlyFailed
     /// A chunk was lost with its node.
     case chunkLost
@@ -36,7 +36,7 @@ package enum ArrayActivity: String, Sendable, CaseIterable {
     case startedAfterAny
     /// A task or chunk has started after the failure of a parent.
     case startedAfterFailure
-    /// A task or chunk has started after an array.
+    /// A task or chunk has started whose parent is an array.
     case startedAfterArray
     /// A chunk of an array with dependencies has started.
     case dependentChunkStarted
@@ -44,7 +44,7 @@ package enum ArrayActivity: String, Sendable, CaseIterable {
     case taskOutputsImported
     /// A container was given the outputs of several chunks of an array.
     case arrayOutputsImported
-    /// A container was given the outputs of a retry, with those of the arrays before it.
+    /// A container was given the outputs of a retry and of the arrays that it retries.
     case retryOutputsImported
     /// A dependent was canceled because a parent's end did not meet its condition.
     case dependentCanceled

@@ -4,9 +4,9 @@ import Model
 import NodeInspection
 import ProtocolInspection
 
-/// Remembers the lock's closes, which chunk each task is, and what nodes owe their clients.
+/// Tracks the lock's closes, which tasks are chunks, and the replies that clients expect.
 struct ArrayChecker {
-    /// The entries of the lock's log up to this one have been read.
+    /// The last entry of the lock's log that has been read.
     var lastRead = FencingToken(generation: 0, index: 0)
     /// Submissions that must be refused, because their node did not know a parent.
     var withUnknownParent: Set<RequestID> = []
@@ -26,7 +26,6 @@ struct ArrayChecker {
 
     // MARK: Events
 
-    /// A client is going to submit an array.
     mutating func add(_ array: TaskID, _ spec: ArraySpec) {
         let parts = PartNames(array: array)
         ledgers[array] = ArrayLedger(spec)
@@ -34,10 +33,9 @@ struct ArrayChecker {
         arraysByOrigin[parts.birth(ofChunk: 0).origin] = array
     }
 
-    /// A task has turned out to be a chunk.
     mutating func identify(_ task: TaskID, as chunk: ChunkID) { chunks[task] = chunk }
 
-    /// The lock has closed a task for the first time; returns the chunk that it is, if any.
+    /// Records the lock's first close of a task; returns the chunk if the task is one.
     mutating func closed(_ close: CommittedClose) -> ChunkID? {
         closes[close.task] = close.outcome
         if let birth = close.birth, let array = arraysByOrigin[birth.origin] {
@@ -48,20 +46,19 @@ struct ArrayChecker {
         return chunk
     }
 
-    /// A claim on a chunk was granted.
     mutating func claimed(_ task: TaskID, at time: Int64) {
         if firstClaims[task] == nil { firstClaims[task] = time }
     }
 
-    /// A chunk's program has started; returns whether that was the first time.
+    /// Records the start of a chunk's program; returns whether it is the first start.
     mutating func didStart(_ task: TaskID, of array: TaskID) -> Bool {
         started[array, default: []].insert(task).inserted
     }
 
-    /// A node has dropped a task from its table; returns whether it is the first.
+    /// Records that a node dropped a task from its table; returns whether none had before.
     mutating func isFirstDrop(of task: TaskID) -> Bool { dropped.insert(task).inserted }
 
-    /// Whether some node has dropped a task from its table, which its disk may not know yet.
+    /// Whether some node has dropped a task from its table, even if not yet on disk.
     func isDropped(_ task: TaskID) -> Bool { dropped.contains(task) }
 
     // MARK: Queries
@@ -69,16 +66,15 @@ struct ArrayChecker {
     /// The committed close of a task, chunk or array.
     func close(of task: TaskID) -> TaskOutcome? { closes[task] }
 
-    /// Whether something holds for every task that the lock has closed.
+    /// Whether `test` holds for every task that the lock has closed.
     func allClosed(satisfy test: (TaskID) -> Bool) -> Bool { closes.keys.allSatisfy(test) }
 
     /// The chunk that a task is known to be.
     func chunk(of task: TaskID) -> ChunkID? { chunks[task] }
 
-    /// The IDs and births of an array's parts.
+    /// The IDs and submission dots of an array's parts.
     func parts(of array: TaskID) -> PartNames { names[array] ?? PartNames(array: array) }
 
-    /// When a chunk was first claimed.
     func firstClaim(of task: TaskID) -> Int64? { firstClaims[task] }
 
     /// The chunks of an array whose programs have started, in no order.

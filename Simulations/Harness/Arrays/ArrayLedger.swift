@@ -1,9 +1,9 @@
 package import Cluster
 package import Model
 
-/// What the lock has committed for the chunks of one array, and what follows from that alone.
+/// The lock's committed closes for one array's chunks, and the state derived from them.
 package struct ArrayLedger: Sendable {
-    /// The array.
+    /// The array's spec.
     package let spec: ArraySpec
     /// The committed close of each chunk that has one.
     package private(set) var closes: [Int: TaskOutcome] = [:]
@@ -17,7 +17,7 @@ package struct ArrayLedger: Sendable {
         self.spec = spec
     }
 
-    /// The lock has closed a chunk.
+    /// Records the lock's close of a chunk.
     package mutating func closed(_ number: Int, _ outcome: TaskOutcome) {
         closes[number] = outcome
         guard outcome.kind != .canceled else { return }
@@ -29,7 +29,7 @@ package struct ArrayLedger: Sendable {
 
     /// The ledger without the cancels of single members that came too late for the array's close.
     ///
-    /// Any other close still counts, so a close that passes over one is noticed.
+    /// All other closes still count, so an array close that ignores one is detected.
     package func settled(by cancels: FinalCancels?) -> ArrayLedger {
         guard let cancels else { return self }
         var ledger = ArrayLedger(spec)
@@ -60,7 +60,7 @@ package struct ArrayLedger: Sendable {
     /// How many members have failed or were lost.
     package var failureCount: Int { (endedCounts[.failed] ?? 0) + (endedCounts[.lost] ?? 0) }
 
-    /// How many members the failed chunks have, with those that succeeded.
+    /// The total size of the failed chunks, including their members that succeeded.
     package var failedChunkMemberCount: Int {
         finished.reduce(0) { $0 + (closes[$1]?.kind == .failed ? size(ofChunk: $1) : 0) }
     }
@@ -89,7 +89,7 @@ package struct ArrayLedger: Sendable {
         finishedChunks.filter { states(ofChunk: $0).contains(.complete) }.compactMap { closes[$0] }
     }
 
-    /// Why the array cannot have ended so; `nil` when it can.
+    /// Why this outcome is impossible for the array; `nil` if it is possible.
     package func objection(to kind: TaskOutcome.Kind, isCancelDue: Bool) -> String? {
         switch kind {
         case .complete where endedCounts[.complete] != spec.indices.count:
@@ -103,7 +103,7 @@ package struct ArrayLedger: Sendable {
         }
     }
 
-    /// Whether no node can start another chunk, however little it knows: the window is closed.
+    /// Whether every open chunk is outside the window, so that not even a stale node can start one.
     package var isSealed: Bool {
         let firstOpen = (0..<spec.chunkCount).first { closes[$0] == nil }
         return firstOpen.map { !isInWindow($0) } ?? true
@@ -124,9 +124,9 @@ package struct ArrayLedger: Sendable {
 }
 
 extension TaskOutcome {
-    /// What the attempt has left, as its close names it.
+    /// The attempt's outputs as recorded in its close, without the checkpoint.
     ///
-    /// Nodes show a task's checkpoint apart from them.
+    /// Nodes show a task's checkpoint separately.
     var storedOutputs: AttemptOutputs {
         var outputs = reason.outputs
         outputs.checkpoint = nil
@@ -135,7 +135,7 @@ extension TaskOutcome {
 }
 
 extension TaskOutcome.Kind {
-    /// The state of a task that has ended so.
+    /// The task state that corresponds to this outcome.
     var shownState: TaskState {
         switch self {
         case .complete: .complete

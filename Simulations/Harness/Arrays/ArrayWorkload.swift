@@ -2,9 +2,8 @@ import Model
 
 /// Draws a run's arrays, dependency graphs and labels.
 ///
-/// It has a sequence of its own, so a run without them is drawn as if they did not exist.
+/// Its own random generator leaves the run's other draws unchanged.
 struct ArrayWorkload {
-    /// How large an array is.
     enum Size {
         /// Up to a few dozen chunks.
         case ordinary
@@ -14,11 +13,10 @@ struct ArrayWorkload {
         case huge
     }
 
-    /// Draws every choice about arrays and dependencies.
     var random: SeededGenerator
     /// The share of the run's tasks that chunks and dependents replace; 0 when there are none.
     private(set) var share = 0.0
-    /// The arrays that are not of the ordinary size.
+    /// The sizes of the run's large and huge arrays.
     private(set) var rareSizes: [Size] = []
     /// Whether some nodes start with a version that has files, but no arrays.
     private(set) var isRollingUpgrade = false
@@ -27,7 +25,7 @@ struct ArrayWorkload {
     static let hugeCount = 1_000_000
     /// The labels by which tasks are canceled in bulk.
     static let labels = ["batch=a", "batch=b"]
-    /// How many chunks of an ordinary array run one after another at most, so that it ends soon.
+    /// The most chunks of an ordinary array that run in sequence, so that it ends soon.
     private static let roundsMax = 8
     /// About how many chunks the cluster has room for at once.
     private static let chunkRoom = 16
@@ -36,9 +34,9 @@ struct ArrayWorkload {
         random = SeededGenerator(seed: Digest.mix(Digest.mix(Digest.start, 2), seed))
     }
 
-    /// Draws the kind of run, as far as the scenario leaves it open.
+    /// Draws the array settings that the scenario leaves open.
     mutating func draw(for scenario: Scenario, hasOlderNodes: Bool) {
-        // Beside older nodes most submissions wait until the faults are over.
+        // With older nodes, most submissions wait until the faults are over.
         share = scenario.arrayShare ?? (hasOlderNodes ? 0.1 : pick([0.2, 0.35, 0.5]))
         guard share > 0 else { return }
         let drawn = (random.happens(0.08), random.happens(0.12), random.happens(0.05))
@@ -56,7 +54,7 @@ struct ArrayWorkload {
 
     // MARK: Graphs
 
-    /// The parents of each task of a graph, by their places in it; parents come first.
+    /// Draws a dependency graph as each task's parent indices; parents come first.
     mutating func graph() -> [[Int]] {
         let count = 2 + random.index(below: 4)
         return switch random.index(below: 4) {
@@ -67,7 +65,7 @@ struct ArrayWorkload {
         }
     }
 
-    /// A dependency on a task; most have a condition that its program can meet.
+    /// Draws a dependency on `parent`, usually with a condition that the parent can meet.
     mutating func dependency(on parent: Job) -> Dependency {
         let likely: Dependency.Condition = parent.isBoundToFail ? .failure : .success
         let condition = random.happens(0.65) ? likely : pick([.success, .any, .any, .failure])
@@ -77,7 +75,7 @@ struct ArrayWorkload {
 
     // MARK: Arrays
 
-    /// Makes an array of a task; its chunks take about `runTime` in all.
+    /// Turns a task spec into an array whose chunks take about `runTime` in total.
     mutating func makeArray(of spec: inout TaskSpec, _ size: Size, runTime: Duration) {
         var array = layout(size)
         let width = min(array.parallelMax, ArrayWorkload.chunkRoom)
@@ -117,7 +115,7 @@ struct ArrayWorkload {
         return array
     }
 
-    /// One range, or two with a gap between them.
+    /// Draws `count` member indices: one range, or two with a gap.
     private mutating func indices(count: Int) -> MemberIndices {
         let firstCount = random.happens(0.3) ? 1 + random.index(below: count) : count
         var indices = MemberIndices()
@@ -137,10 +135,10 @@ struct ArrayWorkload {
 }
 
 extension Job {
-    /// Whether it is an array that never ends by itself within a run.
+    /// Whether the job is an array too large to finish within a run.
     var isHuge: Bool { spec.array?.indices.count == ArrayWorkload.hugeCount }
 
-    /// Whether its program fails in every attempt, for at least one member.
+    /// Whether the job's program fails in every attempt, for at least one member.
     fileprivate var isBoundToFail: Bool {
         let behaviour = Behaviour(of: spec)
         return behaviour.exit.code != 0 || behaviour.startFailure != nil

@@ -4,7 +4,7 @@ import Model
 import NodeInspection
 import ProtocolInspection
 
-/// What nodes show of arrays agrees with the lock's closes, and what they keep of them is bounded.
+/// Checks that nodes' array status matches the lock's closes, and that stored state is bounded.
 extension World {
     /// How long the rows and lock entries of ended chunks may stay once the cluster has settled.
     private static let partLifetime: Duration = .seconds(30)
@@ -44,7 +44,7 @@ extension World {
 
     // MARK: Views
 
-    /// A node's counts add up, and no member has ended by them that has not.
+    /// Checks that a node's member counts add up, and never exceed the ends in the lock.
     ///
     /// Until a failed chunk's result has arrived, the node counts all its members as failed.
     private func progressProblem(
@@ -107,9 +107,9 @@ extension World {
         }
     }
 
-    /// Notes a closed chunk with an attempt that has stored no files, so that its node may keep a folder.
+    /// Notes a closed chunk with an attempt that stored no files, whose node may keep the folder.
     ///
-    /// Its row then stays, also if that node stores the files later: nothing else names them.
+    /// The chunk's row then stays even if the files are stored later: nothing else refers to them.
     func noteFolderRow(of chunk: TaskID, on machine: Machine) {
         guard arrayChecker.close(of: chunk) != nil, mayKeepFolder(chunk, on: machine) else {
             return
@@ -135,7 +135,7 @@ extension World {
             }
     }
 
-    /// Something that a node or the lock still keeps of an ended array, and must not.
+    /// Describes state of an ended array that a node or the lock should have dropped, if any.
     private func leftover(of job: Job) -> String? {
         guard let ledger = arrayChecker.ledgers[job.id] else { return nil }
         let parts = arrayChecker.parts(of: job.id)

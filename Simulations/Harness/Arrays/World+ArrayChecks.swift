@@ -6,14 +6,14 @@ import ProtocolInspection
 
 @testable import Reports
 
-/// The promises about arrays that hold at every step, judged by containers and the lock's closes.
+/// Invariants of arrays, checked at every step against containers and the lock's closes.
 extension World {
     /// The job of a task, or of the array that it is a chunk of.
     func job(owning task: TaskID) -> Job? {
         job(of: arrayChecker.chunk(of: task)?.array ?? ranks.owners[task] ?? task)
     }
 
-    /// The chunk that a task is; a node that has its row tells which.
+    /// Identifies a task as a chunk, asking the machine's node if it is not yet known.
     func chunk(_ task: TaskID, on machine: Machine) -> ChunkID? {
         guard arrays.share > 0, clients.number(of: task) == nil else { return nil }
         if let known = arrayChecker.chunk(of: task) { return known }
@@ -27,7 +27,7 @@ extension World {
     /// Whether the run needs to know what the lock has closed.
     var readsCloses: Bool { arrays.share > 0 || faults.has(.recover) || timed.zone != nil }
 
-    /// Reads the closes that a node is the first to apply, before it can act on them.
+    /// Reads newly applied closes from a node's lock, before the node can act on them.
     func readCloses(from machine: Machine) {
         guard readsCloses, let node = machine.node else { return }
         let last = arrayChecker.lastRead
@@ -59,7 +59,7 @@ extension World {
         }
     }
 
-    /// A chunk's close is true, and lies in the window: so stopping costs `parallelMax` closes.
+    /// Checks that a chunk's close is valid and in the window; a stop costs `parallelMax` closes.
     private func checkClose(_ close: CommittedClose, of chunk: ChunkID, _ job: Job) {
         guard let ledger = arrayChecker.ledgers[job.id] else { return }
         let outcome = close.outcome
@@ -87,7 +87,7 @@ extension World {
         }
     }
 
-    /// An array ends as its chunks did, and only when none of them can run any more.
+    /// Checks that an array's outcome matches its chunks', and that no chunk can still run.
     private func checkClose(_ outcome: TaskOutcome, ofArray job: Job, _ ledger: ArrayLedger) {
         checker.closed(job.id, as: outcome.kind.shownState)
         historyChecker.ended(job.id, at: now)
@@ -119,7 +119,7 @@ extension World {
 
     // MARK: Containers
 
-    /// A chunk's container has the array's command and the chunk's members; an array has none.
+    /// Checks that a chunk's container has the right command and members, and an array has none.
     func checkChunk(_ spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard spec.arrayRole != nil else { return }
         guard let chunk = spec.chunk, let job = job(of: chunk.array),

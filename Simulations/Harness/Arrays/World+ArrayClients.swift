@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// Clients submit arrays and dependency graphs, cancel in bulk, and read what chunks have left.
+/// Simulated clients that submit arrays and dependency graphs, cancel in bulk, and read results.
 extension World {
     /// How many of an array's chunks a client reads at a time.
     private static let readChunkCount = 4
@@ -75,7 +75,7 @@ extension World {
         queue.insert(.client(job.isHuge ? .insist(number) : .cancel(number)), at: due + delay)
     }
 
-    /// Cancels a huge array again and again until it has ended: a cancel can be lost with its disk.
+    /// Repeats a huge array's cancel until it ends, since a cancel can be lost with a node's disk.
     func insistOnCancel(of number: Int) {
         let id = clients.jobs[number].id
         guard arrayChecker.close(of: id) == nil else { return }
@@ -112,7 +112,7 @@ extension World {
 
     func cancel(label: String) {
         guard let machine = anyMember() else { return }
-        // One of the labels is canceled for one submitter, whose neighbours must be left alone.
+        // One label is canceled for a single submitter; others' tasks must be unaffected.
         let first = clients.jobs.first { $0.spec.labels == [label] }
         let submitter = label == ArrayWorkload.labels.last ? first?.spec.submitter : nil
         ask(
@@ -120,7 +120,7 @@ extension World {
             for: .bulkCancel)
     }
 
-    /// A bulk cancel has reached its node: it may end the matching tasks that were submitted so far.
+    /// Records a bulk cancel's arrival, which may cancel the matching tasks submitted so far.
     func noteBulkCancel(
         _ request: RequestID, _ filter: TaskFilter, of submitter: String?, at machine: Machine
     ) {
@@ -135,7 +135,7 @@ extension World {
         arrayChecker.bulkTargets[request] = open
     }
 
-    /// A bulk cancel names every task that was open and still is; its wishes hold like single ones.
+    /// Checks that a bulk cancel lists every open match, and treats each as a single cancel.
     func canceledInBulk(_ request: RequestID, _ tasks: [TaskID], by machine: Machine) {
         for task in arrayChecker.bulkTargets.removeValue(forKey: request) ?? []
         where !tasks.contains(task) && machine.node?.task(task)?.state.isTerminal == false {

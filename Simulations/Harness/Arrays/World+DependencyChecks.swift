@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// The promises about dependencies, judged by containers and the lock's closes.
+/// Invariants of dependencies, checked against containers and the lock's closes.
 extension World {
     /// Nothing starts before the closes of its parents are committed and meet their conditions.
     func checkParents(of id: ContainerID, on machine: Machine) {
@@ -40,7 +40,7 @@ extension World {
         }
     }
 
-    /// The outputs that a job takes from those of its parents that have left any, with their marks.
+    /// The parents' output trees and marks that a job imports; parents without outputs are skipped.
     func imports(of job: Job) -> [ImportedFiles] {
         job.spec.dependencies.compactMap { dependency in
             guard let path = dependency.upload else { return nil }
@@ -52,9 +52,9 @@ extension World {
         }
     }
 
-    /// Whether a parent whose outputs a job takes could not store all of them, or has lost some.
+    /// Whether a parent whose outputs a job imports could not store all of them, or has lost some.
     ///
-    /// A node that has not heard of a retry yet may collect the array before it.
+    /// A node that does not know of a retry yet may collect the original array.
     func hasParentWithoutOutputs(_ job: Job) -> Bool {
         job.spec.dependencies.filter { $0.upload != nil }.contains { dependency in
             outputs(of: dependency.parent).contains { $0.failure != nil }
@@ -62,7 +62,7 @@ extension World {
         }
     }
 
-    /// What a parent has left, with its chunks or its ranks, in order.
+    /// A parent's outputs, including those of its chunks or ranks, in order.
     private func outputs(of parent: TaskID) -> [AttemptOutputs] {
         outputCloses(of: parent).map(\.storedOutputs) + (ranks.outputs[parent] ?? [])
     }
@@ -77,7 +77,7 @@ extension World {
 
     // MARK: Ends
 
-    /// Whether a close has a true reason in the job's parents, and names it.
+    /// Whether a close's reason names a parent that really is unmet or collected.
     func isEndedByParents(_ job: Job, _ outcome: TaskOutcome) -> Bool {
         let named = job.spec.dependencies.filter { outcome.reason.message.contains("\($0.parent)") }
         switch outcome.kind {
@@ -106,7 +106,7 @@ extension World {
             && job(of: dependency.parent).flatMap(unmetParent) != nil
     }
 
-    /// The rule in the checker's own words, so that a mistake in the core's is noticed.
+    /// Reimplements the core's dependency rule, so that a mistake in the core is detected.
     private static func isMet(_ condition: Dependency.Condition, by end: TaskOutcome.Kind) -> Bool {
         switch (condition, end) {
         case (.any, _), (.start, _), (.member, _), (.success, .complete), (.failure, .failed),
@@ -118,7 +118,7 @@ extension World {
 
     // MARK: Collection
 
-    /// The dependents of a task that a node knows, and whose closes it does not.
+    /// The dependents of a task that are in a node's table and have no committed close.
     func openDependents(of parent: TaskID, on machine: Machine) -> [Job] {
         clients.jobs.filter { job in
             job.spec.dependencies.contains { $0.parent == parent }
@@ -126,7 +126,7 @@ extension World {
         }
     }
 
-    /// The node that drops a task before any other knows no dependent that still needs it.
+    /// Checks that the first node to drop a task knows no dependent that still needs it.
     func checkDependents(ofDropped task: TaskID, by machine: Machine) {
         guard arrays.share > 0, arrayChecker.close(of: task) != nil,
             arrayChecker.isFirstDrop(of: task)
@@ -138,7 +138,7 @@ extension World {
         )
     }
 
-    /// Whether a job cannot go on because of a parent that is gone, or that is excused itself.
+    /// Whether a job may stay unfinished, because a parent is gone or may stay unfinished itself.
     func isExcusedByParent(_ job: Job) -> Bool {
         guard !job.spec.dependencies.isEmpty else { return false }
         let nodes = machines.filter { !absentees.contains($0.index) }.compactMap(\.node)
@@ -156,7 +156,7 @@ extension World {
 }
 
 extension ImportedFiles {
-    /// The import with nothing but its parts' trees and marks.
+    /// A copy of the import that keeps only its parts' trees and marks.
     fileprivate var treesOnly: ImportedFiles {
         let parts = parts.map { OutputPart(tree: $0.tree, marks: $0.marks) }
         return ImportedFiles(parent: parent, parts: parts, path: path)

@@ -1,23 +1,23 @@
 import Cluster
 import Model
 
-/// What can happen with the options that Slurm's commands need; a run counts each.
+/// Events that a run counts for the task options behind Slurm's commands.
 package enum MemberActivity: CaseIterable, Sendable {
     /// A dependent started while its parent had started and not ended.
     case startedBesideParent
-    /// A member started after the success of its counterpart.
+    /// An array member started after the same index of its parent array succeeded.
     case startedAfterMember
-    /// A member was closed because its counterpart had not succeeded.
+    /// A member was closed because its parent's same index had not succeeded.
     case closedAfterMember
-    /// A waiting member was closed at a client's wish.
+    /// A client canceled a single waiting array member.
     case canceledAlone
     /// A task started that excludes a node by its name.
     case avoidedNode
 }
 
-/// Lets tasks wait for a parent's start or for its members, avoid nodes, and lose single members to a cancel.
+/// Adds `start` and `member` dependencies, node exclusions, and cancels of single members.
 ///
-/// It has its own generator, so that a run without all that is the same as ever.
+/// Its own random generator leaves the run's other draws unchanged.
 struct MemberWorkload {
     var random: SeededGenerator
     let isOn: Bool
@@ -33,7 +33,7 @@ struct MemberWorkload {
 }
 
 extension World {
-    /// Changes some of a job's conditions, and plans cancels of its members.
+    /// Changes some of a job's dependency conditions, and plans cancels of its members.
     func equipMembers(of job: inout Job, at due: Int64) {
         guard members.isOn, !job.isHuge, job.spec.retried.isEmpty else { return }
         let isSingly = job.spec.array?.chunkSize == 1
@@ -66,7 +66,7 @@ extension World {
         ask(machine, .cancelMember(chunk), for: .meddle)
     }
 
-    /// Nothing starts before its parent has, after its counterpart has failed, or on a node that it excludes.
+    /// Checks a start against the task's node exclusions and its `start` and `member` dependencies.
     func checkProgress(before id: ContainerID, on machine: Machine) {
         guard members.isOn, let job = job(owning: id.task) else { return }
         members.started.insert(id.task)
@@ -94,7 +94,7 @@ extension World {
         }
     }
 
-    /// Whether a close ends one member without running it; fails unless that has a true cause.
+    /// Whether a close cancels one member without running it; reports a violation if unjustified.
     func isMemberCancel(_ outcome: TaskOutcome, of chunk: ChunkID, _ job: Job) -> Bool {
         guard case .memberCanceled = outcome.reason.cause else {
             return !job.parents(.member).isEmpty && isEndedByParents(job, outcome)

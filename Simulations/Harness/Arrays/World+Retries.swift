@@ -1,12 +1,12 @@
 import Cluster
 import Model
 
-/// Clients retry arrays and take the retries' files; the cluster keeps what a retry continues.
+/// Simulated clients that retry arrays, and the check that retried arrays are kept.
 extension World {
-    /// How long a client waits before it looks at its array again.
+    /// The polling interval, in nanoseconds.
     private static let retryPollTime: Int64 = 500_000_000
 
-    /// Lets the client of an array with files wait for its end.
+    /// Schedules a poll for the end of an array with files, in order to retry it.
     func planRetry(of number: Int, after due: Int64) {
         let job = clients.jobs[number]
         guard scenario.hasRetries, scenario.features >= .release3, job.spec.array != nil,
@@ -15,7 +15,7 @@ extension World {
         queue.insert(.client(.retryArray(number)), at: due + World.retryPollTime)
     }
 
-    /// Submits the rest of an ended array, as the API does, and a task that takes all files.
+    /// Resubmits an ended array's incomplete members, and a task that imports all files.
     func retryArray(_ number: Int) {
         let original = clients.jobs[number]
         guard isSafetyPhase, let array = original.spec.array else { return }
@@ -42,7 +42,7 @@ extension World {
         plan(gather, at: due)
     }
 
-    /// The arrays whose outputs a parent gives: those that it is a retry of, and itself.
+    /// The tasks whose outputs a parent provides: the arrays that it retries, then itself.
     func sources(of parent: TaskID) -> [TaskID] {
         (job(of: parent)?.spec.retried.map(\.id) ?? []) + [parent]
     }
@@ -55,7 +55,7 @@ extension World {
         }
     }
 
-    /// The node that drops an array before any other has no retry of it that is still kept.
+    /// Checks that the first node to drop an array has no retry of it that is still kept.
     func checkRetries(ofDropped array: TaskID, by machine: Machine) {
         let kept = retries(of: array, on: machine).first { !arrayChecker.isDropped($0.id) }
         guard let kept else { return }

@@ -1,14 +1,13 @@
 import Model
 
-/// Gives some tasks checkpoints, and reasons to need them.
+/// Gives some tasks checkpoints, and interruptions that make them resume.
 ///
-/// It has its own generator, so that a run without checkpoints is the same as ever.
+/// Its own random generator leaves the run's other draws unchanged.
 struct CheckpointWorkload {
     private var taskShare = 0.0
     var random: SeededGenerator
-    /// Whether the run has checkpoints.
     private(set) var isOn = false
-    /// The machine that gets no message of the task table for a while, so that a release can overtake them.
+    /// The machine that misses task-table messages for a while, so a release can arrive first.
     private var deaf: (machine: Int, until: Int64)?
 
     init(seed: UInt64) {
@@ -21,7 +20,7 @@ struct CheckpointWorkload {
         taskShare = scenario.checkpointShare
     }
 
-    /// Most of these tasks outlast a few intervals, and some run in slices.
+    /// Enables checkpoints for some tasks; most outlast a few intervals, and some time out.
     mutating func equip(_ spec: inout TaskSpec) {
         guard isOn, random.happens(taskShare) else { return }
         spec.checkpoint = CheckpointSpec(folder: "ckpt", interval: .seconds(1))
@@ -34,7 +33,7 @@ struct CheckpointWorkload {
         if spec.restart == .onNodeLoss { spec.restart = .onFailure(restartsMax: 2) }
     }
 
-    /// A task was granted: now and then another machine hears nothing of its attempt.
+    /// After a grant, sometimes cuts another machine off from task-table messages.
     mutating func granted(to holder: Int, among count: Int, at now: Int64) {
         guard count > 1, now >= deaf?.until ?? .min, random.happens(0.5) else { return }
         let machine = (holder + 1 + random.index(below: count - 1)) % count
@@ -46,7 +45,7 @@ struct CheckpointWorkload {
         deaf.map { $0.machine == machine && now < $0.until } ?? false
     }
 
-    /// Lets a task take the files of a parent with checkpoints however that ends.
+    /// Often changes a dependency on a parent with checkpoints to import its files after any end.
     mutating func take(from parent: Job, by dependency: Dependency) -> Dependency {
         guard parent.spec.checkpoint != nil, parent.spec.array == nil, random.happens(0.7) else {
             return dependency

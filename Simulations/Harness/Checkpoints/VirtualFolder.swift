@@ -5,27 +5,24 @@ import Model
 /// The program saves at a steady pace, and once more when it exits by itself. Each save takes a while, so
 /// a program that is killed may leave half of one.
 struct VirtualFolder {
-    /// What the folder holds.
     enum Content: Hashable {
-        /// What was put there before the start.
+        /// The checkpoint that was restored before the start, if any.
         case restored(FileTree?)
         /// The attempt's save with this number.
         case saved(Int)
-        /// A part of that save.
+        /// The partly written save with this number.
         case torn(Int)
     }
 
     /// How long a save takes, in nanoseconds.
     private static let saveTime: Int64 = 250_000_000
 
-    /// The checkpoint that was put in place.
     let restored: Checkpoint?
     /// The time from the start of one save to that of the next, in nanoseconds.
     let pace: Int64
     var started: Int64?
     /// When the node first asked the program to end.
     var stopped: Int64?
-    /// When and how it ended.
     var end: (time: Int64, exit: ExitStatus?)?
 
     /// The last whole save that was made by this time.
@@ -34,7 +31,7 @@ struct VirtualFolder {
         return count == 0 ? .restored(restored?.tree) : .saved(count)
     }
 
-    /// What the ended program has left; `nil` while it runs.
+    /// The folder's content after the program has ended; `nil` while it runs.
     var left: Content? {
         guard let end else { return nil }
         let count = saveCount(begunBy: end.time)
@@ -43,12 +40,12 @@ struct VirtualFolder {
         return isWhole ? lastWhole(at: end.time) : .torn(count)
     }
 
-    /// What a reading at this time finds.
+    /// The content that a read of the folder returns at this time.
     func content(at time: Int64) -> Content? {
         end.map { $0.time <= time } == true ? left : lastWhole(at: time)
     }
 
-    /// From when on a reading finds this content.
+    /// When the folder first has this content.
     func firstTime(of content: Content) -> Int64 {
         switch content {
         case .restored: started ?? 0
@@ -58,7 +55,7 @@ struct VirtualFolder {
         }
     }
 
-    /// Whether nothing was written since before the stop.
+    /// Whether the folder still holds the last save completed before the stop request.
     var wasQuiet: Bool { end.map { lastWhole(at: min(stopped ?? $0.time, $0.time)) } == left }
 
     private func saveCount(begunBy time: Int64) -> Int {

@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// The promises about checkpoints.
+/// Invariants of checkpoints.
 extension World {
     // MARK: Starts
 
@@ -31,13 +31,13 @@ extension World {
         checker.fail("\(machine.name) created \(id) from a half-written checkpoint", at: now)
     }
 
-    /// An attempt's row says where it begins, and says so if a newer checkpoint was recorded.
+    /// Checks that an attempt's row names its starting checkpoint, and flags a stale one.
     func checkResumption(of id: ContainerID, on machine: Machine) {
         guard let attempt = checkpointLedger.attempts[id], let status = machine.node?.task(id.task)
         else { return }
         let restored = attempt.folder.restored
         let row = status.attempts.last { $0.token == id.token }
-        // Another node may have written the row off; the lease then ends the attempt.
+        // Another node may have marked the row as ended; the lease then ends the attempt.
         guard row?.phase.isTerminal != true else { return }
         guard let start = row?.start, start.time == restored?.time else {
             return checker.fail("\(machine.name) does not say where \(id) begins", at: now)
@@ -53,7 +53,7 @@ extension World {
             }
             checker.fail("\(machine.name) gave up on the checkpoint of \(id) too early", at: now)
         case nil:
-            // A copy of a node answers in its name, and knows less.
+            // A duplicate node replies under the original's identity, with older state.
             guard !wasCopyAround, let granted = checkpointLedger.grants[id],
                 let newest = checkpointLedger.newest(of: id.task, before: granted),
                 restored.map({ $0 < newest.checkpoint }) ?? true,
@@ -65,7 +65,7 @@ extension World {
         }
     }
 
-    /// The lock does not count a preempted attempt, so only its node or its row can tell of it.
+    /// Whether the node may not know of the checkpoint: the lock does not count preempted attempts.
     private func isBeyondKnowing(
         _ entry: CheckpointLedger.Entry, _ status: TaskStatus, on machine: Machine
     ) -> Bool {
@@ -116,7 +116,7 @@ extension World {
         }
     }
 
-    /// A folder that the store has set aside stays with its task, until later ones take its place.
+    /// Checks that a set-aside folder stays in its task's record until later ones replace it.
     private func checkSetAside(
         of id: ContainerID, _ attempt: CheckpointLedger.Attempt, _ status: TaskStatus,
         on machine: Machine
@@ -157,7 +157,7 @@ extension World {
         checker.fail("\(machine.name) recorded a checkpoint of \(id) that has no copy", at: now)
     }
 
-    /// A planned stop loses nothing: when its node reports it, the table has what the program left.
+    /// Checks that when a node reports a planned stop, its table has the program's last save.
     private func checkFinal(
         of id: ContainerID, _ attempt: CheckpointLedger.Attempt, _ newest: Checkpoint?,
         on machine: Machine
@@ -193,7 +193,7 @@ extension World {
         return status.state.isTerminal ? .outputs : .checkpoint
     }
 
-    /// The checkpoints, and the folders set aside, of each task that the cluster keeps.
+    /// The trees of a job's checkpoints and set-aside folders, unless the job was collected.
     func keptCheckpoints(of job: Job) -> [BlobDigest] {
         guard job.spec.checkpoint != nil, !checker.isCollected(job.id) else { return [] }
         guard let status = machines.first?.node?.task(job.id) else { return [] }

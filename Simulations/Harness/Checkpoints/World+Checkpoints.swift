@@ -1,9 +1,9 @@
 import Cluster
 import Model
 
-/// The runner's part in checkpoints: it follows each attempt's folder, and stores it when asked.
+/// The simulated runner's checkpoints: tracks each attempt's folder, and stores it on request.
 extension World {
-    /// Takes note of a command for a container, and checks the start of one with checkpoints.
+    /// Tracks a container command, and checks the start of a container with checkpoints.
     func followFolder(_ command: ContainerCommand, on id: ContainerID, of machine: Machine) {
         guard checkpoints.isOn else { return }
         switch command {
@@ -26,7 +26,6 @@ extension World {
         }
     }
 
-    /// The core asks for a checkpoint.
     func noteRequest(_ request: CheckpointRequest, of id: ContainerID, on machine: Machine) {
         guard let attempt = checkpointLedger.attempts[id], attempt.folder.started != nil else {
             return
@@ -67,7 +66,7 @@ extension World {
         return tree.digest == request.previous ? .unchanged : keep(tree, on: machine)
     }
 
-    /// Stores a folder that may hold half a save.
+    /// Stores a folder that may hold a partly written save.
     func setAside(_ tree: FileTree?, of id: ContainerID, on machine: Machine) -> CheckpointResult {
         count(.checkpointInterrupted)
         guard let tree else { return .notStored(CheckpointFailure(.interrupted)) }
@@ -83,7 +82,7 @@ extension World {
         return .stored(tree)
     }
 
-    /// Open tasks pin their checkpoints, which must leave room in a tight budget.
+    /// A small checkpoint size if the blob budget is tight, since open tasks pin their checkpoints.
     var checkpointSizeBytes: UInt64? { files.isBudgetTight ? 10_000 : nil }
 
     /// The tree of a folder's content; `nil` for an empty one.

@@ -1,11 +1,11 @@
 import Cluster
 import Model
 
-/// The runner's part in the checkpoints of ranks, and the promise that each is one round's folder.
+/// Simulates the checkpoint rounds of ranks, and checks that each is a consistent snapshot.
 ///
-/// Every rank saves at its own pace, so a round that skips a step soon merges folders of different times.
+/// Ranks save at different paces, so a skipped step soon merges folders of different times.
 extension World {
-    /// Carries out one step of a round.
+    /// Performs one step of a checkpoint round.
     func storeStep(
         _ request: CheckpointRequest, of id: ContainerID, _ folder: VirtualFolder,
         on machine: Machine
@@ -35,7 +35,7 @@ extension World {
         return .stored(part)
     }
 
-    /// As the runner does, it knows only what the parts say, and not when the ranks held them.
+    /// Merges the ranks' parts like the real runner, without knowing when each was read.
     private func merge(
         _ parts: [BlobDigest?], _ request: CheckpointRequest, of id: ContainerID,
         on machine: Machine
@@ -71,7 +71,7 @@ extension World {
         return tree.digest == request.previous ? .unchanged : keep(tree, on: machine)
     }
 
-    /// The containers of an attempt's ranks whose programs have started, from 0.
+    /// The containers of an attempt's ranks whose programs have started, in rank order.
     private func containers(of attempt: ContainerID) -> [ContainerID] {
         (ranks.attempts[attempt]?.roster.entries ?? []).enumerated().map {
             ContainerID(task: RankNames(task: attempt.task).id(of: $0), token: $1.token)
@@ -87,7 +87,7 @@ extension World {
         return zip(folders, parts).allSatisfy { $0.content(at: time) == $1.content }
     }
 
-    /// Without faults, ranks that have all ended by themselves lose nothing.
+    /// Checks that, without faults, ranks that all exited by themselves get a final checkpoint.
     func checkFinalRound(
         of id: ContainerID, _ attempt: CheckpointLedger.Attempt, on machine: Machine
     ) {

@@ -1,9 +1,9 @@
 package import Cluster
 package import Model
 
-/// What must hold at every step; remembers the first violation.
+/// Checks the safety invariants at every step, and keeps the first violation.
 package struct Checker: Sendable {
-    /// The first broken promise, if any.
+    /// The first invariant violation, if any.
     package private(set) var violation: Violation?
     private var grants: [TaskID: (token: FencingToken, node: String)] = [:]
     private var holders: [ContainerID: String] = [:]
@@ -13,11 +13,11 @@ package struct Checker: Sendable {
     /// Collected records that a crash or a full disk has left on a node's disk.
     private var undeleted: [String: Set<TaskID>] = [:]
     private var starts: [TaskID: Set<ContainerID>] = [:]
-    /// Of programs that ended by their own doing.
+    /// Exit codes of programs that ended by themselves.
     private var exitCodes: [TaskID: Set<Int32>] = [:]
-    /// Of those that were ended because their run time was up.
+    /// Exit codes of programs stopped by their timeout.
     private var timedOutCodes: [TaskID: Set<Int32>] = [:]
-    /// The tasks of which an attempt gave way to a reservation.
+    /// The tasks with an attempt that was stopped to make room for a reservation.
     private var displaced: Set<TaskID> = []
     /// The attempts that were preempted, and so count towards no limit.
     private var uncounted: Set<ContainerID> = []
@@ -30,7 +30,7 @@ package struct Checker: Sendable {
     /// Makes a checker that has seen nothing.
     package init() {}
 
-    /// Takes note of a broken promise; only the first counts.
+    /// Records a violation; only the first is kept.
     package mutating func fail(_ message: String, at time: Int64) {
         if violation == nil { violation = Violation(message: message, time: time) }
     }
@@ -50,7 +50,7 @@ package struct Checker: Sendable {
         holders[ContainerID(task: task, token: token)] = node
     }
 
-    /// A container is made by the one node that was granted its token, and for no collected task.
+    /// Checks that a container's node was granted its token, and that its task was not collected.
     package mutating func created(_ id: ContainerID, on node: String, at time: Int64) {
         if let others = collected[id.task], let other = others.min() {
             fail(
@@ -64,7 +64,7 @@ package struct Checker: Sendable {
             at: time)
     }
 
-    /// A record leaves a disk: only the end of its task allows that.
+    /// Checks that an acknowledged task's record is deleted from a disk only after the task ends.
     package mutating func dropped(
         _ task: TaskID, isAcknowledged: Bool, by node: String, at time: Int64
     ) {
@@ -72,13 +72,13 @@ package struct Checker: Sendable {
         fail("task \(task) was acknowledged and has not ended, but \(node) dropped it", at: time)
     }
 
-    /// A node has collected a task: its record does not come back there.
+    /// Records that a node collected a task, which must not reappear there.
     package mutating func collected(_ task: TaskID, by node: String) {
         collected[task, default: []].insert(node)
         undeleted[node]?.remove(task)
     }
 
-    /// A node starts with these records on its disk: a deletion that it asked for was not done.
+    /// Notes the collected records still on a starting node's disk, whose deletion was lost.
     package mutating func found(_ tasks: [TaskID], by node: String) {
         undeleted[node] = Set(tasks.filter { collected[$0]?.contains(node) == true })
     }
@@ -86,7 +86,7 @@ package struct Checker: Sendable {
     /// Whether some node has collected a task.
     package func isCollected(_ task: TaskID) -> Bool { collected[task] != nil }
 
-    /// A record is written to a disk.
+    /// Checks that a node does not write a record that it has collected.
     package mutating func wrote(_ task: TaskID, by node: String, at time: Int64) {
         guard !collected.isEmpty, collected[task]?.contains(node) == true,
             undeleted[node]?.contains(task) != true
@@ -94,7 +94,7 @@ package struct Checker: Sendable {
         fail("task \(task) reappeared on \(node) after garbage collection", at: time)
     }
 
-    /// A node has lost its disk, or has an old copy of it: it may take in anything again.
+    /// Allows collected tasks to reappear on a node whose disk was lost or rolled back.
     package mutating func forgets(_ node: String) {
         for task in collected.keys { collected[task]?.remove(node) }
     }
@@ -110,8 +110,8 @@ package struct Checker: Sendable {
         lockTables[place] = (digest, node)
     }
 
-    /// What is committed once stands for ever: the same entry at the same index, on every voter and
-    /// after every restart, no-ops included (Raft paper, figure 3, State Machine Safety).
+    /// Checks that a committed entry is the same on every voter and after every restart, no-ops
+    /// included (Raft paper, figure 3, State Machine Safety).
     package mutating func committed(
         _ place: FencingToken, term: UInt64, print: UInt64, by node: String, at time: Int64
     ) {
@@ -128,11 +128,10 @@ package struct Checker: Sendable {
 
     // MARK: Containers
 
-    /// No two copies of a task run at the same time, wherever.
+    /// Checks that no two attempts of a task run at the same time on any nodes.
     ///
-    /// One that is killed at this very moment (`isOver`) does not count. Attempts do not go back to
-    /// an earlier token, nor are there more of them than the task's policy allows, if it says how
-    /// many; and none comes after a confirmed end.
+    /// An attempt that is being killed (`isOver`) does not count. Also checks that tokens never go
+    /// back, that attempts stay within `attemptsMax`, and that none starts after a confirmed end.
     package mutating func started(
         _ id: ContainerID, on node: String, at time: Int64, isOver: Bool = false,
         attemptsMax: Int? = nil
@@ -148,7 +147,7 @@ package struct Checker: Sendable {
                 "task \(id.task) started on \(node) with token \(id.token) after it ran with \(last)",
                 at: time)
         }
-        // What is lost may go on where its node stood still, until the lease is over.
+        // A lost attempt may resume on a node that was suspended, until its lease ends.
         let goesOn = started[id.task] == id.token && outcomes[id.task] == .lost
         if !isOver, !goesOn, let end = outcomes[id.task] {
             fail(
@@ -164,17 +163,17 @@ package struct Checker: Sendable {
         live[id.task, default: []].append((id, node))
     }
 
-    /// A node has decided to stop an attempt for another task.
+    /// Records that an attempt is being preempted for another task.
     package mutating func preempted(_ id: ContainerID) { uncounted.insert(id) }
 
-    /// A program stands still with its machine; it counts again once it goes on.
+    /// Stops counting a program as running while its machine is suspended.
     package mutating func suspended(_ id: ContainerID, on node: String) {
         live[id.task]?.removeAll { $0.id == id && $0.node == node }
         if live[id.task]?.isEmpty == true { live[id.task] = nil }
     }
 
-    /// A program has ended; the exit is `nil` when its machine stopped, the cause when its node did
-    /// not end it.
+    /// Records a program's end; `exit` is `nil` if its machine stopped, and `cause` is `nil` if its
+    /// node did not end it.
     package mutating func ended(
         _ id: ContainerID, exit: ExitStatus?, because cause: EndCause? = nil, on node: String
     ) {
@@ -184,7 +183,7 @@ package struct Checker: Sendable {
         completions[id.task, default: 0] += 1
     }
 
-    /// A task may be shown with this exit: that of its program, or of a rank that failed.
+    /// Records an exit that a task's status may show: its program's, or a failed rank's.
     package mutating func exited(_ task: TaskID, with exit: ExitStatus, because cause: EndCause?) {
         switch cause {
         case .displaced: displaced.insert(task)
@@ -205,12 +204,12 @@ package struct Checker: Sendable {
 
     // MARK: Ends
 
-    /// The lock has closed a task for a reason that is not in its attempts, and that others check.
+    /// Records a close whose reason is not an attempt's result; other checks verify it.
     package mutating func closed(_ task: TaskID, as state: TaskState) { outcomes[task] = state }
 
-    /// A confirmed end is true, and never changes, whoever shows it.
+    /// Checks that a confirmed end is justified, and is the same on every node at all times.
     ///
-    /// With `lackedInputs` an attempt has waited in vain for the task's inputs, which is a failure.
+    /// `lackedInputs` means that an attempt timed out waiting for its inputs, which is a failure.
     package mutating func saw(
         _ status: TaskStatus, wasCancelWished: Bool, lackedInputs: Bool = false, by node: String,
         at time: Int64
@@ -244,14 +243,14 @@ package struct Checker: Sendable {
         }
     }
 
-    /// Whether an attempt has failed as it is told: its program ended so, or could not be started.
+    /// Whether an attempt really exited, or failed to start, with the status's exit code.
     ///
-    /// With 0 only when its time was up, which may have been at the moment at which it ended.
+    /// Code 0 is a failure only with a timeout, which may have expired just as the program ended.
     private func hasFailed(_ status: TaskStatus) -> Bool {
         guard let code = status.exit?.code else { return false }
         if Behaviour(of: status.spec).startFailure?.code == code { return true }
         if timedOutCodes[status.id]?.contains(code) == true { return true }
-        // Giving way fails only a task that may not restart.
+        // Being displaced fails only a task that may not restart.
         let mayBeLast = status.spec.restart == .never || status.spec.attemptsMax != nil
         if code == 137, mayBeLast, displaced.contains(status.id) { return true }
         return exitCodes[status.id]?.contains(code) == true
@@ -262,7 +261,7 @@ package struct Checker: Sendable {
     package func outcome(of task: TaskID) -> TaskState? { outcomes[task] }
 }
 
-/// A broken promise, and when it broke.
+/// An invariant violation and its time.
 package struct Violation: Error, Hashable, Sendable, CustomStringConvertible {
     /// What is wrong.
     package var message: String

@@ -3,7 +3,7 @@ import Gossip
 import Model
 import NodeInspection
 
-/// Events and effects in a line each, for people who read a trace.
+/// Formats events and effects as one line each, for traces.
 enum Description {
     static func of(_ event: NodeEvent) -> String {
         switch event {

@@ -1,14 +1,14 @@
 package import Model
 
-/// Checks that an ended task is kept for as long as the limits of the history say.
+/// Checks that an ended task is kept for as long as the history limits require.
 package struct HistoryChecker: Sendable {
     /// Why a task may be collected.
     package enum Verdict: Equatable, Sendable {
-        /// Its retention has passed.
+        /// The task's retention has passed.
         case expired
         /// Enough other tasks have ended.
         case cut
-        /// It may not be collected yet.
+        /// The task may not be collected yet.
         case early
     }
 
@@ -17,7 +17,7 @@ package struct HistoryChecker: Sendable {
     /// Makes a checker that has seen no end.
     package init() {}
 
-    /// A node shows a confirmed end; the first one counts.
+    /// Records when a task's confirmed end was first shown.
     package mutating func ended(_ task: TaskID, at time: Int64) {
         if ends[task] == nil { ends[task] = time }
     }

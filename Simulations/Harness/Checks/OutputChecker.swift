@@ -1,20 +1,20 @@
 package import Cluster
 package import Model
 
-/// Checks that an ended task shows the outputs of the attempt whose outcome stands, and no others.
+/// Checks that an ended task shows only the outputs of the attempt that decided its outcome.
 package struct OutputChecker: Sendable {
-    /// What one attempt's node asked of its blob store, and what that answered.
+    /// One attempt's requests to store its outputs, and the blob store's replies.
     private struct Attempt {
         var hasRun = false
-        /// Whether its container disappeared, so that there was nothing to store.
+        /// Whether the container disappeared, so that there was nothing to store.
         var hasVanished = false
-        /// When the outputs were asked for, while the answer is outstanding.
+        /// The time of the pending request to store the outputs, if any.
         var asked: Int64?
-        /// Whether an answer took so long that the node may have gone on without it.
+        /// Whether a reply was so late that the node may have timed out.
         var wasLate = false
-        /// Whether the daemon died before an answer, and a later one asked again.
+        /// Whether the daemon died before a reply, and asked again after its restart.
         var wasInterrupted = false
-        /// There can be several, because a restarted daemon asks again.
+        /// The store's replies; a restarted daemon asks again, so there can be several.
         var answers: Set<AttemptOutputs> = []
     }
 
@@ -32,10 +32,10 @@ package struct OutputChecker: Sendable {
 
     // MARK: Events
 
-    /// A claim was granted to a node, whose newest attempt at the task is then `latest`.
+    /// Records a grant; `latest` is the newest attempt at the task in the node's table.
     ///
-    /// Only the newest claim can close a task. If it makes no attempt of its own, it closes the end
-    /// that an earlier one has reported.
+    /// Only the newest claim can close a task. If it starts no attempt of its own, it closes the
+    /// task with the result of an earlier attempt.
     package mutating func granted(_ claim: ContainerID, latest: FencingToken?) {
         claims[claim.task] = (claim.token, latest)
     }
@@ -55,9 +55,9 @@ package struct OutputChecker: Sendable {
     /// A daemon died while it stored an attempt's final checkpoint, which comes before the outputs.
     package mutating func interrupted(_ id: ContainerID) { attempts[id]?.wasInterrupted = true }
 
-    /// The blob store has answered.
+    /// Records the blob store's reply.
     ///
-    /// With `mayDropMarks` an older member may keep the node from recording the marks.
+    /// With `mayDropMarks`, an older member may prevent recording `marks`.
     package mutating func stored(
         _ outputs: AttemptOutputs, of id: ContainerID, at time: Int64, mayDropMarks: Bool = false
     ) {
@@ -71,9 +71,9 @@ package struct OutputChecker: Sendable {
         attempts[id] = attempt
     }
 
-    /// A node shows an ended task; returns what is wrong with its outputs.
+    /// Checks the outputs that a node shows for an ended task; returns the problem, if any.
     ///
-    /// Without `storesLogs` an older member may have kept a task without files from storing its log.
+    /// Without `storesLogs`, a task without files may lack its log because of an older member.
     package mutating func saw(_ status: TaskStatus, storesLogs: Bool, at time: Int64) -> String? {
         if status.isUnconfirmed { return foreignTrees(in: status, of: status.token) }
         let (known, committed) = (confirmed[status.id], status.outputs.committed)
@@ -97,7 +97,7 @@ package struct OutputChecker: Sendable {
     /// The outputs of a task's confirmed outcome.
     package func outputs(of task: TaskID) -> AttemptOutputs? { confirmed[task] }
 
-    /// The attempt whose outcome stands, once the task is closed.
+    /// The attempt that decided a closed task's outcome.
     package func standingAttempt(of task: TaskID) -> FencingToken? { claims[task]?.closes }
 
     /// Whether the task was closed by a later claim than that of its attempt.
@@ -108,14 +108,14 @@ package struct OutputChecker: Sendable {
     /// Whether the blob store has ever answered for this attempt.
     package func wasStored(_ id: ContainerID) -> Bool { attempts[id]?.answers.isEmpty == false }
 
-    /// Whether these are outputs that an attempt has stored, or it may have gone without any.
+    /// Whether the attempt stored these outputs, or they are empty and it may have stored none.
     package func mayShow(_ outputs: AttemptOutputs, of id: ContainerID) -> Bool {
         let attempt = attempts[id] ?? Attempt()
         return attempt.answers.contains(outputs)
             || outputs.trees.isEmpty && (attempt.answers.isEmpty || attempt.wasLate)
     }
 
-    /// Only a canceled or lost task shows other outputs than its close, and only what an attempt has stored.
+    /// Checks that outputs from an attempt's row were stored, and the task is canceled or lost.
     private func problem(withOutputsFromRowIn status: TaskStatus) -> String? {
         guard status.state == .canceled || status.state == .lost || status.isCanceledMember else {
             return "its outputs are not those of its close"
@@ -130,9 +130,9 @@ package struct OutputChecker: Sendable {
         return isStored || shown.trees.isEmpty ? nil : "none of its attempts stored its outputs"
     }
 
-    /// A canceled task has the files of the last attempt that ran on every node that knows its end.
+    /// Checks that a canceled task shows the files of its last started attempt.
     ///
-    /// That holds whichever node closed it. A chunk's attempt may be made up from its result.
+    /// This holds whichever node closed it. Chunks are exempt: their attempt may be synthesised.
     private func droppedOutputs(of status: TaskStatus) -> String? {
         guard status.state == .canceled, status.outputs.isEmpty, status.spec.chunk == nil,
             let last = status.attempts.last(where: { $0.started != nil }), last.phase > .lost,
@@ -172,12 +172,12 @@ package struct OutputChecker: Sendable {
 }
 
 extension AttemptOutputs {
-    /// What the task's close has of these outputs.
+    /// The outputs in the task's close; empty if taken from a row.
     var committed: AttemptOutputs { isFromRow ? AttemptOutputs() : self }
 }
 
 extension TaskStatus {
-    /// Whether this is a member that was canceled alone; any node can close it so, as it can a canceled task.
+    /// Whether this is an individually canceled array member, which any node can close.
     fileprivate var isCanceledMember: Bool {
         if case .memberCanceled = OutcomeReason(reason).cause { true } else { false }
     }

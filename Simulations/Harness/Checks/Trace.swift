@@ -2,17 +2,16 @@ import Cluster
 import Gossip
 import Model
 
-/// The hash of everything that happened, and one line per thing for people to read.
+/// A hash of all events and effects in a run, and optionally a readable line for each.
 package struct Trace {
     /// The digest of all events and effects so far: equal for equal runs.
     package private(set) var hash = Digest.start
-    /// Takes the lines; none are made without it.
+    /// Receives the trace lines; if `nil`, no lines are formatted.
     package var sink: ((String) -> Void)?
 
-    /// Starts with nothing seen.
+    /// Makes an empty trace.
     package init() {}
 
-    /// An event goes into a node.
     mutating func note(_ event: NodeEvent, by machine: Machine, at time: Int64) {
         mix(UInt64(bitPattern: time))
         mix(UInt64(machine.index))
@@ -22,7 +21,6 @@ package struct Trace {
         }
     }
 
-    /// An effect comes out of a node.
     mutating func note(_ effect: NodeEffect, by machine: Machine, at time: Int64) {
         mix(effect)
         if let sink {
@@ -30,7 +28,7 @@ package struct Trace {
         }
     }
 
-    /// Something happens in the world that no node is told of.
+    /// Records a simulator event that no node receives.
     mutating func note(_ text: @autoclosure () -> String, at time: Int64) {
         mix(UInt64(bitPattern: time))
         if let sink { sink("\(Trace.seconds(time)) ** \(text())") }

@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// Remembers what excuses a missing copy of a tree, and what the checks have judged already.
+/// Tracks valid reasons for a missing copy of a tree, and which failures were already checked.
 struct TreeChecker {
     private var lastRemovals: [BlobDigest: Int64] = [:]
     private var nearlyFull: Set<Int> = []
@@ -11,7 +11,6 @@ struct TreeChecker {
     /// Submissions that must be refused, each with the older member that its node knew.
     private var doomed: [RequestID: String] = [:]
 
-    /// A copy of a tree was damaged or dropped.
     mutating func removed(_ tree: BlobDigest, at time: Int64) { lastRemovals[tree] = time }
 
     /// Whether any copy of a tree was removed at or after this time.
@@ -19,26 +18,23 @@ struct TreeChecker {
         lastRemovals[tree].map { $0 >= time } ?? false
     }
 
-    /// A machine's trees take so much of its budget that it may evict some.
+    /// Records that a machine is so near its blob budget that it may evict trees.
     mutating func nearlyFilled(_ machine: Int) { nearlyFull.insert(machine) }
 
     /// Whether a machine has ever had a reason to evict trees.
     func wasNearlyFull(_ machine: Int) -> Bool { nearlyFull.contains(machine) }
 
-    /// Whether any machine has.
     var wasAnyNearlyFull: Bool { !nearlyFull.isEmpty }
 
-    /// These machines are cut off for longer than an unnamed tree is kept.
+    /// Records that these machines are cut off for longer than an unreferenced tree is kept.
     mutating func stayAway(_ machines: Set<Int>) { longAbsent.formUnion(machines) }
 
-    /// Whether a machine may not have heard in time of the tasks that name its trees.
+    /// Whether a machine may have learned too late of the tasks that refer to its trees.
     func wasAway(_ machine: Int) -> Bool { longAbsent.contains(machine) }
 
-    /// A container was created.
     mutating func noteCreation(of id: ContainerID) { created.insert(id) }
 
-    /// An attempt has failed; returns whether this is the first failure without a container of the
-    /// task or array that it belongs to.
+    /// Records a failed attempt; returns whether it is `owner`'s first without a container.
     mutating func isNewFailureWithoutInputs(_ id: ContainerID, of owner: TaskID) -> Bool {
         !created.contains(id) && withoutInputs.insert(owner).inserted
     }
@@ -46,7 +42,7 @@ struct TreeChecker {
     /// Whether an attempt at the task has failed for lack of its inputs.
     func lackedInputs(_ task: TaskID) -> Bool { withoutInputs.contains(task) }
 
-    /// A node that knows an older member has received a task with files.
+    /// Records that a submission must be refused, because `member` runs an older version.
     mutating func mustRefuse(_ request: RequestID, because member: String) {
         doomed[request] = member
     }

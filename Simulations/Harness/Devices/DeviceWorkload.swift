@@ -12,11 +12,11 @@ struct DeviceWorkload {
     private static let requestMax = 2
 
     private var random: SeededGenerator
-    /// Decides when specs are rewritten while a daemon runs.
+    /// Decides when a running daemon's GPUs change.
     private var changes: SeededGenerator
     private var isOn = false
 
-    /// Has its own generator, so that a run without devices is the same as ever.
+    /// Seeds separate generators, so that devices do not affect the run's other draws.
     init(seed: UInt64) {
         random = SeededGenerator(seed: seed ^ 0x6465_7669_6365_7321)
         changes = SeededGenerator(seed: seed ^ 0x6364_695F_7370_6563)
@@ -46,7 +46,7 @@ struct DeviceWorkload {
         ])
     }
 
-    /// Now and then other GPUs for a running daemon: perhaps none while faults last, and then soon some.
+    /// Sometimes draws new GPUs for a running daemon; during faults it may briefly have none.
     mutating func change(from old: [Device], duringFaults: Bool) -> [Device]? {
         guard isOn, old.isEmpty ? changes.happens(0.3) : duringFaults && changes.happens(0.1)
         else { return nil }
@@ -55,7 +55,7 @@ struct DeviceWorkload {
         return Array(Self.installed.shuffled(using: &changes).prefix(count))
     }
 
-    /// Makes some records unreadable; the runner then reports every device.
+    /// Simulates unreadable container records, for which the runner reports every device.
     mutating func damage(_ containers: inout [AdoptedContainer]) {
         for index in containers.indices
         where !containers[index].devices.isEmpty && random.happens(0.1) {

@@ -1,9 +1,9 @@
 import Cluster
 import Model
 
-/// No device has two holders, and no count is exceeded; judged by the runtime's containers alone.
+/// Checks the runtime's containers: no device is shared, and no resource count is exceeded.
 extension World {
-    /// Now and then rewrites a machine's specs, and tells its daemon.
+    /// Sometimes changes a machine's GPUs, and notifies its daemon.
     func changeDevices(of machine: Machine) {
         guard machine.node != nil, machine.frozenUntil <= now,
             let gpus = devices.change(from: machine.offer.devices, duringFaults: isSafetyPhase)
@@ -41,7 +41,7 @@ extension World {
             checker.fail(
                 "\(device.name) of \(machine.name) has two holders: \(other) and \(id)", at: now)
         }
-        // A daemon may have inherited more than it offers, but must not add to that.
+        // Adopted containers may already exceed the offer, but a new one must not add to that.
         for name in new.counts.entries.map(\.name) where used[name] > machine.offer.counts[name] {
             checker.fail(
                 "\(machine.name) exceeds its count of \(name): \(used[name]) of "

@@ -3,20 +3,20 @@ import Cluster
 import Model
 import NodeInspection
 
-/// Machines that lose a mount, lend GPUs and cores to other programs, or fail every member of a sweep.
+/// Simulates lost mounts, outside GPU and CPU load, and machines that fail an array's members.
 struct MachineWorkload {
-    /// What one daemon has been told, and has done.
+    /// The machine state reported to one daemon, and that daemon's actions.
     struct Daemon {
         var instance: UInt64 = 0
         var isUnmounted = false
         var busy: Set<Device> = []
-        /// The claims that it was granted without the mount, and so without the GPUs' driver.
+        /// The claims granted while the mount, and so the GPU driver, was missing.
         var unmountedClaims: Set<ContainerID> = []
         /// For each claim, the GPUs that have been busy ever since its grant.
         var busySinceGrant: [ContainerID: Set<Device>] = [:]
-        /// When it created each member of the sweep.
+        /// When the daemon created each member of the `sweep` array.
         var members: [ContainerID: Int64] = [:]
-        /// Whether its last request had to leave the sweep out.
+        /// Whether backoff required the daemon's last claim request to omit the `sweep` array.
         var hadToBackOff = false
     }
 
@@ -28,7 +28,7 @@ struct MachineWorkload {
     static let folder = "/nfs"
     static let memberCount = 40
 
-    /// Has its own generator, so that a run without all that is the same as ever.
+    /// Seeds a separate generator, so that the run's other draws are unaffected.
     init(seed: UInt64) { random = SeededGenerator(seed: seed ^ 0x6D61_6368_696E_6573) }
 
     subscript(machine: Machine) -> Daemon {
@@ -41,7 +41,7 @@ struct MachineWorkload {
 }
 
 extension World {
-    /// Plans the sweep, an array that fails everywhere and must end all the same, and tasks with a volume.
+    /// Plans `sweep`, an array that fails everywhere but must end, and tasks with a volume.
     func planMachineWork() {
         guard scenario.hasBadMachines else { return }
         for number in 0..<10 {
@@ -74,7 +74,7 @@ extension World {
         scenario.hasBadMachines && lab.random.happens(0.3) ? lab.random.fraction() : 0
     }
 
-    /// Changes what a machine lacks while the faults last, and tells its daemon.
+    /// Draws a machine's busy GPUs and mount failure during faults, and notifies its daemon.
     func changeMachine(_ machine: Machine) {
         guard scenario.hasBadMachines, machine.node != nil, machine.frozenUntil <= now else {
             return
@@ -101,7 +101,7 @@ extension World {
         tell(machine, .faultsChanged(isUnmounted ? faults : []))
     }
 
-    /// The command as the machine carries it out: a member of the sweep may fail at once.
+    /// Rewrites the command so that a `sweep` member fails on the bad machine or GPU.
     func spoiling(_ command: ContainerCommand, _ id: ContainerID, on machine: Machine)
         -> ContainerCommand
     {
@@ -114,7 +114,7 @@ extension World {
         return .create(spec, devices: devices)
     }
 
-    /// Works out from a node's own table whether the request that it makes may name the sweep.
+    /// Decides from a node's own table whether it must back off from the `sweep` array.
     func noteBackoff(of machine: Machine) {
         guard let sweep = lab.sweep, let node = machine.node,
             let first = lab[machine].members.values.min()
@@ -139,7 +139,7 @@ extension World {
             }
     }
 
-    /// A node leaves a sweep that keeps failing on it to a node that runs it.
+    /// Checks that a node leaves an array that keeps failing on it to a node where it runs.
     func checkBackoff(at id: ContainerID, on machine: Machine) {
         guard scenario.hasBadMachines else { return }
         lab[machine].busySinceGrant[id] = lab[machine].busy
@@ -152,7 +152,7 @@ extension World {
             at: now)
     }
 
-    /// No task gets a folder that is not mounted, or a GPU that lacks its driver or that others have filled.
+    /// Checks that no task gets an unmounted folder, or a GPU that is busy or lacks its driver.
     func checkMachine(for spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard scenario.hasBadMachines else { return }
         if !spec.volumes.isEmpty, lab[machine].unmountedClaims.contains(id) {

@@ -2,7 +2,7 @@ import Cluster
 import Gossip
 import Model
 
-/// An operator who drains and resumes nodes through any member, whatever else goes wrong.
+/// A simulated operator who drains and resumes nodes through any member during faults.
 struct DrainWorkload {
     var random: SeededGenerator
     /// Whether the operator's deadlines also stop tasks that may not run again.
@@ -10,13 +10,13 @@ struct DrainWorkload {
     /// The containers that a drain has stopped.
     var moved: Set<ContainerID> = []
 
-    /// Has its own generator, so that a run without drains is the same as ever.
+    /// Seeds a separate generator, so that drains do not affect the run's other draws.
     init(seed: UInt64) {
         random = SeededGenerator(seed: seed ^ 0x6472_6169_6E73_2121)
     }
 }
 
-/// The operator's steps, and what a drain promises.
+/// The simulated operator's steps, and the invariants of drains.
 extension World {
     /// The key of a node's drain in `DurableSpace.identity`.
     private static let drainKey: [UInt8] = [17]
@@ -37,7 +37,7 @@ extension World {
         for machine in machines where drain(on: machine) != nil && machine.node != nil {
             if machine.frozenUntil <= now { sendInventory(of: machine) }
             guard !isSafetyPhase else { continue }
-            // A full disk may have refused the record of that.
+            // Ask the node: a full disk may have kept it from saving the drain's completion.
             let own = machine.node?.nodes(at: .zero).first { $0.id == machine.key.id }
             let isDrained = (own?.drain ?? drain(on: machine))?.isComplete == true
             let command: DrainCommand = isDrained ? .resume : .start()
@@ -58,7 +58,7 @@ extension World {
         ask(asked, .drain(target.key.id, command), for: .drain(isLocal: asked === target))
     }
 
-    /// A machine that is still out of service, in words.
+    /// Describes a machine that is still out of service, if any.
     func unsettledDrain(among present: [Machine]) -> String? {
         present.lazy.compactMap { machine in
             self.drain(on: machine).map { "\(machine.name) is still \($0.stateName)" }
@@ -67,13 +67,13 @@ extension World {
 
     // MARK: Checks
 
-    /// A node's answer about its own drain is what its disk says.
+    /// Checks that a node's reply about its own drain matches its disk.
     func checkDurable(_ report: DrainReport, by machine: Machine) {
         guard (report.drain == nil) != (drain(on: machine) == nil) else { return }
         checker.fail("\(machine.name) confirmed a drain or resume that is not on its disk", at: now)
     }
 
-    /// A node with a drain on its disk claims nothing, whichever daemon reads that disk.
+    /// Checks that a node with a drain on its disk claims nothing, even after a restart.
     func checkMayClaim(_ machine: Machine) {
         guard scenario.drainChance > 0, let drain = drain(on: machine) else { return }
         checker.fail("\(machine.name) claimed tasks although it is \(drain.stateName)", at: now)
@@ -93,7 +93,7 @@ extension World {
 
     /// Only a forced drain stops a task whose checkpoint is known not to reach two disks.
     private func checkSaved(_ id: ContainerID, on machine: Machine) {
-        // The warning of a later attempt may be about an earlier one.
+        // Only attempt 1 is checked: a later attempt's warning may concern an earlier one.
         guard !drains.isForced, let task = machine.node?.task(id.task), task.token == id.token,
             task.attempt == 1, !task.spec.isPreemptible, let cause = task.checkpointWarning?.cause,
             [.noSpace, .tooLarge, .failed, .timedOut, .notCopied].contains(cause)

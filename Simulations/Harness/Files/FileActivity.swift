@@ -1,4 +1,4 @@
-/// What a run counts about files, to show that its checks had something to check.
+/// File events that a run counts, to show that its checks were exercised.
 package enum FileActivity: String, Sendable, CaseIterable {
     /// The disks with a task's inputs were counted at its acknowledgement.
     case inputsAcknowledged
@@ -14,7 +14,7 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case fetchFailed
     /// A confirmed outcome named the trees of its attempt.
     case outputsConfirmed
-    /// The same, for an outcome that a later claim had closed.
+    /// An outcome with trees was closed by a later claim than its attempt's.
     case outputsClosedBySuccessor
     /// A node named other nodes that store a tree.
     case treeLocated
@@ -26,41 +26,41 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case treeDropped
     /// A tree of an ended task was dropped to stay within the budget.
     case treeEvicted
-    /// A client said that it had fetched a result, or gave it up.
+    /// A client marked a result as fetched or discarded.
     case resultReleased
     /// A node dropped an unfetched result that another node had.
     case spareCopyDropped
-    /// The last copy of an unfetched result went, for lack of room.
+    /// The last copy of an unfetched result was removed for lack of space.
     case resultRemoved
-    /// A scheduled run's result gave way to those of newer runs.
+    /// A scheduled run's result was dropped in favour of newer runs' results.
     case resultOutdated
     /// A task with an unfetched result was collected after its longer retention.
     case resultExpired
     /// After the faults, a needed tree was found on two nodes and read through any node.
     case treeAudited
-    /// A container was created with software.
+    /// A container was created with an uploaded software folder.
     case softwareRun
     /// A node was told that it lacks a system file.
     case systemFileMissed
-    /// A node without a task's data was the first to get it, and its delay was checked.
+    /// A task first went to a node without its data, and that node's delay was checked.
     case dataAwaited
     /// A periodic checkpoint was recorded, and its copies were counted.
     case checkpointRecorded
     /// A node reported an attempt's end with the last save of its program.
     case finalCheckpointKept
-    /// A killed program's folder was not taken.
+    /// A killed program's folder was not accepted as a checkpoint.
     case checkpointInterrupted
     /// The folders of several ranks were merged while they ran.
     case roundMerged
-    /// The same at their attempt's end.
+    /// Several ranks' final folders were merged.
     case finalRoundMerged
-    /// A rank's folder changed during a round.
+    /// A rank's folder changed during a checkpoint round.
     case roundRepeated
     /// A daemon asked for a checkpoint of an earlier daemon's container.
     case checkpointAfterRestart
     /// An attempt started from a checkpoint.
     case checkpointResumed
-    /// An attempt said that a silent node may have had a newer checkpoint.
+    /// An attempt reported that an unreachable node may have a newer checkpoint.
     case checkpointUnconfirmed
     /// An attempt went on without the newest checkpoint, which it could not fetch.
     case checkpointLost
@@ -68,11 +68,11 @@ package enum FileActivity: String, Sendable, CaseIterable {
     case checkpointImported
     /// A node kept files that an attempt had not stored.
     case folderKept
-    /// It deleted them because their owner had given them up.
+    /// A node deleted unstored files because their owner had discarded them.
     case folderDiscarded
-    /// It deleted them with their task.
+    /// A node deleted unstored files because their task was collected.
     case folderExpired
-    /// It deleted them for room.
+    /// A node deleted unstored files to free space.
     case folderRemoved
     /// A task was collected before its retention had passed, because enough others had ended.
     case taskCutFromHistory

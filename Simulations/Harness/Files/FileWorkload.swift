@@ -1,10 +1,9 @@
 import Model
 
-/// What a run's tasks do with files, and how much room nodes have for them.
+/// Draws the tasks' files and the nodes' blob budget.
 ///
-/// It draws from a sequence of its own, so the rest of a run is drawn the same with and without files.
+/// Its own random generator leaves the run's other draws unchanged.
 struct FileWorkload {
-    /// Draws every choice about files.
     var random: SeededGenerator
     /// The trees that were made so far.
     var library: TreeLibrary
@@ -30,7 +29,7 @@ struct FileWorkload {
     /// Whether nodes may have to evict trees.
     var isBudgetTight: Bool { budgetBytes < FileWorkload.ampleBytes }
 
-    /// Draws the kind of run, as far as the scenario leaves it open.
+    /// Draws the file settings that the scenario leaves open.
     mutating func draw(for scenario: Scenario) {
         let tightBytes = UInt64((12 + random.index(below: 12)) * TreeLibrary.sizeBytesMax)
         let drawn = (random.happens(0.15), random.happens(0.2), random.happens(0.1))
@@ -56,7 +55,7 @@ struct FileWorkload {
         return drawUpload()
     }
 
-    /// A tree that no other task has.
+    /// Draws a tree that no other task has.
     mutating func drawUpload() -> FileTree {
         uploadCount += 1
         return library.tree(of: .inputs(FileWorkload.sharedUploadCount + uploadCount))

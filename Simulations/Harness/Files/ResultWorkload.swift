@@ -1,20 +1,20 @@
 import Cluster
 import Model
 
-/// How small a run's disks are, which results its clients fetch, and which have gone.
+/// Draws a run's disk sizes, and tracks which results were fetched or removed.
 ///
-/// It draws from a sequence of its own, so the rest of a run is drawn the same.
+/// Its own random generator leaves the run's other draws unchanged.
 struct ResultWorkload {
     var random: SeededGenerator
-    /// The disk of each node while it is empty; `nil` when disks are never short.
+    /// The capacity of each node's empty disk; `nil` if disk space is unlimited.
     private(set) var disk: DiskRoom?
-    /// The tasks, arrays and chunks of which a client has said that it needs them no more.
+    /// The tasks, arrays and chunks whose results a client has fetched or discarded.
     var released: Set<TaskID> = []
     /// The trees of which a copy was damaged.
     var damaged: Set<BlobDigest> = []
-    /// The results that a node has dropped while its table said so, and whether its disk was full.
+    /// The dropped results that were marked as removed, and whether the node's disk was full.
     var told: [BlobDigest: Bool] = [:]
-    /// Those of them that no disk had afterwards.
+    /// The results in `told` whose last copy was dropped.
     var gone: [BlobDigest] = []
 
     /// How many times longer than others a task with an unfetched result is kept.
@@ -24,7 +24,7 @@ struct ResultWorkload {
 
     init(seed: UInt64) { random = SeededGenerator(seed: Digest.mix(Digest.start &+ 66, seed)) }
 
-    /// Draws the disks; what is pinned may overdraw them, and only the fault `diskFull` refuses writes.
+    /// Draws the disk size; pinned trees may exceed it, and only a full-disk fault fails writes.
     mutating func draw(for scenario: Scenario, isBudgetTight: Bool) {
         let drawn = (isSmall: random.happens(0.6), isStrict: random.happens(0.5))
         let isSmall = scenario.hasSmallDisks ?? (isBudgetTight && drawn.isSmall)

@@ -9,7 +9,7 @@ enum TreeSource: Hashable {
     case software(family: Int, version: Int)
     /// The files that one attempt has left.
     case outputs(ContainerID)
-    /// The marks that go with them.
+    /// The list of an attempt's deleted and unchanged inputs.
     case marks(ContainerID)
     /// One attempt's log.
     case log(ContainerID)
@@ -17,9 +17,9 @@ enum TreeSource: Hashable {
     case snapshot(ContainerID, SnapshotID)
     /// The checkpoint folder after an attempt's save, or in the middle of it.
     ///
-    /// For a task with ranks it is a merge, which is whole if all ranks held its parts at one time.
+    /// For a task with ranks it is merged, and is whole if all its parts existed at the same time.
     case checkpoint(ContainerID, save: Int, isWhole: Bool)
-    /// One rank's folder, as its part of a round.
+    /// One rank's folder in a checkpoint round.
     case part(ContainerID, save: Int, isWhole: Bool)
 }
 
@@ -42,7 +42,7 @@ struct TreeLibrary {
     mutating func tree(of source: TreeSource, sizeBytes: UInt64? = nil) -> FileTree {
         var random = SeededGenerator(seed: words(of: source).reduce(seed, Digest.mix))
         var drawn: BlobDigest?
-        // A small seed can cancel a source's first word, so that two sources begin alike.
+        // With a small seed, two sources can draw the same digest; draw again.
         repeat {
             drawn = BlobDigest(random.bytes(BlobDigest.sizeBytes))
         } while (drawn.flatMap(self.source) ?? source) != source

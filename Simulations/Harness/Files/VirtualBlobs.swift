@@ -1,17 +1,17 @@
 package import Cluster
 package import Model
 
-/// One machine's blob store; it outlives daemon and machine, but not the disk.
+/// One machine's blob store; it survives crashes and reboots, but not a disk loss.
 package struct VirtualBlobs: Sendable {
     private var trees: [BlobDigest: (tree: StoredTree, since: Int64)] = [:]
     private var partial: [BlobRoot: UInt64] = [:]
     private var lastSerial: UInt64 = 0
-    /// The disk space of the whole trees.
+    /// The disk space of the complete trees.
     package private(set) var usedBytes: UInt64 = 0
 
-    /// What its daemon does not count against the budget.
+    /// The bytes that the daemon does not count against the budget.
     var exemptBytes: UInt64 = 0
-    /// What other programs take of a small disk.
+    /// The bytes that other programs use on a small disk.
     var foreignBytes: UInt64 = 0
 
     /// The `/work` of each attempt that has started here, until it is deleted.
@@ -40,13 +40,13 @@ package struct VirtualBlobs: Sendable {
         return true
     }
 
-    /// Keeps more bytes of a fetch; returns how many have arrived, in earlier fetches too.
+    /// Adds received bytes to a fetch; returns the total, including earlier fetches.
     package mutating func receive(_ bytes: UInt64, of root: BlobRoot) -> UInt64 {
         partial[root, default: 0] += bytes
         return partial[root, default: 0]
     }
 
-    /// The whole trees, in order of their digests.
+    /// The complete trees, sorted by digest.
     package var inventory: [StoredTree] {
         trees.values.map(\.tree).sorted { $0.digest < $1.digest }
     }

@@ -1,8 +1,8 @@
 import Model
 
-/// The log of a virtual program that writes: two lines that name its attempt.
+/// The log of a virtual program: two lines that identify its attempt.
 ///
-/// The copy that other nodes keep of a log's end holds only the second line.
+/// The copy of the log's tail on other nodes holds only the second line.
 enum VirtualLog {
     private static let lineCount: UInt64 = 2
 
@@ -25,7 +25,6 @@ enum VirtualLog {
             next: LogCursor(segment: 0, offset: lineCount), isEnd: true)
     }
 
-    /// All lines of an attempt's log.
     static func entries(of id: ContainerID) -> [LogEntry] {
         read(id, from: .at(.beginning)).entries
     }

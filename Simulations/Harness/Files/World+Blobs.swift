@@ -1,13 +1,13 @@
 import Cluster
 import Model
 
-/// What a daemon's blob store does next; void when the daemon has stopped.
+/// A scheduled action of a daemon's blob store; ignored if the daemon has stopped.
 enum BlobStep {
-    /// It lists what is on disk.
+    /// The store lists its contents at startup.
     case open
-    /// It carries out a command of the core.
+    /// The store performs a command of the core.
     case perform(BlobCommand)
-    /// It goes on with a fetch.
+    /// The store continues a fetch.
     case transfer(BlobTransfer)
     /// The runner deletes a log whose tree is stored.
     case expireLog(ContainerID)
@@ -15,9 +15,9 @@ enum BlobStep {
     case keepFolder(ContainerID)
 }
 
-/// The blob store of each machine takes commands and reports, as `BlobSeam` describes.
+/// The simulated blob store, which takes commands and sends events as `BlobSeam` describes.
 extension World {
-    /// A daemon has started; its store reports a little later.
+    /// Schedules the store's first report after a daemon starts.
     func openBlobs(of machine: Machine) {
         guard features(of: machine) >= .files else { return }
         schedule(.open, on: machine, after: storeDelay(of: machine))
@@ -49,7 +49,7 @@ extension World {
         queue.insert(.blobs(machine.index, instance: machine.instance, step), at: now + delay)
     }
 
-    /// A step's time has come; the store stands still with its daemon.
+    /// Performs a step that is due, or postpones it while the daemon is frozen.
     func advance(_ machine: Machine, _ step: BlobStep) {
         guard machine.frozenUntil <= now else {
             return schedule(step, on: machine, after: machine.frozenUntil - now)
@@ -80,7 +80,7 @@ extension World {
                 + machine.blobs.exemptBytes
     }
 
-    /// A few of a machine's trees, or all of them, turn out to be damaged.
+    /// Simulates corruption of a few or all of a machine's trees.
     func damageTrees(on machine: Machine) -> Bool {
         guard machine.frozenUntil <= now else { return false }
         if machine.node != nil, features(of: machine) >= .files { sendInventory(of: machine) }
@@ -155,10 +155,10 @@ extension World {
             let lifetime = files.random.nanoseconds(.seconds(1), .seconds(10))
             if files.random.happens(0.7) { schedule(.expireLog(id), on: machine, after: lifetime) }
         }
-        // A study counts the bytes of inputs alone.
+        // A scheduling study counts only the bytes of inputs.
         if hasFiles, !isStudy {
             let tree = files.library.tree(of: .outputs(id))
-            // What an attempt has left does not change, so its digest decides.
+            // Derive the result from the digest, so that storing again gives the same one.
             switch tree.digest.bytes[0] % 16 {
             case 0: outputs.failure = "a file is too large"
             case 1, 2: break
@@ -188,7 +188,7 @@ extension World {
 
     // MARK: Reports
 
-    /// Sends the inventory, unless this daemon has had it.
+    /// Sends the blob inventory, once per daemon instance.
     func sendInventory(of machine: Machine) {
         guard machine.inventoryInstance != machine.instance else { return }
         machine.inventoryInstance = machine.instance
@@ -206,7 +206,7 @@ extension World {
 
     // MARK: Delays
 
-    /// How long the disk takes; no time in a study, whose figures are about scheduling.
+    /// The disk latency; zero in a study, which measures only scheduling.
     private func storeDelay(of machine: Machine) -> Int64 {
         isStudy ? 0 : files.random.nanoseconds(machine.syncMin, machine.syncMax)
     }

@@ -2,12 +2,12 @@ import Cluster
 import Model
 import NodeInspection
 
-/// What must become of the trees once the cluster has settled.
+/// Final checks of the stored trees, once the cluster has settled.
 extension World {
     /// Time for fetches and clock drift, beyond the nodes' own intervals.
     private static let slack: Duration = .seconds(15)
 
-    /// Needed trees get their second copy and can be read through any node; the others go.
+    /// Checks that needed trees get two copies, readable via any node, and others are dropped.
     func auditFiles() {
         guard checker.violation == nil, scenario.features >= .files else { return }
         let repairTime = blobTiming.auditInterval + blobTiming.repairDelay + World.slack
@@ -20,7 +20,7 @@ extension World {
         checkAnswers()
         guard files.awaitsCleanup else { return }
         var keptTime = isCollecting ? clients.shortestKeeping : .zero
-        // A task that is collected during a long grace period starts another one for its trees.
+        // A task collected during a long grace period starts a second grace period for its trees.
         if blobTiming.unnamedGrace >= clients.retention { keptTime = clients.retention }
         demand(
             within: keptTime * (1 + ResultWorkload.retentionFactor) + blobTiming.unnamedGrace
@@ -30,7 +30,7 @@ extension World {
         }
     }
 
-    /// Runs until there is no problem, or fails with the one that is left.
+    /// Runs the simulation until `problem` returns `nil`, or fails with it after `limit`.
     func demand(within limit: Duration, _ problem: () -> String?) {
         let end = now + limit.nanoseconds
         while checker.violation == nil, let left = problem() {
@@ -52,12 +52,12 @@ extension World {
         return nil
     }
 
-    /// A tree that its node keeps although its table does not name it.
+    /// Describes a tree that a node keeps although no task in its table needs it.
     private var unneededTree: String? {
         for machine in machines {
             let named = Set(machine.node?.ask { $0.namedTrees } ?? [])
             for tree in machine.blobs.inventory where need(of: tree.digest, on: machine) == nil {
-                // The row of an attempt that was repeated names its log, for as long as the task stays.
+                // A superseded attempt's row refers to its log for as long as the task is kept.
                 if named.contains(tree.digest), isOfKeptTask(tree.digest, on: machine) { continue }
                 return
                     "\(machine.name) still has the tree \(tree.digest.short), which no task needs"

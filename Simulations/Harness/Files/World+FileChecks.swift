@@ -2,19 +2,19 @@ import Cluster
 import Gossip
 import Model
 
-/// The promises about files that hold at every step.
+/// Invariants of files, checked at every step.
 extension World {
-    /// How long a node has to find a holder of its task's inputs once nothing hinders it.
+    /// The time allowed for a node to find a task's inputs once the faults are repaired.
     private static let discoveryTime: Int64 = 15_000_000_000
 
     var blobTiming: BlobTiming { BlobTiming(profile: scenario.profile) }
 
-    /// All machines with a disk, the clone's included.
+    /// All machines with a disk, including a duplicate node.
     var disks: [Machine] { machines + [impostor].compactMap { $0 } }
 
     // MARK: Submissions
 
-    /// Notes a task that arrives at a node which knows a member that is too old for it.
+    /// Notes a submission to a node that knows a member whose version is too old for the task.
     func noteSubmission(
         _ request: RequestID, of spec: TaskSpec, as task: TaskID?, at machine: Machine
     ) {
@@ -28,7 +28,7 @@ extension World {
         if let older { treeChecker.mustRefuse(request, because: older.name) }
     }
 
-    /// No task is accepted while its node knows a member that is too old for it.
+    /// Checks that a task is refused while its node knows a member too old to support it.
     func checkFeatureGate(_ request: RequestID, _ reply: NodeReply, by machine: Machine) {
         guard let older = treeChecker.takeOlderMember(for: request) else { return }
         guard case .submitted(let task, _) = reply else { return count(.refusedForOlderMember) }
@@ -37,7 +37,7 @@ extension World {
                 + "older", at: now)
     }
 
-    /// A count of copies must be true: that many disks hold the tree at this moment.
+    /// Checks that at least the acknowledged number of disks hold the tree now.
     func checkCopies(of tree: BlobDigest, _ copies: Int, by machine: Machine, asked: Int64) {
         guard asked > lastLoss, !treeChecker.wasRemoved(tree, since: asked) else { return }
         count(.inputsAcknowledged)
@@ -50,7 +50,7 @@ extension World {
 
     // MARK: Attempts
 
-    /// A container is created only where its inputs, entries and imports are.
+    /// Checks that a container's inputs, array entries and imports are on its node.
     func checkInputs(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard !isStudy, let job = job(owning: id.task) else { return }
         treeChecker.noteCreation(of: id)
@@ -145,7 +145,7 @@ extension World {
 
     // MARK: Collection
 
-    /// A node drops no tree that its own table names, except in the order of its budget.
+    /// Checks that a node drops a tree that its table needs only for space, and in eviction order.
     func checkDrop(of trees: [BlobDigest], by machine: Machine) {
         checkRemovals(among: trees, by: machine)
         for tree in trees {
@@ -180,7 +180,7 @@ extension World {
         }
     }
 
-    /// A tree has left a disk; the last copy of a needed one must not.
+    /// Records that a tree was dropped, and checks that it was not a needed last copy.
     func dropped(_ tree: BlobDigest, by machine: Machine) {
         treeChecker.removed(tree, at: now)
         guard !disks.contains(where: { $0.blobs.has(tree) }), machine !== impostor,
@@ -193,7 +193,7 @@ extension World {
                 + "\(job.id) needs", at: now)
     }
 
-    /// Why a table names a tree.
+    /// Why a task table refers to a tree.
     enum TreeNeed: String {
         case openInputs = "the inputs of a task that has not ended"
         case checkpoint = "the newest checkpoint of a task that has not ended"

@@ -2,7 +2,7 @@ import Cluster
 import Gossip
 import Model
 
-/// What a client asks about the files of a task, which is named by its job's number.
+/// A simulated client's request about a task's files; an `Int` is the job's number.
 enum FileRequest: Equatable {
     /// Copies of the inputs, before the task is submitted.
     case copyInputs(Int)
@@ -24,7 +24,7 @@ extension World {
         guard let first = job.uploads.first, features(of: machine) >= .files else { return true }
         // Without the upload the node must refuse the task, unless it has the tree already.
         if isSafetyPhase, files.random.happens(0.05) {
-            // A client asks what the store lacks in any case, which makes a new daemon load it.
+            // A real client always asks which blobs are missing, so a new daemon loads its store.
             sendInventory(of: machine)
             return true
         }
@@ -41,13 +41,13 @@ extension World {
         return false
     }
 
-    /// Whether a node may refuse a task: it lacks an upload, or a member is older.
+    /// Whether a node may refuse a task: it lacks an upload, or a member's version is too old.
     func mayRefuse(_ job: Job, by machine: Machine, asked: Int64) -> Bool {
         isBeyondOlderNodes(job.spec)
             || job.uploads.contains { machine.blobs.storedSince($0.digest) ?? .max >= asked }
     }
 
-    /// A client takes a snapshot of a task that has not ended, or reads what it has left.
+    /// Requests a snapshot of an unfinished task, or reads an ended task's results.
     func lookAtFiles(of number: Int) {
         guard let machine = anyMember(), features(of: machine) >= .files else { return }
         let job = clients.jobs[number]
@@ -72,7 +72,7 @@ extension World {
         }
     }
 
-    /// Does so for one task or chunk; `logRequest` asks for the log of an attempt.
+    /// Requests one task's or chunk's output files and log; `logRequest` builds the log request.
     func readResults(
         of task: TaskID, on machine: Machine, logRequest: (FencingToken) -> NodeRequest
     ) {
@@ -91,7 +91,7 @@ extension World {
     // MARK: Answers
 
     func replied(to request: FileRequest, _ reply: NodeReply, by machine: Machine, asked: Int64) {
-        // Once the cluster has settled, whatever has survived must be found.
+        // Once the cluster has settled, every surviving tree and log must be found.
         let mustSucceed = auditStart.map { asked >= $0 } ?? false
         switch (request, reply) {
         case (.copyInputs(let number), .treeCopies(let copies)):
@@ -132,7 +132,7 @@ extension World {
         checker.fail("\(machine.name) returned other files as a snapshot of \(task)", at: now)
     }
 
-    /// A log has only its attempt's lines, and all of them unless it says that it is a copy.
+    /// Checks that a log has only its attempt's lines, and all of them unless marked as a copy.
     private func checkLog(
         of id: ContainerID, _ reply: NodeReply, by machine: Machine, mustBeWhole: Bool
     ) {

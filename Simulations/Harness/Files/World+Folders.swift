@@ -2,8 +2,8 @@ import Cluster
 import Model
 import NodeInspection
 
-/// The promise about an attempt's files: they leave a sound disk only when they are stored, given up, past
-/// their time, or in the way of a full disk, and their task says which.
+/// Checks that an attempt's files leave a healthy disk only when stored, discarded, expired or
+/// evicted for space, and that their task records the reason.
 extension World {
     // MARK: The runner
 
@@ -18,7 +18,7 @@ extension World {
         }
     }
 
-    /// A program starts, and writes what it would leave; one in eight writes nothing.
+    /// Creates a starting program's work folder with its outputs; one in eight is empty.
     func beginWork(of id: ContainerID, on machine: Machine) {
         guard machine.blobs.preparedFolders.remove(id) != nil else { return }
         let tree = files.library.tree(of: .outputs(id))
@@ -45,12 +45,12 @@ extension World {
         report(folder, on: machine)
     }
 
-    /// A daemon finds the folders whose containers are gone, as all are after a power cut.
+    /// Reports the work folders whose containers are gone, as all are after a power cut.
     func reportFolders(of machine: Machine) {
         for folder in keptFolders(on: machine) { report(folder, on: machine) }
     }
 
-    /// What those take of the disk.
+    /// The disk space of the work folders whose containers are gone.
     func keptBytes(on machine: Machine) -> UInt64 {
         machine.blobs.folders.values.reduce(0) {
             $0 + (machine.runtime[$1.id] == nil ? $1.sizeBytes : 0)
@@ -59,7 +59,7 @@ extension World {
 
     // MARK: Checks
 
-    /// A node is about to delete a folder.
+    /// Checks that a node has a recorded reason to delete a work folder.
     func checkDeletion(ofFolder id: ContainerID, by machine: Machine) {
         guard let folder = machine.blobs.folders[id], folder.entryCount > 0, let node = machine.node
         else { return }
@@ -82,7 +82,7 @@ extension World {
             at: now)
     }
 
-    /// A kept folder that its task does not name, or that is still there although the task says otherwise.
+    /// Describes a work folder that is still on disk although its task does not list it as kept.
     var untoldFolder: String? {
         for machine in machines {
             for folder in keptFolders(on: machine) {

@@ -1,12 +1,12 @@
 import Cluster
 import Model
 
-/// The promise about results: the last copy of an unfetched one goes only when its time is over, or
-/// when nothing else could make room, and then its task says so.
+/// Checks that the last copy of an unfetched result is dropped only on expiry or as a last resort
+/// for space, and that its task records this.
 extension World {
     // MARK: Disks and clients
 
-    /// Tells a node how full its small disk is; other programs take and free some now and then.
+    /// Reports a small disk's free space to its node; other programs' usage varies at random.
     func reportDisk(of machine: Machine) {
         guard results.disk != nil else { return }
         if isSafetyPhase, results.random.happens(0.05) {
@@ -20,7 +20,7 @@ extension World {
         tell(machine, .blobs(.disk(disk)))
     }
 
-    /// A client may fetch what a task or the ended chunks of an array have left, or give it up.
+    /// Sometimes marks the results of a task or of an array's ended chunks as fetched or discarded.
     func mayRelease(_ job: Job, on machine: Machine) {
         guard job.hasFiles, features(of: machine) >= .release5, results.random.happens(0.35) else {
             return
@@ -39,7 +39,7 @@ extension World {
 
     // MARK: Checks
 
-    /// A node is about to drop trees; one that its table calls removed must have had to go.
+    /// Checks that a node removes a result's last copy only if nothing else could free space.
     func checkRemovals(among trees: [BlobDigest], by machine: Machine) {
         for tree in trees {
             checkOutdating(of: tree, by: machine)
@@ -57,7 +57,7 @@ extension World {
         }
     }
 
-    /// A result gives way to newer ones only if it is a scheduled run's.
+    /// Checks that only a scheduled run's result is dropped as outdated.
     private func checkOutdating(of tree: BlobDigest, by machine: Machine) {
         guard case .outputs(let id)? = files.library.source(of: tree),
             let run = status(of: id.task, on: machine), run.keeping.summary.tally.fate == .outdated
@@ -66,7 +66,7 @@ extension World {
         checker.fail("\(machine.name) dropped the result of task \(run.id) as outdated", at: now)
     }
 
-    /// A tree has left a disk.
+    /// Checks that dropping the last copy of an unfetched result is recorded in its task.
     func checkLastCopy(of tree: BlobDigest, droppedBy machine: Machine, since arrival: Int64) {
         guard machine !== impostor, let (task, job) = awaitedOwner(of: tree, on: machine) else {
             return
@@ -87,7 +87,7 @@ extension World {
                 + "\(task) does not say so", at: now)
     }
 
-    /// A removed result that some node's table does not know as such; marks may be lost with disks.
+    /// Describes a removed result that a node does not show as removed, unless a disk was lost.
     var untoldRemoval: String? {
         for tree in results.gone where results.told[tree] == false {
             for machine in machines {
@@ -129,7 +129,7 @@ extension World {
         return machine.node?.ask { chunk.flatMap($0.chunk) ?? $0.task(task) }
     }
 
-    /// The task or chunk whose outputs or last checkpoint a tree is, unless that is released or collected.
+    /// The task or chunk that owns this output or last checkpoint, unless released or collected.
     private func awaitedOwner(of tree: BlobDigest, on machine: Machine) -> (TaskID, Job)? {
         let task: TaskID
         switch files.library.source(of: tree) {
@@ -151,7 +151,7 @@ extension World {
         return (task, job)
     }
 
-    /// Whether a node would be short of nothing once ended inputs and fetched outputs were gone.
+    /// Whether evicting ended tasks' inputs and fetched outputs would free enough space.
     private func hasRoomWithoutResults(_ machine: Machine) -> Bool {
         guard let disk = disk(of: machine) else { return true }
         let evictable = machine.blobs.inventory.filter { tree in

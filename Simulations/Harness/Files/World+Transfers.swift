@@ -5,14 +5,13 @@ import Model
 /// A fetch that is under way, on a connection of its own.
 struct BlobTransfer {
     let root: BlobRoot
-    /// The machine that sends.
+    /// The sending machine.
     let source: Int
-    /// The life of its daemon; the connection does not outlive it.
+    /// The sender's daemon instance; the connection ends with it.
     let sourceInstance: UInt64
     let bytesPerSecond: Int64
     /// The bytes that the next step brings.
     var stepBytes: UInt64 = 0
-    /// What has arrived on this connection.
     var receivedBytes: UInt64 = 0
     var lastProgress: Int64
 
@@ -24,7 +23,7 @@ struct BlobTransfer {
     static let imageSizeBytes: UInt64 = 4 << 20
 }
 
-/// Trees and images move between blob stores; that takes time, and fails with the network.
+/// Simulated transfers of trees and images, which take time and suffer network faults.
 extension World {
     /// How fast a fetch is unless a fault slows it.
     static let fetchBytesPerSecond = Double(100 << 20)
@@ -111,7 +110,7 @@ extension World {
         tree(root).map { hasRoom(for: $0, on: machine) } ?? !machine.disk.isFull
     }
 
-    /// Whether a connection between two machines carries anything; it needs both directions.
+    /// Whether two machines can communicate in both directions.
     func areConnected(_ one: Machine, _ other: Machine) -> Bool {
         !network.isCut(network.link(from: one.index, to: other.index))
             && !network.isCut(network.link(from: other.index, to: one.index))

@@ -2,17 +2,16 @@ import Cluster
 import Model
 import NodeInspection
 
-/// An admin who sets and unsets limits through any member, whatever else goes wrong.
+/// A simulated admin who sets and unsets limits through any member during faults.
 struct LimitWorkload {
     var random: SeededGenerator
-    /// Whether the run has limits.
     var isOn = false
-    /// Until when the limits stay although the faults are over.
+    /// Until when the limits stay in force after the faults end.
     var keptUntil: Int64?
     /// The submissions that their nodes must refuse.
     var excessive: Set<RequestID> = []
 
-    /// Has its own generator, so that a run without limits is the same as ever.
+    /// Seeds a separate generator, so that limits do not affect the run's other draws.
     init(seed: UInt64) {
         random = SeededGenerator(seed: seed ^ 0x7175_6F74_6173_2121)
     }
@@ -38,7 +37,7 @@ struct LimitWorkload {
     }
 }
 
-/// The admin's steps, and what limits promise.
+/// The simulated admin's steps, and the invariants of limits.
 extension World {
     /// Decides whether the run has limits.
     func planLimits() {
@@ -46,7 +45,7 @@ extension World {
         if limits.isOn { queue.insert(.client(.changeLimits), at: now) }
     }
 
-    /// Changes some limit; after the faults, waits until all nodes agree and unsets the limits at one.
+    /// Changes a limit; after the faults, waits until all nodes agree, then unsets all limits.
     func changeLimits() {
         let pause = limits.random.duration(upTo: .seconds(3) * scenario.absenceScale)
         queue.insert(.client(.changeLimits), at: now + pause.nanoseconds)
@@ -64,7 +63,7 @@ extension World {
         }
     }
 
-    /// Which nodes differ about limits or still have some, in words.
+    /// Describes nodes that disagree about limits or still have some.
     func unsettledLimits(among present: [Machine]) -> String? {
         guard limits.isOn else { return nil }
         return differingLimits(among: present)
@@ -80,7 +79,7 @@ extension World {
 
     // MARK: Checks
 
-    /// What a node asks the lock for stays within the limits, together with all that its table shows.
+    /// Checks that a node's claim requests plus the usage in its table stay within the limits.
     func checkLimits(ofClaimsBy machine: Machine) {
         guard limits.isOn, let audit = machine.node?.limitAudit else { return }
         let held = audit.held
@@ -97,7 +96,7 @@ extension World {
         }
     }
 
-    /// A node counts no task that has ended, or it would hold others back for ever.
+    /// Checks that a node's usage count excludes ended tasks, which would block others for ever.
     func checkLimitCounts(of machine: Machine) {
         guard limits.isOn, let audit = machine.node?.limitAudit, audit.isInForce,
             audit.counted != audit.held
@@ -115,7 +114,7 @@ extension World {
         limits.excessive.insert(id)
     }
 
-    /// Such a task is not accepted.
+    /// Checks that a task over its submitter's limit of unfinished tasks is refused.
     func checkLimit(on request: RequestID, _ reply: NodeReply, by machine: Machine) {
         guard limits.excessive.remove(request) != nil, case .submitted(let task, _) = reply else {
             return

@@ -1,35 +1,35 @@
 package import Model
 
-/// How a virtual program behaves; follows from its command alone, so that every attempt is alike.
+/// A virtual program's behaviour, derived only from its command so that all attempts are alike.
 ///
-/// `sleep SECONDS [CODE]` runs that long and ends with the code (0), or at once when asked to;
-/// `stubborn SECONDS` ignores SIGTERM; `exit CODE` ends at once; `hog` runs out of memory;
-/// `busy SECONDS` uses more than it reserves; `members SECONDS N` runs that long for each member of
-/// its chunk, and fails for every index that is a multiple of N (none for 0); any other command does
-/// not exist. With `-v` as its last word a program writes a log. With checkpoints, one that ends
-/// when asked to saves first, and exits with 0.
+/// `sleep SECONDS [CODE]` runs that long and exits with CODE (default 0), or at once when stopped;
+/// `stubborn SECONDS` ignores SIGTERM; `exit CODE` ends at once; `hog` runs out of memory; `busy
+/// SECONDS` uses more than it reserves; `members SECONDS N` runs that long for each member of its
+/// chunk, and fails for every index that is a multiple of N (none for 0); any other command does
+/// not exist. A trailing `-v` writes a log. With checkpoints, a program that obeys a stop saves
+/// first, and exits with 0.
 ///
-/// `mpi SECONDS RANK` runs up to that long, differently on each rank; that rank fails, if there is one.
+/// `mpi SECONDS RANK` runs up to that long, differently on each rank; RANK fails, if it exists.
 /// Under a launcher the other ranks idle.
 package struct Behaviour: Hashable, Sendable {
-    /// How long it runs when nobody ends it.
+    /// How long the program runs unless it is stopped.
     package var runTime: Duration = .milliseconds(1)
-    /// What it leaves behind then.
+    /// The exit status after a full run.
     package var exit = ExitStatus(code: 0)
-    /// Whether signals other than SIGKILL leave it unmoved.
+    /// Whether the program ignores all signals but SIGKILL.
     package var ignoresSignals = false
-    /// Whether it exits by itself on the stop signal, and is not killed by it.
+    /// Whether the program handles the stop signal and exits normally.
     package var handlesStop: Bool
-    /// Whether it uses all the CPU that it can get.
+    /// Whether the program uses all available CPU.
     package var isBusy = false
-    /// Whether it writes anything to its log.
+    /// Whether the program writes a log.
     package var writesLog: Bool
-    /// Why it can't be started at all.
+    /// Why the program fails to start, if it does.
     package var startFailure: ContainerFailure?
 
     /// Members fail whose index is a multiple of this; none do for 0.
     private(set) var failureInterval: UInt32 = 0
-    /// The members of its chunk; empty for a plain task.
+    /// The members of the task's chunk; empty for a plain task.
     private let members: MemberIndices
 
     /// The last word of a command whose program writes a log.
@@ -74,9 +74,9 @@ package struct Behaviour: Hashable, Sendable {
         }
     }
 
-    /// The members that have not succeeded when a chunk of several has ended so.
+    /// The members that did not succeed when a chunk of several ends with this status.
     ///
-    /// A chunk that was killed had got halfway.
+    /// A killed chunk is assumed to have got halfway.
     package func failedMembers(after end: ExitStatus) -> MemberBitmap? {
         guard members.count > 1, end.code != 0 else { return nil }
         let reached = end == exit && failureInterval > 0 ? members.count : members.count / 2
@@ -94,9 +94,9 @@ package struct Behaviour: Hashable, Sendable {
 
 /// How long the steps of virtual containers take.
 package struct RuntimeLatency: Sendable {
-    /// Making a container.
+    /// The latency range for creating a container.
     package var create: (Duration, Duration) = (.milliseconds(8), .milliseconds(50))
-    /// Starting its program.
+    /// The latency range for starting a program.
     package var start: (Duration, Duration) = (.milliseconds(2), .milliseconds(8))
     /// From SIGKILL to the end of the last process.
     package var kill: (Duration, Duration) = (.milliseconds(1), .milliseconds(20))

@@ -1,6 +1,6 @@
 package import Model
 
-/// A fast 64-bit digest, for traces and simulated signatures; no protection against anybody.
+/// A fast, non-cryptographic 64-bit digest, for traces and simulated signatures.
 ///
 /// FNV-1a's multiply-and-xor over words instead of bytes, with SplitMix64's finish.
 package enum Digest {
@@ -24,14 +24,14 @@ package enum Digest {
         return mix(hash, UInt64(bytes.count))
     }
 
-    /// A digest that has taken in one more word.
+    /// Mixes one more word into a digest.
     @inline(__always)
     package static func mix(_ hash: UInt64, _ word: UInt64) -> UInt64 {
         let mixed = (hash ^ word) &* 0x9FB2_1C65_1E98_DF25
         return mixed ^ (mixed >> 29)
     }
 
-    /// The digest of nothing.
+    /// The initial value of a digest.
     package static let start: UInt64 = 0xCBF2_9CE4_8422_2325
 }
 

@@ -1,7 +1,6 @@
-/// Events in virtual time: the earliest comes out first, and of one instant the oldest.
+/// A priority queue of events by virtual time; ties come out in insertion order.
 ///
-/// A heap with four children per place over keys of 16 bytes; the events themselves stay where
-/// they are until they come out. Measured: README of the simulator, `simulate queue`.
+/// A 4-ary heap of 16-byte keys; the events themselves are never moved.
 package struct EventQueue<Event> {
     /// Orders by time, then by the count of insertions, which fills the upper bits of `place`.
     private struct Key {

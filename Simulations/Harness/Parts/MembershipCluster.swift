@@ -2,10 +2,10 @@ package import Gossip
 import ProtocolInspection
 package import Model
 
-/// The production membership of many nodes on a virtual network, and nothing else of them.
+/// Runs only the production membership protocol of many nodes, on a virtual network.
 ///
-/// For questions about membership alone, and for more nodes than whole ones could be simulated.
-/// Packets are not doubled; how long they take, and how many are lost, is the caller's to say.
+/// This scales to more nodes than a full simulation. Packets are never duplicated; the caller sets
+/// their delay and loss.
 package final class MembershipCluster {
     private struct Machine {
         var membership: Membership?
@@ -18,18 +18,18 @@ package final class MembershipCluster {
         case wake(Int)
     }
 
-    /// Virtual time; does not begin at zero, which some parts of a node take for never.
+    /// Virtual time; starts above zero, which some parts of a node treat as "never".
     package private(set) var now = Instant(nanoseconds: 5_000_000_000)
     /// When a packet that is sent now arrives.
     package var arrival: (Instant) -> Instant = { $0 + .microseconds(200) }
-    /// Hears of each change that a machine sees in a member's state.
+    /// Called when a machine sees a member's state change.
     package var observe: (_ observer: Int, _ member: NodeID, MembershipState) -> Void = { _, _, _ in
     }
-    /// Hears of each packet that is sent, whatever becomes of it.
+    /// Called for each packet sent, even if it is then lost.
     package var watch: (_ from: Int, _ to: Int, [UInt8], Channel) -> Void = { _, _, _, _ in }
-    /// The share of packets that are lost, by whichever way they go; 0…1.
+    /// The share of packets that are lost, on any channel; 0…1.
     package var loss = 0.0
-    /// Machines that neither hear nor say anything.
+    /// Machines whose incoming and outgoing packets are all dropped.
     package var silent: Set<Int> = []
     private var machines: [Machine] = []
     private var numbers: [NodeID: Int] = [:]
@@ -53,23 +53,22 @@ package final class MembershipCluster {
     /// How many machines there are.
     package var count: Int { machines.count }
 
-    /// The member that a machine is.
+    /// The node ID of a machine.
     package func id(_ number: Int) -> NodeID { machines[number].key.id }
 
-    /// The machine that a member is.
+    /// The number of the machine with this node ID.
     package func number(of member: NodeID) -> Int? { numbers[member] }
 
-    /// What a machine knows of a member.
+    /// A machine's entry in the observer's member list.
     package func member(_ number: Int, at observer: Int) -> MemberInfo? {
         machines[observer].membership?.member(id(number))
     }
 
     // MARK: Forming
 
-    /// Lets one machine found a cluster and all others join it, `spacing` apart.
+    /// Bootstraps a cluster on one machine, and joins all others, `spacing` apart.
     ///
-    /// - Throws: A `CodecError` when a membership refuses to begin: the caller's configuration is
-    ///   out of bounds.
+    /// - Throws: A `CodecError` if the caller's configuration is out of bounds.
     package func form(spacing: Duration = .milliseconds(20)) throws(CodecError) {
         let genesis = Genesis(bootstrapNode: machines[0].key.publicKey, nonce: random.next())
         try start(0, genesis: genesis)
@@ -81,8 +80,7 @@ package final class MembershipCluster {
         }
     }
 
-    /// Begins with the first `count` machines in a cluster in which all know each other; the others
-    /// may join it.
+    /// Starts the first `count` machines as a fully formed cluster, which the others may join.
     ///
     /// - Throws: As `form` does.
     package func formAtOnce(_ count: Int) throws(CodecError) {
@@ -110,7 +108,7 @@ package final class MembershipCluster {
         tell(number, .join(seeds: [MembershipCluster.address(0)], token: token))
     }
 
-    /// Ends a machine without a word.
+    /// Kills a machine without a leave message.
     package func kill(_ number: Int) {
         machines[number].membership = nil
         machines[number].wakesAt = nil
@@ -131,7 +129,7 @@ package final class MembershipCluster {
 
     private var wall: WallTime { WallTime(milliseconds: now.nanoseconds / 1_000_000) }
 
-    /// What a machine tells of itself.
+    /// The metadata that a machine advertises.
     package static func metadata(_ number: Int, labels: [String]) -> NodeMetadata {
         NodeMetadata(
             name: "node\(number)", version: "1",
@@ -147,7 +145,7 @@ package final class MembershipCluster {
 
     // MARK: Running
 
-    /// Hands an event to a machine's membership, and performs what it asks for.
+    /// Passes an event to a machine's membership, and performs its effects.
     package func tell(_ number: Int, _ event: GossipEvent) {
         var effects = self.effects
         self.effects = []
@@ -161,7 +159,7 @@ package final class MembershipCluster {
             default: break
             }
         }
-        // Their room is used again.
+        // Reuse the buffer.
         effects.removeAll(keepingCapacity: true)
         self.effects = effects
         guard let due, machines[number].wakesAt.map({ due < $0 }) ?? true else { return }
@@ -180,7 +178,7 @@ package final class MembershipCluster {
             .packet(bytes, from: from, to: to, channel), at: arrival(now).nanoseconds)
     }
 
-    /// Lets time pass, until a condition holds if one is given; returns whether it came to hold.
+    /// Runs for `duration`, or until the condition holds; returns whether it holds.
     @discardableResult
     package func run(for duration: Duration, until condition: () -> Bool = { false }) -> Bool {
         let end = now + duration
@@ -201,7 +199,7 @@ package final class MembershipCluster {
             guard !silent.contains(to) else { return }
             tell(to, .received(bytes, from: MembershipCluster.address(from), via: channel))
         case .wake(let number):
-            // Whoever put the wake-up elsewhere has sent another one.
+            // Ignore a stale wake-up: the rescheduled one is also in the queue.
             guard let due = machines[number].wakesAt, due <= now else { return }
             machines[number].wakesAt = nil
             tell(number, .deadlineReached)

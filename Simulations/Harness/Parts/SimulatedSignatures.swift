@@ -1,9 +1,9 @@
 package import Gossip
 import Model
 
-/// A cheap stand-in for signatures, for simulations alone: whoever knows the public key can forge.
+/// A cheap stand-in for signatures, only for simulations: the public key suffices to forge them.
 ///
-/// It keeps every length and every check in place, so that the code above does the same work.
+/// It keeps all lengths and checks, so that callers do the same work as in production.
 package final class SimulatedSignatures: SignatureScheme {
     /// Makes the scheme.
     package init() {}
@@ -29,12 +29,12 @@ package final class SimulatedSignatures: SignatureScheme {
         return SimulatedSignatures.isStretched(signature, of: digest, to: Signature.sizeBytes)
     }
 
-    /// What both keys make together, in whatever order.
+    /// The shared secret: the XOR of both keys, so their order does not matter.
     package func agree(secret: [UInt8], with key: PublicKey) -> [UInt8]? {
         zip(secret, key.bytes).map { $0 ^ $1 }
     }
 
-    /// The message as it is, for people to read, and a digest of key and nonce.
+    /// Returns the plaintext, so that traces stay readable, plus a digest of key and nonce.
     package func encrypt(_ message: [UInt8], key: [UInt8], nonce: [UInt8]) -> [UInt8] {
         var sealed = message
         sealed.reserveCapacity(message.count + 16)
@@ -43,7 +43,7 @@ package final class SimulatedSignatures: SignatureScheme {
         return sealed
     }
 
-    /// The message, when the digest fits.
+    /// Returns the plaintext if the trailing digest matches key and nonce.
     package func decrypt(
         _ sealed: ArraySlice<UInt8>, key: [UInt8], nonce: [UInt8]
     ) -> [UInt8]? {
@@ -58,7 +58,7 @@ package final class SimulatedSignatures: SignatureScheme {
         Digest.of(nonce, basis: Digest.of(key, basis: 3))
     }
 
-    /// A digest in so many bytes, a multiple of eight.
+    /// Expands a digest to `sizeBytes`, a multiple of eight.
     private static func stretch(_ digest: UInt64, to sizeBytes: Int) -> [UInt8] {
         [UInt8](unsafeUninitializedCapacity: sizeBytes) { bytes, count in
             let bytes = UnsafeMutableRawBufferPointer(bytes)
@@ -83,7 +83,6 @@ package final class SimulatedSignatures: SignatureScheme {
         }
     }
 
-    /// Eight bytes of a stretched digest.
     private static func word(at offset: Int, of digest: UInt64) -> UInt64 {
         (digest ^ UInt64(offset / 8) &* 0x9E37_79B9_7F4A_7C15).littleEndian
     }

@@ -2,8 +2,8 @@ import Cluster
 package import Model
 import NodeInspection
 
-/// The production task tables of many nodes, and nothing else of them: what dissemination does by
-/// itself, without anti-entropy and disks.
+/// Runs only the production task tables of many nodes, to measure push dissemination without
+/// anti-entropy or disks.
 package final class TableCluster {
     private enum Event {
         case message([UInt8], from: Int, to: Int)
@@ -15,9 +15,8 @@ package final class TableCluster {
     private var now = Instant(nanoseconds: 5_000_000_000)
     private let ids: [NodeID]
     private var isNextLost = false
-    /// How long a message takes.
     private static let delay: Duration = .milliseconds(1)
-    /// Repair is far off: pushing alone is looked at.
+    /// Long enough to disable repair, leaving only pushes.
     private static let never: Duration = .seconds(1_000_000)
 
     /// Makes a cluster whose tables are empty, and in which all know each other.
@@ -43,16 +42,16 @@ package final class TableCluster {
         }
     }
 
-    /// What came of one submission's push.
+    /// The result of pushing one submission.
     package struct Outcome: Sendable {
-        /// The share of nodes that did not hear of it.
+        /// The share of nodes that did not receive the task.
         package var residue: Double
-        /// How many messages carried it, per node.
+        /// How many messages carried the task, per node.
         package var traffic: Double
     }
 
-    /// Submits a task at one node, and lets its push run out; when it `losesFirst`, the first message
-    /// is lost, and with it all whom its receiver was to tell.
+    /// Submits a task at one node and runs its push to the end; `losesFirst` drops the first
+    /// message, so its receiver forwards nothing.
     package func spread(_ task: TaskID, from origin: Int, losesFirst: Bool = false) -> Outcome {
         isNextLost = losesFirst
         var messages = tell(
@@ -78,7 +77,7 @@ package final class TableCluster {
             traffic: Double(messages) / Double(replicas.count))
     }
 
-    /// Hands an event to a table; returns how many messages with news it sent.
+    /// Passes an event to a replica; returns how many push messages it sent.
     private func tell(_ number: Int, _ event: TableEvent) -> Int {
         var sent = 0
         var tickets: [TableTicket] = []
@@ -87,7 +86,7 @@ package final class TableCluster {
             switch effect {
             case .send(let bytes, let peer, _):
                 guard let to = places[peer] else { return }
-                // Answers to the origin carry no news.
+                // Replies to the origin carry no updates.
                 guard TableReplica.isPush(bytes) else { return }
                 sent += 1
                 if isNextLost {

@@ -4,7 +4,7 @@ package import Model
 package struct VirtualClock: Sendable {
     /// What the monotonic clock shows at virtual time zero, in nanoseconds.
     package var offset: Int64
-    /// By how much it runs too fast, in billionths; negative for a slow clock.
+    /// How much too fast the monotonic clock runs; negative for a slow clock.
     package var driftPartsPerBillion: Int64
     /// By how much the wall clock is ahead of the others.
     package var wallSkew: Duration

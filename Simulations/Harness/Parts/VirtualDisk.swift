@@ -1,15 +1,14 @@
 package import Model
 
-/// The disk of one machine: what was synced survives everything else.
+/// One machine's disk, on which synced writes survive any crash.
 ///
-/// What goes together and in which order is `WriteQueue`'s to say, as in the daemon's store. A crash
-/// leaves a prefix of what was not yet synced: writes are performed in order, each whole or not at
-/// all.
+/// `WriteQueue` batches and orders the writes, as in the daemon's store. A crash keeps a prefix of
+/// the unsynced writes: they are applied in order, each atomically.
 package struct VirtualDisk: Sendable {
     private var spaces: [DurableSpace: Rows] = [:]
     private var queue: WriteQueue
     private var syncing: [WriteQueue.Write] = []
-    /// Whether there is no room: writes fail until there is.
+    /// Whether the disk is full, so that writes fail.
     package var isFull = false
     /// The share of syncs that fail though there is room, 0…1.
     package var failureShare = 0.0
@@ -22,28 +21,28 @@ package struct VirtualDisk: Sendable {
     /// Whether a sync is under way.
     package var isSyncing: Bool { !syncing.isEmpty }
 
-    /// How many writes may be on disk without anybody having been told.
+    /// How many writes may be on disk but are not yet acknowledged.
     package var unsyncedCount: Int { queue.unanswered.count }
 
-    /// Takes in a write.
+    /// Queues a write.
     package mutating func submit(_ changes: [DurableWrite], _ ticket: PersistTicket) {
         queue.submit(changes, ticket)
     }
 
-    /// The core has been told of a failure.
+    /// Resumes writing after the core was notified of a failure.
     package mutating func resume(after failure: WriteQueue.Failure) {
         queue.resume(after: failure)
     }
 
     /// What the disk does next.
     package enum Next {
-        /// A sync begins, to be ended by `finishSync` some time later; a broken driver answers now.
+        /// A sync begins, and `finishSync` ends it later; only a mutated driver replies early.
         case sync(premature: WriteQueue.Answer?)
-        /// This is to be told.
+        /// A reply to deliver to the core.
         case tell(WriteQueue.Answer)
     }
 
-    /// What is to be done now; `nil` while a sync is under way or nothing waits.
+    /// The disk's next action; `nil` while a sync is in progress or nothing is queued.
     package mutating func next() -> Next? {
         switch queue.next() {
         case .perform(let writes):
@@ -54,10 +53,10 @@ package struct VirtualDisk: Sendable {
         }
     }
 
-    /// The sync under way ends.
+    /// Ends the sync in progress.
     ///
-    /// - Parameter fails: Whether it fails although there is room.
-    /// - Returns: What is to be told.
+    /// - Parameter fails: Whether it fails although the disk is not full.
+    /// - Returns: The reply for the core.
     package mutating func finishSync(fails: Bool = false) -> WriteQueue.Answer {
         let done = syncing
         syncing = []
@@ -82,7 +81,7 @@ package struct VirtualDisk: Sendable {
         queue.forget()
     }
 
-    /// What is on the disk now, as a disk of its own.
+    /// A separate disk with the same synced contents.
     package var copy: VirtualDisk {
         var copy = self
         copy.wipe()
@@ -93,7 +92,7 @@ package struct VirtualDisk: Sendable {
     /// The value that is on disk for a key.
     package subscript(space: DurableSpace, key: [UInt8]) -> [UInt8]? { spaces[space]?[key] }
 
-    /// What a daemon finds when it starts.
+    /// The contents that a starting daemon loads.
     package var image: DurableImage {
         var image = DurableImage()
         for (space, rows) in spaces { image[space] = rows.inOrder }
@@ -133,7 +132,7 @@ private struct Rows: Sendable {
         }
     }
 
-    /// Drops the keys from the first up to the second, or to the end.
+    /// Deletes the keys in `from..<to`, or to the end if `to` is `nil`.
     mutating func delete(_ from: [UInt8], _ to: [UInt8]?) {
         let first = place(of: from)
         inOrder.removeSubrange(first..<max(first, to.map(place) ?? inOrder.count))
@@ -145,7 +144,7 @@ private struct Rows: Sendable {
 
     /// How many keys come before this one.
     private func place(of key: [UInt8]) -> Int {
-        // What is new mostly comes last: logs grow, and IDs rise with time.
+        // New keys mostly sort last: logs grow, and IDs rise with time.
         guard let last = inOrder.last, !last.key.lexicographicallyPrecedes(key) else {
             return inOrder.count
         }

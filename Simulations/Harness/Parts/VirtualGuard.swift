@@ -1,57 +1,56 @@
 package import Model
 
-/// The guard of one machine: a process outside of the daemon that ends containers with the lease.
+/// One machine's guard: a process outside the daemon that kills containers when the lease ends.
 ///
-/// It is killed by a timer of the kernel unless it is armed anew, and its containers die with it.
+/// A kernel timer kills the guard unless it is re-armed, and its containers die with it.
 package struct VirtualGuard: Hashable, Sendable {
-    /// When the timer kills it; `nil` while there is no guard.
+    /// When the timer kills the guard; `nil` while there is no guard.
     package private(set) var deadline: Instant?
-    /// Until when the process stands still, in virtual time; its timer does not.
+    /// Until when the guard is frozen, in virtual time; its timer keeps running.
     package private(set) var frozenUntil: Int64 = 0
-    /// What the daemon asked for last.
     private var wanted: Instant?
 
     /// Makes a machine without a guard.
     package init() {}
 
-    /// The daemon moves the end on.
+    /// Extends the deadline.
     ///
     /// - Parameters:
-    ///   - until: The new end, on the machine's clock.
-    ///   - now: Virtual time; a process that stands still does not listen.
+    ///   - until: The new deadline, on the machine's clock.
+    ///   - now: Virtual time; a frozen guard ignores the request until it resumes.
     package mutating func arm(until: Instant, at now: Int64) {
         wanted = until
         if frozenUntil <= now { deadline = until }
     }
 
-    /// A container is to be made under it: a new guard takes a dead one's place.
+    /// Prepares for a new container, replacing a dead guard.
     ///
     /// - Parameters:
     ///   - local: The machine's clock.
     ///   - now: Virtual time.
-    /// - Returns: Whether there is one that listens, and a lease.
+    /// - Returns: Whether the guard is responsive and the lease is valid.
     package mutating func isReady(local: Instant, at now: Int64) -> Bool {
         guard frozenUntil <= now, let wanted, wanted > local else { return false }
         deadline = wanted
         return true
     }
 
-    /// The process stands still until `end`, in virtual time.
+    /// Freezes the guard until `end`, in virtual time.
     package mutating func freeze(until end: Int64) { frozenUntil = end }
 
-    /// The process goes on, and reads what it was sent meanwhile.
+    /// Resumes the guard, which applies the last deadline sent while it was frozen.
     package mutating func thaw() {
         frozenUntil = 0
         if deadline != nil { deadline = wanted }
     }
 
-    /// Whether the timer has come.
+    /// Whether the timer has expired.
     package func isDue(local: Instant) -> Bool { deadline.map { $0 <= local } ?? false }
 
-    /// It has frozen its containers, and stops its timer.
+    /// Stops the timer, once the guard has frozen its containers.
     package mutating func disarm() { deadline = nil }
 
-    /// The process ends.
+    /// Ends the guard process.
     package mutating func die() {
         deadline = nil
         frozenUntil = 0

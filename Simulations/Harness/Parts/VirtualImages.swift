@@ -1,9 +1,9 @@
 import Cluster
 import Model
 
-/// The images that exist in a world: what each consists of.
+/// The images that exist in a simulation, and their contents.
 struct ImageLibrary {
-    /// One image: its manifest comes first among the parts.
+    /// One image; its manifest is the first part.
     struct Image {
         var name: ImageName
         var digest: ImageDigest
@@ -13,9 +13,8 @@ struct ImageLibrary {
     let images: [Image]
     private let content: [ImageDigest: [UInt8]]
 
-    /// How many images a world has.
     static let count = 3
-    /// How much of a part one excerpt holds: small, so that many are needed.
+    /// The size of one read of an image part: small, so that a transfer needs many.
     static let excerptSizeBytes = 400
 
     init(seed: UInt64) {
@@ -37,12 +36,11 @@ struct ImageLibrary {
     func bytes(of part: ImageDigest) -> [UInt8] { content[part] ?? [] }
 }
 
-/// One machine's image store; it outlives daemon and machine, not the disk.
+/// One machine's image store; it survives crashes and reboots, but not a disk loss.
 struct VirtualImages {
     private var present: Set<ImageDigest> = []
     private var partial: [ImageDigest: [UInt8]] = [:]
 
-    /// Puts a whole image in.
     mutating func add(_ image: ImageLibrary.Image) { present.formUnion(image.parts) }
 
     func isComplete(_ image: ImageLibrary.Image) -> Bool { present.isSuperset(of: image.parts) }

@@ -1,14 +1,14 @@
 import Model
 
-/// What travels between machines.
+/// A datagram or stream frame between machines.
 package struct Packet: Sendable {
     /// The bytes.
     package var bytes: [UInt8]
-    /// Which machine sent them.
+    /// The index of the sending machine.
     package var sender: Int
-    /// In which life of its daemon.
+    /// The sender's daemon instance.
     package var senderInstance: UInt64
-    /// In which life the receiver was then: a connection does not outlive it.
+    /// The receiver's daemon instance at sending time; a connection ends with it.
     package var receiverInstance: UInt64
 
     /// Makes a packet.
@@ -20,15 +20,15 @@ package struct Packet: Sendable {
     }
 }
 
-/// How the network behaves when nothing in particular is wrong with it.
+/// The network's baseline loss and delay, apart from injected faults.
 package struct NetworkConditions: Sendable {
     /// The share of datagrams that are lost, 0…1.
     package var loss = 0.0
     /// The share of datagrams that arrive twice, 0…1.
     package var duplication = 0.0
-    /// The shortest way.
+    /// The minimum packet delay.
     package var delayMin: Duration = .microseconds(100)
-    /// The longest usual way; datagrams overtake each other within this range.
+    /// The usual maximum delay; datagrams overtake each other within this range.
     package var delayMax: Duration = .microseconds(600)
     /// The share of packets that take up to `tailMax` instead.
     package var tailShare = 0.0
@@ -36,7 +36,7 @@ package struct NetworkConditions: Sendable {
     package var heldShare = 0.0
     /// How long a datagram is held back at most.
     package var heldMax: Duration = .milliseconds(20)
-    /// The longest way of all.
+    /// The maximum delay of the slowest packets.
     package var tailMax: Duration = .milliseconds(400)
     /// How long a stream waits for a cut link before its connection is given up.
     package var streamTimeout: Duration = .seconds(4)
@@ -51,15 +51,15 @@ package struct NetworkConditions: Sendable {
 /// frames keep their order; they wait while the link is cut in either direction (acknowledgements
 /// must travel back), and are lost together when the connection is.
 package struct VirtualNetwork {
-    /// What is found when a link's stream is looked at.
+    /// The result of polling a link's stream.
     package enum StreamState {
-        /// Nothing is under way.
+        /// No frame is in flight.
         case idle
-        /// Look again at this time.
+        /// Poll again at this time.
         case waiting(until: Int64)
-        /// This frame arrives now; look again at `next`, if there are more.
+        /// This frame arrives now; poll again at `next`, if there are more.
         case arrived(Packet, next: Int64?)
-        /// The connection was given up with this many frames.
+        /// The connection timed out, and this many frames were lost.
         case lost(Int)
     }
 
@@ -122,7 +122,7 @@ package struct VirtualNetwork {
 
     // MARK: Streams
 
-    /// Puts a frame on a stream; returns when to look at the stream, unless that is arranged for.
+    /// Queues a frame on a stream; returns when to call `look`, unless that is already scheduled.
     package mutating func send(_ packet: Packet, on link: Int, at now: Int64) -> Int64? {
         let stream = stream(link)
         let transmission = Int64(packet.bytes.count) * VirtualNetwork.nanosecondsPerByte
@@ -134,7 +134,7 @@ package struct VirtualNetwork {
         return arrival
     }
 
-    /// Looks at a stream at the time that `send` or the last look gave.
+    /// Polls a stream at the time that `send` or the previous poll returned.
     package mutating func look(at link: Int, at now: Int64) -> StreamState {
         let stream = stream(link)
         guard let head = stream.frames.first else {
@@ -172,9 +172,9 @@ package struct VirtualNetwork {
         return stream.frames.count
     }
 
-    /// A daemon dies: what it had sent may still arrive, beside the frames of its next life.
+    /// Resets a dead daemon's streams; their frames may still arrive, among its next instance's.
     ///
-    /// - Returns: The frames that were under way, link by link, in their order.
+    /// - Returns: The frames that were in flight, by link and in order.
     package mutating func abandonStreams(from sender: Int) -> [(link: Int, frames: [Packet])] {
         var abandoned: [(link: Int, frames: [Packet])] = []
         for receiver in 0..<count {
@@ -204,18 +204,18 @@ package struct VirtualNetwork {
         forEachLink(group, others) { cuts[$0] += 1 }
     }
 
-    /// Takes one cut back.
+    /// Undoes one cut.
     package mutating func mend(from group: [Int], to others: [Int]) {
         guard !cuts.isEmpty else { return }
         forEachLink(group, others) { if cuts[$0] > 0 { cuts[$0] -= 1 } }
     }
 
-    /// Lets nothing through before `end`; what is sent until then arrives together.
+    /// Holds a link's packets until `end`, when they arrive together.
     package mutating func clog(_ link: Int, until end: Int64) {
         clogs[link] = max(clogs[link] ?? 0, end)
     }
 
-    /// Mends every cut, and forgets every clog.
+    /// Removes all cuts and clogs.
     package mutating func mendAll() {
         cuts = []
         clogs = [:]

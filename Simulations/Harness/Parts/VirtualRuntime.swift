@@ -1,39 +1,39 @@
 package import Model
 
-/// The container runtime of one machine: containers live on when the daemon dies.
+/// One machine's container runtime; containers survive the daemon's death.
 ///
-/// Commands for one container are performed one after the other, as the seam promises; each takes
-/// its time, and answers with an event.
+/// Commands for one container run in order, as the core expects; each takes time, and replies with
+/// an event.
 package struct VirtualRuntime: Sendable {
-    /// How far a container has come.
+    /// A container's lifecycle phase.
     package enum Phase: Hashable, Sendable {
-        /// Being made.
+        /// The container is being created.
         case creating
-        /// Made, not started.
+        /// The container is created, but not started.
         case created
         /// `start` is under way.
         case starting
         /// The program runs.
         case running
-        /// Nothing of it runs any more.
+        /// All of the container's processes have ended.
         case ended(ContainerEvent)
     }
 
-    /// What happens to a container by itself after a while.
+    /// A container event that is scheduled to occur after a delay.
     package struct Step: Hashable, Sendable {
         /// The container.
         package var id: ContainerID
-        /// What happens.
+        /// The event that occurs.
         package var event: ContainerEvent
-        /// Which state of affairs the step belongs to; overtaken steps are void.
+        /// The container's generation when this was scheduled; a stale step is ignored.
         package var generation: UInt64
-        /// After how many nanoseconds.
+        /// The delay in nanoseconds.
         package var delay: Int64
     }
 
-    /// What a step came to.
+    /// The result of performing a step.
     package struct Outcome: Sendable {
-        /// What the runtime tells, if anything.
+        /// The event to report to the daemon, if any.
         package var event: ContainerEvent?
         /// Steps that follow.
         package var next: [Step] = []
@@ -41,27 +41,27 @@ package struct VirtualRuntime: Sendable {
 
     /// One container.
     package struct Container: Sendable {
-        /// How far it has come.
+        /// The container's lifecycle phase.
         package var phase: Phase
         /// What its program does.
         package let behaviour: Behaviour
-        /// What must become of it when the node's lease ends.
+        /// What must happen to the container when the node's lease ends.
         package let onPartition: PartitionPolicy
         /// The named resources that its task asked for.
         package let counts: ResourceCounts
         /// The devices that it was created with.
         package let devices: [Device]
-        /// Why its node was about to end it, if it was; a crash of the daemon does not change that.
+        /// Why the node was about to end the container, if it was; survives a daemon crash.
         package fileprivate(set) var endCause: EndCause?
         /// Whether its program had exited when the stop came, and only other processes were left.
         package fileprivate(set) var hasExitedBeforeStop = false
-        /// Whether what its program wrote is still there.
+        /// Whether the container's writable layer still exists.
         package fileprivate(set) var hasLayer = true
         /// Since when it is frozen, in virtual time.
         package fileprivate(set) var frozenSince: Int64?
         /// The `pause` or `resume` that is on its way to the guard.
         fileprivate var control: ContainerCommand?
-        /// What its program would have done meanwhile.
+        /// The steps that fell due while the container was frozen.
         fileprivate var heldSteps: [Step] = []
         fileprivate var commands: [ContainerCommand] = []
         fileprivate var isBusy = true
@@ -73,9 +73,9 @@ package struct VirtualRuntime: Sendable {
     private var random: SeededGenerator
     /// How long steps take.
     package var latency = RuntimeLatency()
-    /// Programs take their run time over this.
+    /// The machine's speed; programs' run times are divided by it.
     package var speed = 1.0
-    /// A command that makes no sense where it came, for the checker.
+    /// Describes a command that was invalid in its container's phase, for the checker.
     package private(set) var misuse: String?
 
     /// Makes a runtime without containers.
@@ -94,13 +94,13 @@ package struct VirtualRuntime: Sendable {
 
     // MARK: Commands
 
-    /// Takes in a command of the daemon; the steps that follow are to be handed to `advance`.
+    /// Queues a command from the daemon.
     ///
     /// - Parameters:
-    ///   - command: What the daemon asks for.
-    ///   - id: Of which container.
-    ///   - refusal: What a `create` ends in instead of `created`, if anything.
-    /// - Returns: What happens next by itself.
+    ///   - command: The command.
+    ///   - id: The target container.
+    ///   - refusal: The event that replaces `created`, if a `create` is to fail.
+    /// - Returns: The steps to pass to `advance` after their delays.
     package mutating func perform(
         _ command: ContainerCommand, on id: ContainerID, refusal: ContainerEvent? = nil
     ) -> [Step] {
@@ -169,7 +169,7 @@ package struct VirtualRuntime: Sendable {
             containers[id]?.isBusy = true
             return [step(id, .exited(ExitStatus(code: 137)), draw(latency.kill))]
         case (.kill, .created), (.kill, .starting):
-            // The kernel ends its first process: a start that is under way comes to nothing.
+            // The kernel kills the container's init process, which cancels a pending start.
             lastGeneration += 1
             containers[id]?.generation = lastGeneration
             containers[id]?.isBusy = true
@@ -193,10 +193,10 @@ package struct VirtualRuntime: Sendable {
 
     // MARK: Steps
 
-    /// A step's time has come.
+    /// Performs a step that is due.
     package mutating func advance(_ step: Step) -> Outcome {
         guard let container = containers[step.id] else {
-            // The answer to a command for a container that never was.
+            // Generation 0 marks the reply to a command for an unknown container.
             return Outcome(event: step.generation == 0 ? step.event : nil)
         }
         guard container.generation == step.generation else { return Outcome() }
@@ -229,7 +229,7 @@ package struct VirtualRuntime: Sendable {
         return outcome
     }
 
-    /// The monitor of a running container dies, and everything in it.
+    /// The step in which a running container's monitor dies, killing the container.
     package func vanishing(of id: ContainerID) -> Step? {
         ending(id, .vanished("its monitor died"))
     }
@@ -237,7 +237,7 @@ package struct VirtualRuntime: Sendable {
     /// A running program fails at once, because it has lost a peer.
     package func failing(of id: ContainerID) -> Step? { ending(id, .exited(ExitStatus(code: 1))) }
 
-    /// It turns out that a running container's program has exited, and other processes keep it open.
+    /// Marks a running container's program as exited, while other processes keep it open.
     package mutating func noteEarlierExit(of id: ContainerID) {
         guard let container = containers[id], container.phase == .running, !container.isBusy,
             container.endCause == nil
@@ -259,7 +259,7 @@ package struct VirtualRuntime: Sendable {
         return step
     }
 
-    /// A running program ends by itself at another time than was said before.
+    /// Reschedules a running program's exit to `delay` nanoseconds from now.
     package mutating func postponed(_ id: ContainerID, by delay: Int64) -> [Step] {
         guard let container = containers[id], container.phase == .running, !container.isBusy
         else { return [] }
@@ -275,24 +275,24 @@ package struct VirtualRuntime: Sendable {
 
     // MARK: Pauses
 
-    /// The `pause` or `resume` that a step stands for reaches the guard; `nil` if it was overtaken.
+    /// Takes the `pause` or `resume` that a step delivers to the guard; `nil` if the step is stale.
     package mutating func takeControl(_ step: Step) -> ContainerCommand? {
         guard containers[step.id]?.generation == step.generation else { return nil }
         return containers[step.id]?.control.take()
     }
 
-    /// The guard has answered that; returns the steps of the commands behind it.
+    /// Completes a `pause` or `resume`; returns the steps of the commands queued behind it.
     package mutating func endControl(of id: ContainerID) -> [Step] {
         containers[id]?.isBusy = false
         return drain(id)
     }
 
-    /// A running program stands still from now on.
+    /// Freezes a running program.
     package mutating func freeze(_ id: ContainerID, at now: Int64) {
         containers[id]?.frozenSince = now
     }
 
-    /// It goes on; its clock has not stood still.
+    /// Resumes a frozen program; its run time kept elapsing meanwhile.
     package mutating func thaw(_ id: ContainerID) -> [Step] {
         let held = containers[id]?.heldSteps ?? []
         containers[id]?.frozenSince = nil
@@ -302,11 +302,11 @@ package struct VirtualRuntime: Sendable {
 
     // MARK: Crashes
 
-    /// A guard dies: the kernel ends everything that hangs on it, within milliseconds.
+    /// Simulates a guard's death: the kernel kills its containers within milliseconds.
     ///
-    /// The guard that pauses also kills what has not started, and then `sparesRunning`.
+    /// With `sparesRunning`, only unstarted containers die, as when a guard freezes the others.
     ///
-    /// - Returns: What happens next by itself.
+    /// - Returns: The steps to schedule.
     package mutating func guardDied(
         of policy: PartitionPolicy = .rerun, sparesRunning: Bool = false
     ) -> [Step] {
@@ -317,7 +317,7 @@ package struct VirtualRuntime: Sendable {
             case .creating, .created, .starting, .running: containers[id]?.control = nil
             case .ended, nil: continue
             }
-            // Whatever was under way comes to nothing.
+            // Invalidate the container's pending steps.
             lastGeneration += 1
             containers[id]?.generation = lastGeneration
             containers[id]?.isBusy = true
@@ -332,10 +332,10 @@ package struct VirtualRuntime: Sendable {
         for id in ids {
             containers[id]?.commands = []
             if containers[id]?.control.take() != nil { containers[id]?.isBusy = false }
-            // The runtime may go on starting it; the next daemon does not wait for that.
+            // The runtime may continue the start; the next daemon does not wait for it.
             if containers[id]?.phase == .starting { containers[id]?.isBusy = false }
             guard containers[id]?.phase == .creating else { continue }
-            // Half of what was being made is complete enough to be found.
+            // Half of the containers being created are complete enough to be adopted.
             if random.happens(0.5) {
                 containers[id]?.phase = .created
                 containers[id]?.isBusy = false
@@ -345,9 +345,9 @@ package struct VirtualRuntime: Sendable {
         }
     }
 
-    /// The machine stops: every process ends, and of some containers traces are left.
+    /// Simulates a machine crash: every process ends, and some containers leave state behind.
     ///
-    /// - Returns: The containers whose programs ran.
+    /// - Returns: The containers whose programs were running.
     package mutating func machineCrashed() -> [ContainerID] {
         let running = ids.filter { containers[$0]?.phase == .running }
         for id in ids {
@@ -365,7 +365,7 @@ package struct VirtualRuntime: Sendable {
         return running
     }
 
-    /// What a starting daemon finds.
+    /// The containers that a starting daemon finds.
     package var adoptable: [AdoptedContainer] {
         ids.compactMap { id in
             guard let container = containers[id] else { return nil }

@@ -2,10 +2,10 @@ import Cluster
 import Lock
 import Model
 
-/// Follows single jobs through outages and deaths of their nodes, under each policy.
+/// Models single jobs through outages and node crashes, under each partition policy.
 ///
-/// It takes the lease and the rule for patience from the core, and no more: days of protocol would cost
-/// hours. A job that starts over finds a free node at once. All times are in seconds.
+/// It uses only the core's lease length and patience rule, since simulating days of protocol would
+/// take hours. A restarted job finds a free node at once. All times are in seconds.
 package struct OutageStudy: Sendable {
     /// What a cluster does when a node's lease ends.
     package enum Policy: Hashable, Sendable {
@@ -16,9 +16,9 @@ package struct OutageStudy: Sendable {
 
     /// One kind of event, with its rate and the median of its length.
     package struct Hazard: Sendable {
-        /// How often it befalls one job's node in 30 days.
+        /// How often the event hits one job's node in 30 days.
         package var perMonth: Double
-        /// Lengths are lognormal: one in ten is more than 13 times as long as this.
+        /// The median length; lengths are lognormal, and one in ten exceeds 13 times this.
         package var median: Double
 
         /// Describes a kind of event.
@@ -27,13 +27,13 @@ package struct OutageStudy: Sendable {
         }
     }
 
-    /// What came of many jobs of one length.
+    /// Statistics over many jobs of one length.
     package struct Result: Sendable {
         /// Core-hours of work that was thrown away, or spent paused, for each 1,000 of finished work.
         package var lostPerThousand: Double
-        /// The mean time from the start to the result, over the job's length.
+        /// The mean time from start to result, divided by the job's length.
         package var meanStretch: Double
-        /// The same for the job at the 99th percentile.
+        /// The 99th percentile of completion time over job length.
         package var tailStretch: Double
     }
 
@@ -43,11 +43,11 @@ package struct OutageStudy: Sendable {
     package var cuts = Hazard(perMonth: 2, median: 120)
     /// The lock has no quorum, as when the switch is down.
     package var outages = Hazard(perMonth: 2, median: 120)
-    /// The node crashes; its length is the time until it is back or forgotten.
+    /// The node crashes; the length is the time until it is back or forgotten.
     package var deaths = Hazard(perMonth: 0.5, median: 3_600)
     /// How often jobs take a checkpoint; `nil` for never.
     package var checkpointInterval: Double?
-    /// How many jobs each result is about.
+    /// How many jobs are simulated per result.
     package var jobCount = 100_000
 
     private static let month = 30.0 * 86_400
@@ -99,7 +99,7 @@ package struct OutageStudy: Sendable {
         return (event, Distribution.lognormal(mean: mean, sigma: Self.sigma).draw(using: &random))
     }
 
-    /// For how long an event stops the job, how much of that its core is held, and whether it starts over.
+    /// An event's delay to the job, the time its core is held idle, and whether it starts over.
     private func cost(
         of event: Event, lasting span: Double, atStake work: Double, under policy: Policy
     )

@@ -1,21 +1,21 @@
 import Cluster
 import Model
 
-/// What can happen to tasks that pause; a run counts each.
+/// Pause events that a run counts.
 package enum PauseActivity: String, CaseIterable, Sendable {
     /// A guard froze a running program.
     case frozen = "paused attempts"
     /// A program went on after a pause.
     case resumed = "resumed attempts"
-    /// A rank did.
+    /// A rank resumed after a pause.
     case rankThawed = "ranks resumed after a pause"
     /// The leader gave up an attempt whose container was frozen.
     case dropped = "dropped attempts"
 }
 
-/// Makes some tasks pause, and remembers what became of their attempts.
+/// Gives some tasks the `pause` policy, and tracks their attempts.
 ///
-/// It has its own generator, so that a run without pauses is the same as ever.
+/// Its own random generator leaves the run's other draws unchanged.
 struct PauseWorkload {
     /// The share of the tasks with `rerun` that pause instead.
     private var share = 0.0
@@ -46,7 +46,7 @@ struct PauseWorkload {
         if random.happens(0.7) { nextOutage = scenario.leaseLength.nanoseconds }
     }
 
-    /// Patiences lie around the lengths of outages.
+    /// Gives some tasks the `pause` policy, with a patience near the length of an outage.
     mutating func equip(_ spec: inout TaskSpec, for scenario: Scenario) {
         guard isOn, spec.onPartition == .rerun, random.happens(share) else { return }
         spec.onPartition = .pause
@@ -57,10 +57,10 @@ struct PauseWorkload {
         spec.command[1] = "\((1.5 + 1.5 * random.fraction()) * scenario.leaseLength.seconds)"
     }
 
-    /// Whether to leave an incident out: in a storm no program starts, so none is paused.
+    /// Whether to skip an incident; with too many, no program would start and get paused.
     mutating func skipsIncident() -> Bool { nextOutage != nil && random.happens(0.8) }
 
-    /// If an outage is due: one of the `busy` machines or all, and until when they are cut off.
+    /// If an outage is due, draws its end and its victims: one `busy` machine, or all machines.
     mutating func drawOutage(of busy: [Int], in scenario: Scenario, at now: Int64) -> (
         machines: [Int], end: Int64
     )? {

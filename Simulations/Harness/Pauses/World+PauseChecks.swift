@@ -4,7 +4,7 @@ import Lock
 import Model
 import NodeInspection
 
-/// The promises about paused attempts; `Checker` sees to it that no two copies run.
+/// Invariants of paused attempts; `Checker` verifies that no two attempts run at once.
 extension World {
     /// The incidents after which a node may lose a claim that was not dropped.
     ///
@@ -32,7 +32,7 @@ extension World {
         }
     }
 
-    /// The leader has given an attempt up: it does not run, and has had its patience.
+    /// Checks that an attempt that the leader drops is not running, and has used up its patience.
     func checkDrop(of id: ContainerID, by leader: Machine) {
         guard pauses.dropped.insert(id).inserted else { return }
         for machine in disks where machine.runtime[id]?.phase == .running {
@@ -54,7 +54,7 @@ extension World {
         }
     }
 
-    /// A node kills a program that pauses for the loss of its claim only if that was dropped.
+    /// Checks that a node kills a pausable program for a lost claim only if the claim was dropped.
     func checkForfeit(of id: ContainerID, on machine: Machine) {
         guard let container = machine.runtime[id], container.onPartition == .pause,
             container.phase == .running, !pauses.dropped.contains(id),
@@ -63,7 +63,7 @@ extension World {
         checker.fail("\(machine.name) gave up \(id), which was not dropped", at: now)
     }
 
-    /// Whether the leader sees every other node full of tasks that run, and that none will push out.
+    /// Whether a drop is useless: the leader sees all other nodes full, with nothing to preempt.
     private func isInVain(dropping id: ContainerID, of holder: Machine, on leader: Machine) -> Bool
     {
         guard let node = leader.node, let job = job(owning: id.task), !job.isCancelWished,
@@ -83,9 +83,9 @@ extension World {
         }
     }
 
-    /// The least that an attempt is owed, by the clock and the table of the leader.
+    /// The minimum patience of an attempt, by the leader's clock and table.
     ///
-    /// That table has marked the attempt as lost already.
+    /// That table has already marked the attempt as lost.
     private func patience(with id: ContainerID, pausedFor length: Duration, on leader: Machine)
         -> Duration?
     {
@@ -99,7 +99,7 @@ extension World {
             let started = row.started
         else { return nil }
         if job.spec.restart == .never { return limit / VirtualClock.rateMax }
-        // The leader's core may not have heard yet that its clock was set.
+        // The leader's core may not have seen a step of its wall clock yet.
         guard !scenario.hasTimedWork || !faults.has(.skew) else { return nil }
         let lease = LockConfiguration(profile: scenario.profile).leaseLengthWithFewVoters
         let saved = max(started, task.checkpoint?.time ?? started)

@@ -1,9 +1,9 @@
 import Cluster
 import Model
 
-/// The second guard of each machine freezes what pauses, a little before its timer would kill it.
+/// Simulates each machine's second guard, which freezes pausable containers just before its timer.
 extension World {
-    /// Other incidents seldom outlast a lease.
+    /// Causes an outage if one is due, since other incidents seldom outlast a lease.
     func causeOutage() {
         let busy = machines.indices.filter { index in
             let runtime = machines[index].runtime
@@ -23,7 +23,7 @@ extension World {
         }
     }
 
-    /// The daemon has given the guard a deadline, and then asks what is frozen.
+    /// Sets the pause guard's deadline, and schedules the daemon's query for frozen containers.
     func armPauser(of machine: Machine, until deadline: Instant) {
         pauserDue(machine)
         machine.pauser.arm(until: deadline, at: now)
@@ -32,7 +32,7 @@ extension World {
         queue.insert(.findFrozen(machine.index, instance: machine.instance), at: now + 1_000_000)
     }
 
-    /// Whether a container that pauses can be made.
+    /// Whether a container with the `pause` policy can be created.
     func isPauserReady(on machine: Machine) -> Bool {
         let local = machine.clock.local(at: now) + PauseNews.lead
         guard machine.pauser.isReady(local: local, at: now) else { return false }
@@ -40,7 +40,7 @@ extension World {
         return true
     }
 
-    /// The time to freeze may have come, or that of the timer.
+    /// Freezes containers if it is time, or kills a frozen guard whose timer has expired.
     func pauserDue(_ machine: Machine) {
         guard let deadline = machine.pauser.deadline, machine.pausedUntil <= now else { return }
         let local = machine.clock.local(at: now)
@@ -65,7 +65,7 @@ extension World {
         if scenario.hasGuard { schedule(machine.runtime.guardDied(of: .pause), on: machine) }
     }
 
-    /// The guard goes on: it looks at its own timer before it reads what it was sent.
+    /// Resumes a frozen guard, which checks its timer before it reads new deadlines.
     func thawPauser(of machine: Machine) {
         guard machine.pauser.frozenUntil != 0, machine.pauser.frozenUntil <= now else { return }
         pauserDue(machine)
@@ -77,7 +77,7 @@ extension World {
         for id in machine.runtime.ids { tellIfFrozen(id, on: machine) }
     }
 
-    /// A `pause` or `resume` reaches the guard; one that stands still does not answer.
+    /// Delivers a `pause` or `resume` to the guard, which does not reply while frozen.
     func control(_ step: VirtualRuntime.Step, on machine: Machine) {
         guard let command = machine.runtime.takeControl(step) else { return }
         let id = step.id

@@ -1,19 +1,20 @@
 import Model
 
-/// One queue before all workers, with EASY backfill.
+/// A central queue with EASY backfill.
 ///
-/// Tasks start in order. The first that fits nowhere gets a reservation on the worker where timeouts
-/// promise room soonest. A later task may use that worker only if its own timeout ends by then, or if
-/// the reserved task does not need its room. The queue knows timeouts, never run times, and stops no
+/// Tasks start in order. The first that fits nowhere reserves the worker that timeouts free
+/// soonest. A later task may use that worker only if its own timeout ends by then, or if the
+/// reserved task does not need its room. The queue knows timeouts, never run times, and stops no
 /// task. A task with several ranks starts on as many workers at once, and reserves as many.
 ///
-/// Source: Lifka, "The ANL/IBM SP Scheduling System" (1995), as given by Mu'alem and Feitelson (IEEE
-/// TPDS 2001). Their jobs take any processors of one machine; here each rank must fit on one worker.
+/// Source: Lifka, "The ANL/IBM SP Scheduling System" (1995), as given by Mu'alem and Feitelson
+/// (IEEE TPDS 2001). Their jobs take any processors of one machine; here each rank must fit on one
+/// worker.
 package struct BackfillQueue: ReferenceScheduler {
     /// The choices that the algorithm leaves open.
     package struct Rules: Hashable, Sendable {
-        /// Whether the user with the smallest dominant share goes first within a priority, and not
-        /// the oldest task.
+        /// Whether, within a priority, the smallest dominant share goes first instead of the oldest
+        /// task.
         package var isByShare = false
         /// How many waiting tasks get a reservation, each on workers of its own; EASY has one.
         package var depth = 1
@@ -26,18 +27,18 @@ package struct BackfillQueue: ReferenceScheduler {
 
     /// Room that is promised to a waiting task.
     private struct Reservation {
-        /// When timeouts make the room free; `nil` if a task without one is in the way.
+        /// When timeouts free the room; `nil` if a task without a timeout is in the way.
         var start: Int64?
-        /// What the worker will have to spare then.
+        /// The worker's capacity left over when the reservation starts.
         var spare: Resources
     }
 
-    /// Jobs in the order of their arrival, each as often as it has waiting tasks.
+    /// A queue of jobs in arrival order, with one entry per waiting task.
     private struct Line {
-        /// Whose they are; without shares, the first user with their priority.
+        /// The jobs' user; without `isByShare`, the first user with their priority.
         var user: Int
         var jobs: [Int] = []
-        /// How many of them the current pass has left waiting.
+        /// How many entries the current pass has skipped.
         var passed = 0
     }
 
@@ -63,10 +64,10 @@ package struct BackfillQueue: ReferenceScheduler {
         schedule(system)
     }
 
-    /// Reservations are made anew, since a task may have ended before its timeout.
+    /// Recomputes all reservations, since a task may have ended before its timeout.
     package mutating func slotFreed(at worker: Int, in system: QueueingSystem) { schedule(system) }
 
-    /// Goes through the queue once, and starts what may start.
+    /// Makes one pass over the queue, and starts every task that may start.
     private mutating func schedule(_ system: QueueingSystem) {
         var reservations: [Int: Reservation] = [:]
         var open = (0..<system.setting.workerCount).filter { system.free(at: $0).cpuMillis > 0 }
@@ -95,7 +96,7 @@ package struct BackfillQueue: ReferenceScheduler {
         for line in lines.indices { lines[line].passed = 0 }
     }
 
-    /// The line of the first task that this pass has not looked at.
+    /// The index of the `Line` with the next task that this pass should consider.
     private func nextLine(_ system: QueueingSystem) -> Int? {
         var first: (line: Int, key: (Int, Double, Int))?
         for (place, line) in lines.enumerated() where line.passed < line.jobs.count {
@@ -131,7 +132,7 @@ package struct BackfillQueue: ReferenceScheduler {
         return system.now + timeout <= start
     }
 
-    /// Reserves the workers with the earliest promises; without any promise, the least loaded.
+    /// Reserves the workers that timeouts free first, or the least loaded if no time is known.
     ///
     /// - Returns: Whether enough workers were left to reserve.
     private func reserve(
@@ -147,7 +148,7 @@ package struct BackfillQueue: ReferenceScheduler {
         offers.sort { $0 < $1 }
         let start = offers[count - 1].start == .max ? nil : offers[count - 1].start
         if let start {
-            // If more workers than needed have room by then, those that have it first stay open.
+            // If more workers than needed are free by then, leave the earliest ones unreserved.
             offers.removeAll { $0.start > start }
             offers.sort { ($1.start, $0.load, $0.worker) < ($0.start, $1.load, $1.worker) }
         }
@@ -158,10 +159,10 @@ package struct BackfillQueue: ReferenceScheduler {
         return true
     }
 
-    /// When a worker has room for a demand at the latest; `nil` if it is too small.
+    /// The latest time by which a worker has room for a demand; `nil` if the worker is too small.
     ///
-    /// Tasks without a timeout are taken to end oldest first. So one that starts in spare room never
-    /// comes to stand in the way. What ends by `time` counts as spare, too.
+    /// Tasks without a timeout are assumed to end oldest first, so one that starts in spare room
+    /// never delays the reservation. Tasks that end by `time` also count as spare room.
     private func reservation(
         of demand: Resources, on worker: Int, spareAt time: Int64? = nil, _ system: QueueingSystem
     ) -> Reservation? {

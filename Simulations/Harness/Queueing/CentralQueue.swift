@@ -1,10 +1,9 @@
 import Model
 
-/// One line before all workers, and perfect knowledge of what is free: what no scheduler that
-/// doesn't know run times in advance can beat on average.
+/// A central queue that knows all free capacity: the best average without knowing run times.
 ///
-/// A task goes to the fastest worker that has room, and among equals to the least loaded. Who comes
-/// first in the `Order` comes first, but a task that does not fit lets smaller ones pass.
+/// A task goes to the fastest worker that has room, and among equals to the least loaded. Tasks
+/// start in `Order`, but a task that does not fit lets smaller ones pass.
 package struct CentralQueue: ReferenceScheduler {
     /// Which waiting task gets free capacity.
     package enum Order: Sendable {
@@ -17,10 +16,10 @@ package struct CentralQueue: ReferenceScheduler {
         case dominantShare
     }
 
-    /// Tasks that ask for the same, in the order of their arrival: a job as often as it has tasks.
+    /// A queue of tasks with equal demand in arrival order, with one job entry per task.
     private struct Line {
         var demand: Resources
-        /// Whose tasks they are; `nil` if the order ignores users.
+        /// The tasks' user; `nil` if the order ignores users.
         var user: Int?
         var jobs = Fifo()
         var numbers = Fifo()
@@ -31,11 +30,11 @@ package struct CentralQueue: ReferenceScheduler {
     private var arrivals = 0
     private var workers: Tournament<Place>?
 
-    /// What makes a worker better than another one.
+    /// The sort key for choosing a worker; lower is better.
     private struct Place: Comparable {
         var slowness: Double
         var load: Double
-        /// How many tasks it was given, so that equals take turns.
+        /// How many tasks the worker was given, so that equal workers take turns.
         var tasks: Double
 
         static func < (left: Place, right: Place) -> Bool {
@@ -48,7 +47,7 @@ package struct CentralQueue: ReferenceScheduler {
         self.order = order
     }
 
-    /// The job's tasks are started, or join the one line.
+    /// Starts or queues each of the job's tasks.
     package mutating func arrived(_ job: Int, in system: QueueingSystem) {
         if workers == nil {
             workers = Tournament(
@@ -65,7 +64,7 @@ package struct CentralQueue: ReferenceScheduler {
         }
     }
 
-    /// The worker takes what waits first and fits, wherever it came from.
+    /// Starts the first waiting tasks that fit on the worker.
     package mutating func slotFreed(at worker: Int, in system: QueueingSystem) {
         update(worker, tasks: 0, in: system)
         while let job = popFirst(for: worker, in: system) {
@@ -73,8 +72,7 @@ package struct CentralQueue: ReferenceScheduler {
         }
     }
 
-    /// A task travels to its worker, and word of its end travels back, before the room is known to
-    /// be free.
+    /// Starts a task, with a network delay before its start and before its end is known.
     private mutating func start(_ job: Int, on worker: Int, in system: QueueingSystem) {
         system.start(job, on: worker, lead: system.delay, trail: system.delay)
         update(worker, tasks: 1, in: system)
@@ -87,7 +85,7 @@ package struct CentralQueue: ReferenceScheduler {
         workers?[worker] = place
     }
 
-    /// Nobody has room for what asks for as much as somebody who waits.
+    /// The best worker with room; `nil` at once if a task that needs no more is already waiting.
     private func best(for job: Int, in system: QueueingSystem) -> Int? {
         let demand = system.demand(of: job)
         guard let workers, !lines.contains(where: { $0.demand.fits(within: demand) }) else {
@@ -98,7 +96,7 @@ package struct CentralQueue: ReferenceScheduler {
             .min { workers[$0] < workers[$1] }
     }
 
-    // MARK: The line
+    // MARK: The queue
 
     private mutating func join(_ job: Int, in system: QueueingSystem) {
         arrivals += 1

@@ -7,7 +7,6 @@ struct DataCopies {
 
     /// When each fetched copy is complete.
     private var arrivals: [Copy: Int64] = [:]
-    /// The size of them all.
     private(set) var fetchedBytes: UInt64 = 0
 
     /// Whether a worker has a data set, or is fetching it.
@@ -15,7 +14,7 @@ struct DataCopies {
         data.homes.contains(worker) || arrivals[Copy(number: data.number, worker: worker)] != nil
     }
 
-    /// When a worker has a data set that it needs from `time` on; fetches it as fast as a node does.
+    /// When a data set needed from `time` is ready on a worker; fetches it at a node's speed.
     mutating func need(_ data: StudyRun.DataSet, at worker: Int, from time: Int64) -> Int64 {
         let copy = Copy(number: data.number, worker: worker)
         if !has(data, at: worker) {

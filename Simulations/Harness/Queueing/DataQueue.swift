@@ -1,12 +1,12 @@
 import Model
 
-/// One line before all workers that knows what is free, and where each data set is.
+/// A central queue that knows all free capacity, and where each data set is.
 ///
-/// A task goes to the least loaded worker that has room and its data, and after `wait` to any that has
-/// room. A worker that gets room takes the oldest task whose data it has, or else the oldest whose wait
-/// is over.
+/// A task goes to the least loaded worker that has room and its data, and after `wait` to any that
+/// has room. A worker that gets room takes the oldest task whose data it has, or else the oldest
+/// whose wait is over.
 ///
-/// Source: Zaharia et al., "Delay Scheduling" (EuroSys 2010), algorithm 2, with a time for the count.
+/// Source: Zaharia et al., "Delay Scheduling" (EuroSys 2010), algorithm 2, with a timed wait.
 package struct DataQueue: ReferenceScheduler {
     private let wait: Int64
     /// The jobs with tasks that have not started, oldest first, and when those may go anywhere.
@@ -17,19 +17,19 @@ package struct DataQueue: ReferenceScheduler {
         self.wait = wait.nanoseconds
     }
 
-    /// The job's tasks are started, or join the line.
+    /// Starts or queues each of the job's tasks.
     package mutating func arrived(_ job: Int, in system: QueueingSystem) {
         line.append((job, system.now + wait))
         place(job, anywhere: wait == 0, in: system)
         if wait > 0, system.unstarted(of: job) > 0 { system.remind(of: job, after: wait) }
     }
 
-    /// A job's wait is over.
+    /// Places a job on any worker once its wait for data locality is over.
     package mutating func received(_ message: QueueingSystem.Message, in system: QueueingSystem) {
         place(message.job, anywhere: true, in: system)
     }
 
-    /// The worker takes what suits it best.
+    /// Starts waiting tasks on the worker, preferring those whose data it has.
     package mutating func slotFreed(at worker: Int, in system: QueueingSystem) {
         while true {
             let fitting = line.lazy.filter { system.hasRoom(for: $0.job, at: worker) }
@@ -52,7 +52,7 @@ package struct DataQueue: ReferenceScheduler {
         }
     }
 
-    /// As in `CentralQueue`, the task travels to its worker, and word of its end travels back.
+    /// Starts a task, with a network delay before its start and before its end is known.
     private mutating func start(_ job: Int, on worker: Int, in system: QueueingSystem) {
         system.start(job, on: worker, lead: system.delay, trail: system.delay)
         if system.unstarted(of: job) == 0 { line.removeAll { $0.job == job } }

@@ -1,12 +1,12 @@
 package import Model
 
-/// How lengths of time, or other amounts, are drawn.
+/// A probability distribution for durations or other amounts.
 package enum Distribution: Hashable, Sendable {
-    /// Always the same.
+    /// A fixed value.
     case constant(Double)
-    /// Without memory: what is left of it is as long as all of it.
+    /// The memoryless exponential distribution.
     case exponential(mean: Double)
-    /// Evenly between two bounds.
+    /// Uniform between two bounds.
     case uniform(Double, Double)
     /// A heavy tail, cut off: most draws are near `least`, and much of the sum is in few draws
     /// near `most`. Shapes of 1 to 2 are usual for run times.
@@ -24,7 +24,7 @@ package enum Distribution: Hashable, Sendable {
         return .boundedPareto(shape: shape, least: least, most: least * spread)
     }
 
-    /// What draws are on average.
+    /// The expected value.
     package var mean: Double {
         switch self {
         case .constant(let value): value
@@ -36,7 +36,7 @@ package enum Distribution: Hashable, Sendable {
         }
     }
 
-    /// What the squares of draws are on average.
+    /// The expected value of the square.
     package var secondMoment: Double {
         switch self {
         case .constant(let value): value * value
@@ -48,7 +48,7 @@ package enum Distribution: Hashable, Sendable {
         }
     }
 
-    /// Draws once.
+    /// Draws one value.
     package func draw(using random: inout SeededGenerator) -> Double {
         switch self {
         case .constant(let value): value
@@ -92,5 +92,5 @@ private func power(_ base: Double, _ exponent: Double) -> Double {
     powerOfE(exponent * logarithm(base))
 }
 
-/// `exponential` by a name that no distribution has.
+/// An alias for the function `exponential`, which the enum case shadows.
 private func powerOfE(_ exponent: Double) -> Double { exponential(exponent) }

@@ -1,10 +1,10 @@
-/// A mean that was measured, and how far the true one may be from it.
+/// A sample mean with its confidence interval.
 package struct Estimate: Hashable, Sendable {
     /// The mean of the samples.
     package var mean: Double
-    /// Half the width of the interval that holds the true mean with the confidence asked for.
+    /// Half the width of the confidence interval.
     package var halfWidth: Double
-    /// How many independent samples it was made of.
+    /// The number of independent samples.
     package var count: Int
 
     /// Makes an estimate.
@@ -14,13 +14,13 @@ package struct Estimate: Hashable, Sendable {
         self.count = count
     }
 
-    /// Estimates from independent samples: one number of each of several runs.
+    /// Estimates from independent samples: one number per run.
     ///
     /// - Parameters:
-    ///   - samples: At least two; fewer know nothing of their spread, and the width is infinite.
-    ///   - confidence: How often an interval made like this holds the true mean, 0 ..< 1.
-    ///   - runsCompared: Of how many such runs another mean was made that is to lie in the
-    ///     interval; `nil` when it is exact. One run of one's own kind misses the true mean, too.
+    ///   - samples: At least two; with fewer, the width is infinite.
+    ///   - confidence: The confidence level, 0 ..< 1.
+    ///   - runsCompared: The number of runs behind another mean that should lie in the interval,
+    ///     which widens it by that mean's own error; `nil` if that mean is exact.
     package init(samples: [Double], confidence: Double, runsCompared: Int? = nil) {
         count = samples.count
         mean = Statistics.mean(samples)
@@ -35,11 +35,10 @@ package struct Estimate: Hashable, Sendable {
         halfWidth = error * StudentT.quantile(confidence: confidence, degrees: count - 1)
     }
 
-    /// Estimates from one long run, whose samples follow each other and are not independent: the
-    /// means of so many batches are taken for independent ones.
+    /// Estimates from one long run of correlated samples, treating batch means as independent.
     ///
-    /// Source: Law, Kelton, "Simulation Modeling and Analysis", batch means. What does not fill the
-    /// last batch is left out.
+    /// Source: Law, Kelton, "Simulation Modeling and Analysis", batch means. Samples that do not
+    /// fill a batch are ignored.
     package init(run: [Double], batches: Int, confidence: Double) {
         let size = run.count / max(1, batches)
         guard size > 0 else {
@@ -52,13 +51,12 @@ package struct Estimate: Hashable, Sendable {
             }, confidence: confidence)
     }
 
-    /// The interval.
+    /// The confidence interval.
     package var interval: ClosedRange<Double> { mean - halfWidth...mean + halfWidth }
 
-    /// What the means of two sizes say about an endless system, when the error falls as one over
-    /// the size: twice the double size less the single one.
+    /// Extrapolates to an infinite system as 2 × `double` − `single`, assuming an error of 1/size.
     ///
-    /// Source: Richardson's extrapolation; the errors of both are independent.
+    /// Source: Richardson's extrapolation; the errors of both estimates are independent.
     package static func extrapolated(single: Estimate, double: Estimate) -> Estimate {
         let width = 4 * double.halfWidth * double.halfWidth + single.halfWidth * single.halfWidth
         return Estimate(
@@ -67,22 +65,21 @@ package struct Estimate: Hashable, Sendable {
     }
 }
 
-/// Student's distribution: how far off a mean of few samples may be.
+/// Student's t-distribution, for confidence intervals from few samples.
 package enum StudentT {
-    /// The number of standard errors to both sides of a mean that hold the true one so often.
+    /// The two-sided critical value, in standard errors, for a confidence level.
     ///
-    /// With t = √ν · tan θ the density is cos(θ)^(ν−1): it is summed up from the middle to the right
-    /// until the share asked for is reached.
+    /// With t = √ν · tan θ the density is cos(θ)^(ν−1): it is integrated from 0 up to the confidence.
     ///
     /// - Parameters:
-    ///   - confidence: The share, 0 ..< 1.
+    ///   - confidence: The confidence level, 0 ..< 1.
     ///   - degrees: Degrees of freedom ν, one less than samples; 1 or more.
-    /// - Returns: The number, to about four digits.
+    /// - Returns: The value, to about four digits.
     package static func quantile(confidence: Double, degrees: Int) -> Double {
         let steps = 20_000
         let step = Double.pi / 2 / Double(steps)
         let exponent = max(1, degrees) - 1
-        // Midpoints, by turning a vector on and on: no library for sine and cosine.
+        // Midpoint rule; rotating a vector avoids a sine and cosine per step.
         let turn = (cos: cosine(step), sin: sine(step))
         var place = (cos: cosine(step / 2), sin: sine(step / 2))
         var heights: [Double] = []
