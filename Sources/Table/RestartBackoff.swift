@@ -6,7 +6,7 @@ package enum RestartBackoff {
     package static let delayMin: Duration = .seconds(1)
     /// The longest wait between two attempts.
     package static let delayMax: Duration = .seconds(60)
-    /// A program that ran for this long is followed by the shortest wait again.
+    /// A run of at least this long resets the backoff to its minimum.
     private static let stableRunTime: Duration = .seconds(10)
 
     /// The shortest wait, doubled this many times, up to the longest.
@@ -23,7 +23,8 @@ package enum RestartBackoff {
         return delay(doublings: max(0, Int(count.used) - 1))
     }
 
-    /// The same wait, computed from the table, so that other nodes need not ask the lock early.
+    /// The restart backoff, computed from the table so that other nodes need not ask the lock
+    /// early.
     package static func delay(before record: TaskRecord) -> Duration {
         guard record.state == .queued, let attempt = record.latestAttempt,
             attempt.phase == .failed || attempt.phase == .complete, let ended = attempt.ended

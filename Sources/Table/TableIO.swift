@@ -1,13 +1,13 @@
 import Model
 
-/// What the parts of a `TableReplica` share: the time, the peers, randomness, and the way out.
+/// What the parts of a `TableReplica` share: time, peers, randomness and pending effects.
 struct TableIO: Sendable {
     let node: NodeID
     let configuration: TableConfiguration
     var random: SeededGenerator
     /// The time of the present event.
     var now: Instant
-    /// Who can be reached, in rising order.
+    /// The reachable peers, sorted.
     var peers: [NodeID] = []
     /// The effects of the present event, in the order in which to perform them.
     var effects: [TableEffect] = []

@@ -1,45 +1,45 @@
 package import CRDT
 package import Model
 
-/// What two nodes' tables say to each other.
+/// A message between two replicas of the task table.
 enum TableMessage: Sendable {
-    /// Fresh changes. With an `ack` number the receiver says `stored` once they are on its disk.
+    /// New changes. If `ack` is nonzero, the receiver replies `stored` once they are on disk.
     case push(ack: UInt64, reach: PushReach, TableDeltas)
-    /// Everything of the push with this number is on my disk.
+    /// Acknowledges that the push with this number is on disk.
     case stored(ack: UInt64)
-    /// This is the fingerprint of what I know; do you know the same?
+    /// Asks the receiver to compare the sender's fingerprints with its own.
     case digest(TableDigest)
-    /// I do.
+    /// Replies to `digest` that the causal contexts are equal.
     case same(context: UInt64)
-    /// My set of dots is too large for a page: these are the fingerprints of its parts.
+    /// The bucket fingerprints of a dot set that is too large for one page.
     case buckets(TableSet, [UInt64])
-    /// This is what I know of these dots; send what I lack, and your own page when `wantsReply`.
+    /// Part of the sender's context; requests missing records and, if `wantsReply`, a page back.
     case context(DotPage, wantsReply: Bool)
-    /// What you lack: records, and dots that stand for nothing any more. There `isMore` than that:
-    /// ask again once this is on your disk.
+    /// The records and obsolete dots that the receiver lacks. If `isMore`, the receiver asks again
+    /// once these are on its disk.
     case records(TableDeltas, voids: [VoidDots], isMore: Bool)
-    /// Of the births on this page, these were collected; tell me yours when `wantsReply`.
+    /// The submission dots of collected tasks; `wantsReply` requests the receiver's.
     case collected(DotPage, wantsReply: Bool)
     /// Parts of the table, to find records that differ.
     case ranges([TableRange])
 
-    /// You pushed changes of these tasks, and I lack what they build upon.
+    /// Requests these tasks' whole records, because pushed deltas could not be applied.
     case lacking([TaskID])
 
-    /// The most tasks that one question names.
+    /// The most tasks in one `lacking` message.
     static let lackingMax = 4_096
-    /// Dots of one origin that stand for nothing any more.
+    /// An interval of one origin's obsolete dots, which no record has any more.
     typealias VoidDots = (origin: UInt64, interval: ClosedRange<UInt64>)
 
-    /// How an encoded push begins.
+    /// The first byte of an encoded push.
     static let pushTag: UInt8 = 1
     /// The most deltas in one message.
     static let deltasMax = 16_384
-    /// The most void intervals in one message.
+    /// The most intervals of obsolete dots in one message.
     static let voidsMax = 16_384
 }
 
-/// A table's fingerprints: of the changes on its disk, of the collected births, of the records.
+/// Fingerprints of a table's persisted context, its collected dots and its records.
 package struct TableDigest: Hashable, Sendable {
     var context: UInt64
     var collected: UInt64
@@ -52,7 +52,7 @@ enum TableSet: UInt8, Sendable {
     case collected = 2
 }
 
-/// All that a set holds between two dots, both included.
+/// The part of a dot set between two inclusive bounds.
 struct DotPage: Hashable, Sendable {
     var lower = Dot.first
     var upper = Dot.last
@@ -61,14 +61,14 @@ struct DotPage: Hashable, Sendable {
     /// The most intervals on one page.
     static let intervalsMax = 4_096
 
-    /// Whether it tells about every dot there is.
+    /// Whether the page covers the whole range of dots.
     var isWhole: Bool { lower == .first && upper == .last }
 }
 
-/// Deltas of a message: those that can be read, and how many others there were.
+/// A message's decoded deltas, and the number that could not be decoded.
 ///
-/// One that this version can't read does not take the others with it: it is left out, its dots
-/// are not claimed, and so it comes again, to a version that can.
+/// An unreadable delta does not fail the message. Its dots are not recorded, so peers resend it
+/// until a version that can read it runs here.
 struct TableDeltas: Sendable {
     var readable: [TaskDelta]
     var unreadableCount = 0
@@ -230,7 +230,7 @@ extension DotPage: WireCodable {
 }
 
 extension ByteWriter {
-    /// Writes a set of dots: origins rise, and within one each bound as the distance from the last.
+    /// Writes a set of dots by ascending origin, each bound as an offset from the previous one.
     package mutating func dots(_ set: DotSet) {
         list(set.origins) { writer, origin in
             writer.fixed64(origin)
@@ -252,7 +252,7 @@ extension ByteReader {
         return lower...upper
     }
 
-    /// Reads a set of dots of at most `intervalsMax` intervals, written in its one form.
+    /// Reads a set of dots of at most `intervalsMax` intervals, in canonical form only.
     mutating func dots(intervalsMax: Int) throws(CodecError) -> DotSet {
         var set = DotSet()
         var left = intervalsMax
@@ -270,7 +270,7 @@ extension ByteReader {
                 let (lower, overflow) = before.addingReportingOverflow(try varint())
                 let (upper, carried) = lower.addingReportingOverflow(try varint())
                 guard !overflow, !carried else { throw .outOfBounds }
-                // Neighbours are one interval: between two there is a gap.
+                // Adjacent intervals must be merged, so there is always a gap.
                 guard number == 0 || lower - before > 1 else { throw .notCanonical }
                 set.insert(lower...upper, of: origin)
                 before = upper

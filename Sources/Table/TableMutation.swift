@@ -1,21 +1,21 @@
 import Model
 
-/// Bugs of this and of other replicated tables, to be put back by tests: each must be caught.
+/// Bugs from this and other replicated tables, which tests reintroduce and must catch.
 package enum TableMutation: String, MutationSwitch {
-    /// A context that knows the highest change alone claims all before it, though a message was cut
-    /// or lost (delta_crdt_ex#65).
+    /// A context marks all dots below its highest as seen, though a message was truncated or lost
+    /// (delta_crdt_ex#65).
     case claimsBelowHighest
-    /// What a peer does not have is taken for removed (akka.net#8219).
+    /// A record that a peer lacks is treated as deleted (akka.net#8219).
     case readsAbsenceAsRemoval
-    /// What was collected is not remembered, and so comes back (chitchat#121).
+    /// Collected tasks are not remembered, and so reappear (chitchat#121).
     case forgetsCollected
-    /// A replica counts from the start again under its old name (riak_kv#679).
+    /// A restarted replica resets its counter but reuses its origin (riak_kv#679).
     case reusesOrigin
-    /// A change of a row is applied to another row than it was made upon (phoenix_pubsub#111).
+    /// A patch is applied to the wrong version of a row (phoenix_pubsub#111).
     case mergesWithGaps
-    /// A full state replaces what is known, though it is older (phoenix_pubsub#148).
+    /// An older full record overwrites a newer one (phoenix_pubsub#148).
     case replacesByOlder
-    /// What does not fit a datagram is not sent at all, and nobody is told.
+    /// A message that is too large for a datagram is silently dropped.
     case dropsOversized
     /// Copies are counted when they are sent, not when they are acknowledged.
     case countsCopiesOnSend

@@ -3,22 +3,21 @@ package import Model
 
 /// One node's copy of the task table; routes between its storage, eager push and repair.
 ///
-/// Contexts of dots decide what need not be sent again, and never that something is gone: whatever they
-/// make two replicas miss, comparing fingerprints of the records finds. A context takes in a dot once
-/// what it stands for is on disk.
+/// Causal contexts only avoid resending, and never imply deletion; comparing record fingerprints
+/// finds anything that they miss. A dot enters the context once its change is on disk.
 ///
-/// Source: Almeida et al. 2018 for deltas; Enes et al. (arXiv 1803.02750) for passing on only what
-/// changed the own state; Meyer 2023 for comparing ranges (`Docs/Internals/Decisions/0008`).
+/// Source: Almeida et al. 2018 for deltas; Enes et al. (arXiv 1803.02750) for forwarding only what
+/// changed the local state; Meyer 2023 for comparing ranges (`Docs/Internals/Decisions/0008`).
 package struct TableReplica: Sendable {
-    /// What this node knows.
+    /// The local records.
     package internal(set) var table: TaskTable
     private(set) var push: TablePush
     private var repair: TableRepair
-    /// What others are still to have before the node leaves; `nil` while it stays.
+    /// The tasks that peers must store before the node leaves; `nil` unless it is leaving.
     private var handover: TableHandover?
     var io: TableIO
 
-    /// Begins with what is on disk; rows that can't be read are left out and counted.
+    /// Restores the table from disk; unreadable rows are skipped and counted.
     package init(
         node: NodeID, bootID: BootID, restored: DurableImage, configuration: TableConfiguration,
         seed: UInt64, at now: Instant
@@ -50,16 +49,16 @@ package struct TableReplica: Sendable {
     /// When the table next wants `.deadlineReached`, if ever.
     package var nextDeadline: Instant? { min(repair.due, push.nextDeadline ?? repair.due) }
 
-    /// What peers need to find out whether they know the same: short enough to ride on a probe.
+    /// The table's encoded digest, short enough to piggyback on a probe.
     package var digestBytes: [UInt8] { TableMessage.digest(table.digest).encoded }
 
     /// Whether any peer is reachable.
     package var hasPeers: Bool { !io.peers.isEmpty }
 
-    /// Whether the node is to leave, and peers are asked what they have.
+    /// Whether the node is leaving, and checking that peers have its tasks.
     package var isHandingOver: Bool { handover != nil }
 
-    /// How many tasks, of those that had not ended when the node was to leave, may be on no other disk.
+    /// How many tasks that were unfinished when the leave began may be on no other disk.
     package var unsharedCount: Int { handover?.rest.count ?? 0 }
 
     // MARK: Routing
@@ -96,7 +95,7 @@ package struct TableReplica: Sendable {
             repair.compared(digest, with: peer, isAnswer: isAnswer, table, &io)
         case .peers(let peers):
             let present = Set(peers)
-            // Whoever had what others lack may be gone.
+            // Restart the handover: the lost peer may have had a task's only other copy.
             if isHandingOver, !io.peers.allSatisfy(present.contains) { route(.handOver, at: now) }
             io.peers = peers.sorted()
             repair.keep(present)
@@ -132,7 +131,7 @@ package struct TableReplica: Sendable {
             if !taken.unplaced.isEmpty {
                 io.send(.lacking(Array(taken.unplaced.prefix(TableMessage.lackingMax))), to: sender)
             }
-            // A disk that goes with its node is nobody's other copy.
+            // A leaving node must not acknowledge: its disk does not count as a copy.
             guard ack != 0, taken.isComplete, !isHandingOver,
                 table.writes.next.acks.count < TableWrites.acksMax
             else { break }
@@ -168,7 +167,7 @@ package struct TableReplica: Sendable {
         }
     }
 
-    /// A write is on disk: who waits for it is told.
+    /// Handles a completed write, and notifies everything that waited for it.
     private mutating func persisted(_ ticket: TableTicket) {
         guard let done = table.writes.persisted(ticket, io.configuration.mutation) else { return }
         for id in done.own.sorted() { io.emit(.storedLocally(id)) }

@@ -2,45 +2,45 @@ package import Model
 
 /// Everything that can happen to a node's copy of the task table.
 package enum TableEvent: Sendable {
-    /// Take in a new task; its copies are reported by `stored`.
+    /// Accept a new task; `stored` reports its copies.
     case submit(TaskSpec, id: TaskID, wall: WallTime, wantedCopies: Int)
     /// A known task is submitted once more: report how many disks hold it.
     case secure(TaskID, wantedCopies: Int)
-    /// Raise a task's wish to end.
+    /// Set a task's cancel flag.
     case cancel(TaskID)
     /// Raise the cancel flags of many tasks in one write.
     case cancelAll([TaskID])
     /// Join an attempt's row into its task.
     case writeAttempt(TaskID, AttemptRow)
-    /// Write down the end that the lock committed.
+    /// Record the final result that the lock committed.
     case close(TaskID, TaskOutcome, token: FencingToken?, wall: WallTime)
     /// Join an attempt's row into a chunk, which gets a record if it has none and was not collected.
     case writeChunkAttempt(ChunkID, AttemptRow)
-    /// Write down the end that the lock committed for a chunk, which may have no record yet.
+    /// Record the final result that the lock committed for a chunk, which may have no record.
     case closeChunk(ChunkID, TaskOutcome, token: FencingToken?, wall: WallTime)
     /// Join checkpoints into a task's record.
     indirect case writeCheckpoints(TaskID, CheckpointRegister)
-    /// Join a folder that is set aside, or a remark, into a task's record.
+    /// Join a set-aside checkpoint or a checkpoint remark into a task's record.
     indirect case writeCheckpointExtras(TaskID, CheckpointExtras)
     /// Join a roster into a task's record, and give its ranks their records.
     indirect case writeRoster(TaskID, Roster)
     /// Note that this node keeps an attempt's folder, or has ceased to.
     indirect case writeKeptFolder(TaskID, KeptFolders.Entry)
-    /// Note what has become of some results.
+    /// Mark results as fetched, discarded, outdated or removed.
     indirect case markResults(ResultMarking, wall: WallTime)
     /// Add the results of an array's closed chunks to its summary and pages.
     case fold(TaskID)
     /// Give a schedule's run its record, or pause or resume a schedule.
     indirect case schedule(ScheduleWrite)
-    /// The lock says that the task was collected: it goes, with the births that are known here.
+    /// The lock reports the task as collected: drop it, with all its known submission dots.
     case collectedElsewhere(TaskID)
     /// A message of another node's table arrived; the sender is verified, the content is not.
     case received([UInt8], from: NodeID)
-    /// A peer's `TableReplica.digestBytes`, as its probe brought them, or its answer to a probe.
+    /// A peer's `TableReplica.digestBytes` arrived on a probe or a probe's reply.
     case compared([UInt8], with: NodeID, isAnswer: Bool)
-    /// Who can be reached now.
+    /// The currently reachable peers.
     case peers([NodeID])
-    /// The node is to leave: find out whether others have all tasks that have not ended.
+    /// The node is leaving: check that peers have all unfinished tasks.
     case handOver
     /// The node does not leave after all.
     case stay
@@ -52,7 +52,7 @@ package enum TableEvent: Sendable {
     case deadlineReached
 }
 
-/// Everything that a node's copy of the table can ask of its surroundings, or tell.
+/// The actions that the table requests from its node, and the changes that it reports.
 package enum TableEffect: Sendable {
     /// Send a message to another node's table; it may be lost.
     case send([UInt8], to: NodeID, via: Channel)
@@ -66,19 +66,19 @@ package enum TableEffect: Sendable {
     case storedLocally(TaskID)
     /// The disk refused this node's own change of the task; it is held in memory, and tried again.
     case refusedLocally(TaskID)
-    /// The submission could not be written; it is not taken in.
+    /// The submission could not be written, and was rejected.
     case submitFailed(TaskID, reason: String)
-    /// The task has ended, and everybody knows: its record was dropped.
+    /// An ended task was garbage-collected: its record was dropped.
     case collected(TaskID, births: [BirthDot], attempts: [FencingToken])
     /// This node collects a task whose results nobody has fetched.
     case resultsLapsed(TaskID, ResultLapse)
-    /// Another process draws dots under this node's boot ID.
+    /// Another process issues dots under this node's boot ID.
     case duplicateSuspected
-    /// The peer answers, and its disk has taken nothing in for long.
+    /// The peer responds, but has long persisted no changes.
     case peerStalled(NodeID)
 }
 
-/// Why a task goes although its results are awaited.
+/// Why a task is collected although its results are unfetched.
 package enum ResultLapse: Sendable {
     /// Its retention is over.
     case expired
@@ -88,12 +88,10 @@ package enum ResultLapse: Sendable {
     case fullHistory
 }
 
-/// Names a write of the table; counts from 1.
+/// The ID of a disk write of the table; counts from 1.
 package struct TableTicket: Hashable, Comparable, Sendable {
-    /// The count.
     var value: UInt64
 
-    /// Makes a ticket.
     init(_ value: UInt64) {
         self.value = value
     }
@@ -104,45 +102,45 @@ package struct TableTicket: Hashable, Comparable, Sendable {
     }
 }
 
-/// The numbers of the table.
+/// The table's limits and intervals.
 package struct TableConfiguration: Hashable, Sendable {
     /// How long an ended task is kept before it may be collected.
     var retention: Duration
-    /// What removes ended tasks before that.
+    /// Limits that remove ended tasks before their retention is over.
     package var history = HistoryLimits()
-    /// How often a random peer is asked whether it knows the same, unless probes tell.
+    /// How often to compare digests with a random peer, unless probes carry them.
     package var repairInterval: Duration = .seconds(1)
     /// How long changes gather after the last push before they are pushed together.
     package var pushInterval: Duration = .milliseconds(2)
-    /// How often it is looked which submissions lack copies; each is pushed again at its second look,
-    /// its fourth, its eighth.
+    /// How often to check for under-replicated submissions; each is pushed again at its 2nd, 4th
+    /// and 8th check.
     package var resendInterval: Duration = .milliseconds(250)
-    /// After how many looks no more copies of a submission are sought; anti-entropy does the rest.
+    /// The most checks for missing copies of a submission; then anti-entropy takes over.
     var looksMax = 8
 
     /// How often ranges are compared with a random peer, whatever the contexts say.
     package var rangesInterval: Duration = .seconds(30)
-    /// For how long a peer's disk may take nothing in that it lacks before ended tasks are collected
-    /// without it; far longer than it takes until two of a thousand nodes compare again.
+    /// How long a lagging peer may persist nothing before collection stops waiting for it; far
+    /// longer than the time between two nodes' comparisons in a cluster of a thousand.
     package static let stallWait: Duration = .seconds(3_600)
-    /// The most tasks that have not been collected: one more is refused at submission, and a quarter
-    /// more when it comes from a peer.
+    /// The most tasks in the table: submissions are refused at this count, and tasks from peers at
+    /// 25% above it.
     var tasksMax = 1_000_000
-    /// The most intervals in the context, and in the set of collected births.
+    /// The most intervals in the causal context, and in the set of collected dots.
     ///
-    /// Each life of a node leaves one in either, and gaps close by themselves: as many are made up.
-    /// A context without room claims less, and its peers send again what it does not claim; births
-    /// without room are not collected.
+    /// Each process instance adds one to each, and gaps close over time, so only forged dots reach
+    /// the limit. A full context omits dots, which peers then resend; a full collected set stops
+    /// collection.
     package var intervalsMax = 1 << 20
 
-    /// Up to so many peers get every change from its origin; with more, some tell the others.
+    /// With up to this many peers, a change is pushed to all directly; with more, it is relayed.
     package static let directPeersMax = 8
-    /// Among how many peers a change's origin divides all others, and each of those its span, about.
+    /// The approximate fan-out at each level of the tree that relays a change.
     package static let spanFanout = 4
-    /// How many peers each node tells, besides, what was news to it: whoever a lost packet, or a
-    /// peer that has just failed, would leave out.
+    /// How many random peers a node also forwards new changes to, in case a packet is lost or a
+    /// relay has just failed.
     static let rumourFanout = 1
-    /// How far a rumour travels.
+    /// The most hops for which a change is forwarded to random peers.
     static let hopsMax: UInt8 = 6
     /// About how many bytes of deltas one message carries.
     static let messageSizeBytesMax = 512 << 10
@@ -152,21 +150,21 @@ package struct TableConfiguration: Hashable, Sendable {
     static let pagesAtOnceMax = 16
     /// The most buckets of a large set that are compared at once.
     static let bucketsAtOnceMax = 16
-    /// How many pushes wait for answers; those before them count only when they are repeated.
+    /// The most pushes awaiting acknowledgement; older ones count only if they are resent.
     static let acksMax = 16_384
     /// The most submissions that are pushed again at once.
     static let resentAtOnceMax = 4_096
-    /// How many peers more than copies are lacking are sent a submission: some may have just failed.
+    /// Extra peers sent a submission beyond its missing copies, in case some have just failed.
     static let copiesToSpare = 3
-    /// How many bytes of submissions are sent within a `resendInterval` to gather copies, to all
-    /// peers together, beside the first push of every change; the rest has to wait.
+    /// The byte budget per `resendInterval` for replicating submissions, across all peers, not
+    /// counting each change's first push; the rest waits.
     static let copiesSizeBytesMax = 4 << 20
-    /// Payloads up to so many bytes travel in one datagram.
+    /// The largest payload that is sent as one datagram.
     static let datagramSizeBytesMax = 1_100
 
     /// What a later version would add to a submission and its record, for simulations of upgrades.
     package var newerFields: [UInt8] = []
-    /// A rule that is broken on purpose, for tests that must notice.
+    /// A deliberate bug that tests must detect.
     package var mutation: TableMutation?
 
     /// Makes a configuration.

@@ -17,7 +17,7 @@ import Testing
 @Suite struct DrainTests {
     private let task = FileCluster.task(1)
 
-    @Test func `a drained node has handed over its results, its files and the lead`() throws {
+    @Test func `a drained node has handed over its results, files and leadership`() throws {
         let cluster = try FileCluster(3, isReadable: true)
         let (_, id) = try cluster.launch(FileCluster.spec(on: 0), as: task)
         try #require(try cluster.node(0) { $0.lock.isLeader })
@@ -39,7 +39,7 @@ import Testing
             })
         outputs.files = tree
         cluster.store(outputs, of: id, on: 0)
-        // Once it says so, it may be stopped at once, and the others still know why.
+        // A drained node may be stopped at once, and its peers still know the reason.
         let polls = (0..<5_000).first { _ in
             cluster.run(for: .milliseconds(2))
             return cluster.drain(0, .status)?.drain?.isComplete == true

@@ -14,9 +14,9 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A node is a member for the cluster at once, and for whoever started it when its disk says so.
+/// A joiner is a member at once, but its caller gets the reply only once that is on disk.
 @Suite struct JoinTests {
-    @Test func `who asked a node to join hears that it has once that is on disk`() throws {
+    @Test func `a join is confirmed only once it is on disk`() throws {
         var pair = try JoiningPair()
         #expect(pair.nodes.allSatisfy { $0.isMember && $0.membership.memberCount == 2 })
         #expect(pair.answer == nil)
@@ -28,7 +28,7 @@ import Testing
         #expect(pair.stopReason == nil)
     }
 
-    @Test func `a node whose disk refuses that it joined writes nothing more, and ends`() throws {
+    @Test func `a node that cannot persist its join stops writing and exits`() throws {
         var pair = try JoiningPair()
         pair.answerDisk(failure: "no space left")
         guard case .refused(let refusal)? = pair.answer else {
@@ -37,14 +37,14 @@ import Testing
         }
         #expect(refusal.code == .storage)
         #expect(pair.stopReason != nil)
-        // Nor when time passes, or the founder says something.
+        // No writes follow, even as time passes and the bootstrap node sends messages.
         #expect(pair.unwritten.isEmpty)
         pair.run(for: .seconds(30))
         #expect(pair.unwritten.isEmpty)
     }
 
     @Test(.slow, arguments: [false, true])
-    func `output is copied once somebody is there to keep it, however late`(hasEnded: Bool) throws {
+    func `output is copied once a peer can store it, however late`(hasEnded: Bool) throws {
         let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63))
         var pair = try JoiningPair(task: task, hasEnded: hasEnded)
         #expect(pair.nodes[0].task(task)?.state == (hasEnded ? .complete : .running))
@@ -53,7 +53,7 @@ import Testing
         #expect(pair.logsRead.map(\.task) == [task])
     }
 
-    @Test func `who has no vote names those on whom the lock can be recovered`() throws {
+    @Test func `a non-voter names the nodes on which the lock can be recovered`() throws {
         var pair = try JoiningPair()
         pair.answerDisk(failure: nil)
         pair.run(for: .seconds(10))
@@ -75,11 +75,11 @@ import Testing
         if case .refused(let refused)? = pair.answer { refusal = refused.message }
         let isRefused = refusal?.hasPrefix("node node0 is the lock's only voter") == true
         #expect(isRefused == isPermanentNonVoter)
-        // Who can vote takes over the vote first.
+        // An eligible node becomes a voter first.
         #expect((pair.answer == nil) != isPermanentNonVoter)
     }
 
-    @Test func `a founder whose disk refuses its cluster ends`() throws {
+    @Test func `a bootstrap node that cannot persist its cluster exits`() throws {
         let now = Instant(nanoseconds: 1_000_000_000)
         var node = try JoiningPair.node(0, .bootstrap(nonce: 3), at: now)
         var tickets: [PersistTicket] = []
@@ -96,7 +96,7 @@ import Testing
     }
 
     @Test(arguments: 1...8)
-    func `a founder that dies between its first writes has a lock all the same`(
+    func `a bootstrap node that dies between its first writes still has a lock`(
         writeCount: Int
     ) throws {
         var rig = try NodeRig(writesMax: writeCount)

@@ -12,11 +12,11 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A key that is renewed while the disk is full.
+/// Key rotation while the disk is full.
 @Suite struct KeyKeepingTests {
     private static let next = NodeKey(seed: Array(repeating: 8, count: NodeKey.seedSizeBytes))
 
-    @Test func `a renewed key is kept once the disk says whose it is, however late`() throws {
+    @Test func `a rotated key is saved only after the membership is, however late`() throws {
         var rig = try NodeRig()
         rig.run(for: .seconds(2))
         rig.spaceRefused = .membership
@@ -27,7 +27,7 @@ import Testing
             return
         }
         #expect(rig.keysKept.isEmpty, "a start under it would be somebody else")
-        // Asked again, the surroundings find the key that waits to be kept.
+        // On a repeated request, the driver finds the same unsaved key.
         let early = rig.ask(.rotateKey(Self.next))
         #expect(rig.refusal(of: early)?.code == .unavailable)
 

@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A node that leaves takes no task with it.
+/// No task is lost when a node leaves.
 @Suite struct LeaveTests {
     private static func task(_ number: UInt64) -> TaskID {
         TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63 | number))
@@ -21,7 +21,7 @@ import Testing
     private static let own = task(31)
     private static let filler = task(32)
 
-    /// As large as a node: each has room for one.
+    /// A task that fills a whole node.
     private static func spec(_ onPartition: PartitionPolicy, on label: String? = nil) -> TaskSpec {
         var spec = TaskSpec(command: ["sleep", "1000"])
         spec.resources.cpuMillis = 1_000
@@ -38,7 +38,7 @@ import Testing
         pair.nodes[node].executor.supervisor.claims().first { $0.task == task }
     }
 
-    /// The founder, which alone votes, is busy, and the second node runs a task.
+    /// The bootstrap node, the only voter, is full, and the second node runs a task.
     private func busyPair(_ onPartition: PartitionPolicy) throws -> JoiningPair {
         var pair = try JoiningPair.working { index, configuration in
             configuration.profile = .local
@@ -55,10 +55,10 @@ import Testing
         return pair
     }
 
-    /// The node's session ends while what it gives back can't be delivered: the lock would take
-    /// that back from a later session alone.
+    /// The node's session ends before its release can be delivered; the lock would then accept the
+    /// release only from a later session.
     @Test(.slow, arguments: [PartitionPolicy.wait, .rerun])
-    func `what a node gives back while it is cut off runs elsewhere once it has left`(
+    func `a task released during a partition runs elsewhere once its node has left`(
         onPartition: PartitionPolicy
     ) throws {
         var pair = try busyPair(onPartition)
@@ -79,7 +79,7 @@ import Testing
 
     // MARK: Tasks that only this node has
 
-    /// The second node takes in a task that it can't run, and that nobody else hears of.
+    /// Submits a task to the second node, which can't run it or reach its peer.
     private func submitAlone(to pair: inout JoiningPair) {
         let spec = LeaveTests.spec(.rerun, on: "at=here")
         pair.tell(
@@ -109,7 +109,7 @@ import Testing
         #expect(pair.nodes[0].task(LeaveTests.own) != nil)
     }
 
-    @Test(.slow) func `a node that nobody hears any more does not leave with tasks, and goes on`()
+    @Test(.slow) func `an isolated node with tasks does not leave, and keeps working`()
         throws
     {
         var pair = try cutPair()
@@ -118,7 +118,7 @@ import Testing
         pair.run(for: Lifecycle.handoverWait + .seconds(1))
         #expect(refusal(in: pair)?.message.contains("unfinished tasks (1)") == true)
         #expect(pair.nodes[1].lifecycle.phase == .active)
-        // By now the other one looks dead: that is known without waiting.
+        // The peer now counts as dead, so the refusal is immediate.
         pair.ask(.leave)
         #expect(refusal(in: pair)?.message.contains("unfinished tasks (1)") == true)
         pair.isCut = false
@@ -130,8 +130,8 @@ import Testing
         #expect(pair.nodes[0].task(LeaveTests.own) != nil)
     }
 
-    /// The founder alone votes, and the other one's disk has lost the lock's log.
-    @Test(.slow) func `a node whose vote nobody can take does not leave, and goes on`() throws {
+    /// The bootstrap node is the only voter; the other node has lost the lock's log.
+    @Test(.slow) func `a voter without a successor does not leave, and keeps working`() throws {
         var pair = try JoiningPair.working(isSecondPermanentNonVoter: true)
         pair.askBootstrapNode(.leave)
         pair.run(for: Lifecycle.handoverWait)
@@ -148,7 +148,7 @@ import Testing
         #expect(pair.nodes[0].task(LeaveTests.own)?.state == .running)
     }
 
-    @Test func `a disk that goes with its node does not count as a copy`() {
+    @Test func `a leaving node's disk does not count as a copy`() {
         var bench = TableBench(seed: 5, count: 3)
         bench.step(1, .handOver)
         bench.submit(1, at: 0, copies: 3)
@@ -161,7 +161,7 @@ import Testing
         #expect(bench.copies[TableBench.task(2)] == 3)
     }
 
-    @Test(.slow) func `a node that nobody hears leaves if it has no tasks`() throws {
+    @Test(.slow) func `an isolated node leaves if it has no tasks`() throws {
         var pair = try cutPair()
         pair.run(for: .seconds(30))
         pair.ask(.leave)

@@ -8,7 +8,7 @@ import Testing
             ("import ArgumentParser", ["Commands", "Setup"]), ("APIPaths.", ["APIClient"]),
             ("Command.parse(", []), ("SubmitRequest(", ["APIClient", "Submission"]),
         ] as [(String, Set<String>)])
-    func `only these targets have the text`(text: String, targets: Set<String>) {
+    func `restricted code appears only in the listed targets`(text: String, targets: Set<String>) {
         let files = SourceTree.files(below: "Sources/Client")
             .filter { $0.lines.contains { $0.contains(text) } }.map(\.path)
         #expect(Set(files.map { $0.components(separatedBy: "/")[2] }) == targets, "\(files)")

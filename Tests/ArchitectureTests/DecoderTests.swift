@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Nothing is made from bytes that fuzzing does not know.
+/// Every decoder is covered by fuzzing.
 @Suite struct DecoderTests {
     /// The lists of decoders, one for each target that has some.
     private static let lists = SourceTree.files(below: "Tests/Harnesses/Fuzzing/Decoders")
@@ -23,7 +23,7 @@ import Testing
         #expect(count > 80, "the scan finds too little")
     }
 
-    @Test func `every file that takes bytes apart has a decoder for it`() {
+    @Test func `every file that parses bytes has a fuzzed decoder`() {
         let words = [
             "ByteReader(", "JSONDecoder()", "JSONSerialization.jsonObject", "JSONText.object(",
         ]
@@ -44,7 +44,7 @@ import Testing
         }
     }
 
-    /// Types that could be read, and never are, or from files of this node or user alone.
+    /// Decodable types that are never decoded, or only from this node's or user's own files.
     private static let onlyWritten: Set<String> = [
         "TaskEvent", "Doctor.Finding", "Login", "APICertificate.Kept", "APITokenRecord",
         "APITokenStore", "DeviceRecord", "UnpackedTrees.Record", "GrowingFiles.Mark",
@@ -59,8 +59,8 @@ import Testing
         "BuildStamp", "HostRequest", "HostEntry", "HostReply", "HostReport",
     ]
 
-    /// Files that take bytes apart, and the decoder that does it; empty where only this node's own
-    /// programs have written what is read.
+    /// Maps each file that parses bytes to its fuzzed decoder; empty if it reads only what this
+    /// node's own programs wrote.
     private static let covered: [String: String] = [
         "Client/ClusterEvents": "EventGap.self",
         "Client/Connection": "SubmitReply.self",
@@ -122,9 +122,9 @@ import Testing
         #expect(DecoderTests.readables(in: lines) == ["A.B", "C", "C.D"])
     }
 
-    /// The types that a file makes readable; of a type inside another one, the whole name.
+    /// The qualified names of the decodable types in a file.
     ///
-    /// Enumerations with raw values are left out: they are read with what holds them.
+    /// Enumerations with raw values are left out: they are decoded with their container.
     private static func readables(in lines: [String]) -> [String] {
         var names: [String] = []
         var outer = ""

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// Documents that name tests name such as there are.
+/// Tests that the documents cite must exist.
 @Suite struct DocumentedTests {
     @Test(arguments: ["Docs/Internals/Security.md"])
     func `every test that a document names exists`(path: String) throws {
@@ -19,12 +19,12 @@ import Testing
         }
     }
 
-    @Test func `names stand behind their suite`() {
+    @Test func `a cited test name follows its suite's name`() {
         let names = DocumentedTests.names(in: "see `ATests`, \"one\",\n\"two\"; `BTests`; \"no\"")
         #expect(names.map { "\($0.suite) \($0.name)" } == ["ATests one", "ATests two"])
     }
 
-    /// All tests that are named behind their suite.
+    /// The test names that a text cites, each after its suite's name.
     private static func names(in text: String) -> [(suite: String, name: String)] {
         let line = text.replacing("\n", with: " ")
         return line.matches(of: /`(\w+Tests)`((?:,\s*"[^"]+")+)/).flatMap { match in

@@ -1,6 +1,6 @@
 import Testing
 
-/// Shared code asks `TaskKind`'s questions, and never whether a record is a rank.
+/// Shared code uses `TaskKind`'s properties, and never checks whether a record is a rank.
 @Suite struct KindTests {
     private static let targets = [
         "Table", "Content", "Execution", "Scheduling", "Administration", "Reports", "Cluster",
@@ -19,7 +19,7 @@ import Testing
         }
     }
 
-    @Test func `the scan finds the question where it belongs`() {
+    @Test func `the scan finds the rank checks in the Ranks folder`() {
         let files = SourceTree.files(below: "Sources/Scheduling/Ranks")
         #expect(files.flatMap(\.lines).contains(where: Self.asksForRanks))
     }

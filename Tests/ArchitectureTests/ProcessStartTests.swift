@@ -1,6 +1,6 @@
 import Testing
 
-/// `Invocation` alone knows what a child must not inherit.
+/// Only `Invocation` may start processes: it knows what a child must not inherit.
 @Suite struct ProcessStartTests {
     @Test func `only the system module starts a process`() {
         for file in SourceTree.files(below: "Sources")
@@ -11,7 +11,7 @@ import Testing
         }
     }
 
-    @Test func `the check tells a start from a similar name`() {
+    @Test func `the check distinguishes a process start from a similar name`() {
         let starts = [
             "let tar = Process()", "posix_spawnp(", "Glibc.execv(a, b)", "import Subprocess",
         ]
@@ -21,7 +21,7 @@ import Testing
                 where: Self.startsProcess))
     }
 
-    /// Swift itself refuses `fork` and `vfork`.
+    /// Calls that start a process; Swift itself forbids `fork` and `vfork`.
     private static let names: Set<Substring> = [
         "Process()", "Subprocess", "magpie_start(", "posix_spawn(", "posix_spawnp(", "popen(",
         "execv(", "execve(", "execvp(", "execvpe(", "fexecve(",

@@ -1,12 +1,12 @@
 import Foundation
 import Testing
 
-/// No code reads prose: a cause is a case, and an error has a code.
+/// No code parses message text: causes are enum cases, and errors have codes.
 @Suite struct ProseTests {
-    /// The folder that may: it knows what released versions write.
+    /// The only folder that may parse messages, those of released versions.
     private static let readers = "Sources/Model/Compatibility/"
 
-    /// Regular expressions are slow, so only lines with one of these get them.
+    /// A prefilter for lines, because regular expressions are slow.
     private static let starts = ["eason", "message"].flatMap { name in
         [".", "?.", " ==", " !="].map { name + $0 }
     }
@@ -27,7 +27,7 @@ import Testing
         }
     }
 
-    @Test func `only the client's folder for compatibility asks what a text says`() {
+    @Test func `only the client's compatibility folder matches message texts`() {
         let paths = SourceTree.files(below: "Sources/Client")
             .filter { $0.lines.contains { $0.contains("isSaid(") || $0.contains("Cause(text:") } }
         #expect(paths.map(\.path) == ["Sources/Client/APIClient/Compatibility/OlderNodes.swift"])

@@ -1,6 +1,6 @@
 import Testing
 
-/// The tests of a phase share the machine, so each one's clock counts the work of all.
+/// Tests run in parallel, so each one's time limit includes the work of all.
 @Suite struct TimeLimitTests {
     private static let minutesMin = 30
 

@@ -65,7 +65,7 @@ import Testing
             LatticeLaws(hasDeltas: true, draw: LatticeTests.interval, build: LatticeTests.set))
     }
 
-    /// The value that was joined last: no lattice.
+    /// Keeps the value joined last, which breaks the lattice laws.
     private struct LastWriter: Lattice, Equatable {
         var value: Int?
         mutating func join(_ other: LastWriter) -> Bool {
@@ -74,7 +74,7 @@ import Testing
         }
     }
 
-    @Test func `a value that is no lattice is found out, in few steps`() {
+    @Test func `a non-lattice is detected, with a short counterexample`() {
         let laws = LatticeLaws<Int, LastWriter>(hasDeltas: false) {
             Int.random(in: 0..<3, using: &$0)
         } build: { steps in
@@ -131,7 +131,7 @@ import Testing
         }
     }
 
-    @Test func `pages tell all of a set, each its own part`() {
+    @Test func `pages partition a set`() {
         for seed in 0..<200 as Range<UInt64> {
             var generator = Splitmix(state: seed)
             let set = LatticeTests.set((0..<12).map { _ in LatticeTests.interval(&generator) })

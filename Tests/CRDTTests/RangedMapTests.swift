@@ -64,11 +64,11 @@ import Testing
     }
 
     @Test(arguments: 0..<60 as Range<UInt64>)
-    func `guesses find what a search finds, whatever is done in between`(seed: UInt64) {
+    func `cached lookups agree with a search after any changes`(seed: UInt64) {
         var generator = Splitmix(state: seed)
         var map = RangedMap<Int, Word>(chunkCountMax: Int.random(in: 2...9, using: &generator))
         var guesses = RangedMap<Int, Word>.Guesses()
-        // Of few hashes, or of one alone: keys that take each other's place are found all the same.
+        // With few hashes, or only one, colliding keys must still be found.
         let hashesCount = [.max, 5, 1][Int(seed % 3)] as UInt64
         for _ in 0..<100 {
             for _ in 0..<Int.random(in: 0..<6, using: &generator) {
@@ -90,7 +90,7 @@ import Testing
         }
     }
 
-    @Test func `guesses take a bounded room, and grow when one key more needs it`() {
+    @Test func `the lookup cache is bounded, and grows only when needed`() {
         var map = RangedMap<Int, Word>()
         var guesses = RangedMap<Int, Word>.Guesses()
         func look(at key: Int) { _ = map.positions(of: [key], guesses: &guesses) { UInt64($0) } }
@@ -107,7 +107,7 @@ import Testing
         #expect(guesses.places.count == 4_503)
     }
 
-    @Test func `keys that rise almost always leave few holes`() {
+    @Test func `mostly ascending keys leave few holes`() {
         var generator = Splitmix(state: 3)
         var map = RangedMap<Int, Word>(chunkCountMax: 64)
         for block in 0..<1_000 {

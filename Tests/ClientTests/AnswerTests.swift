@@ -8,9 +8,9 @@ import Testing
 @testable import Submission
 @testable import Workspace
 
-/// Answers without end, of a node that stands still.
+/// Streaming replies from a node that hangs.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct AnswerTests {
-    @Test func `a node that says nothing for long is asked again`() async throws {
+    @Test func `a request is retried when the node stays silent`() async throws {
         var task = TaskView(id: "a", state: "complete", command: ["true"], submitted: "t")
         task.exitCode = 0
         let last = try FakeNode.text(LogFrame(end: task)) + "\n"

@@ -64,7 +64,9 @@ import TreeFixtures
         ("--here --checkpoint .", "name the results with --download"),
         ("--here --checkpoint . --download open", "local 'open/state'"),
     ])
-    func `an array is refused what may be a member's state`(flags: String, advice: String) {
+    func `an array refuses a local folder that may hold a member's state`(
+        flags: String, advice: String
+    ) {
         let failure = #expect(throws: ClientFailure.self) { try plan(flags + " --array 1-3") }
         #expect(failure?.message.contains(advice) == true)
     }
@@ -81,7 +83,7 @@ import TreeFixtures
     }
 
     @Test(arguments: [[], ["ckpt"]])
-    func `a desk survives JSON and the wire`(folders: [String]) throws {
+    func `live sync survives JSON and the wire`(folders: [String]) throws {
         var view = SpecView(command: ["true"])
         (view.desk, view.checkpoint) = (true, folders.first)
         let spec = try JSONDecoder().decode(SpecView.self, from: JSONEncoder().encode(view)).spec()

@@ -64,7 +64,7 @@ import Testing
 
     struct BadInput: CustomTestStringConvertible, Sendable {
         let words: [String]
-        /// The option with its value, as the message begins.
+        /// The option and value with which the error message begins.
         let subject: String
         var testDescription: String { words.joined(separator: " ") }
     }
@@ -96,7 +96,7 @@ import Testing
 }
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct GivenTextTests {
-    @Test func `a word that is not UTF-8 is named, and never passed on as another`() {
+    @Test func `a non-UTF-8 argument is reported, and never altered`() {
         let good = ["rm", "", "ü €", "a\u{FFFD}"].map { Array($0.utf8) }
         #expect(throws: Never.self) { try UTF8Input.check(good) }
         let error = #expect(throws: InvalidInput.self) {
@@ -105,7 +105,7 @@ import Testing
         #expect(error?.cause.hasPrefix("the argument 'caf\\351\\001' is not UTF-8") == true)
     }
 
-    @Test func `a value is taken over as it is here, or refused`() throws {
+    @Test func `a local variable is passed on unchanged, or refused`() throws {
         let here = ["U": Array("ü=1".utf8), "E": [], "BAD": [0x61, 0xE9]]
         let settings = try EnvironmentVariables.taken(from: ["A=b=c", "U", "E", "NONE"]) {
             here[$0]
@@ -117,7 +117,7 @@ import Testing
         #expect(error?.cause.contains("BAD") == true)
     }
 
-    @Test func `a file of settings is read as docker does it`() throws {
+    @Test func `an environment file is read as docker reads it`() throws {
         let text = "\u{FEFF}A=1\r\n\n  # no\n\t B= b # c \nHOME\nNONE\n#C=1\nD=\nE=x=y"
         let settings = try EnvironmentVariables.lines(TextFile(bytes: Array(text.utf8)), of: "f") {
             name in
@@ -142,14 +142,14 @@ import Testing
         BadFile(
             bytes: Array("#\nBAD".utf8), words: "f:2: the local value of BAD is not UTF-8"),
     ])
-    func `what is wrong in a file of settings is named with its line`(row: BadFile) {
+    func `an error in an environment file names its line`(row: BadFile) {
         let error = #expect(throws: InvalidInput.self) {
             try EnvironmentVariables.lines(TextFile(bytes: row.bytes), of: "f") { _ in [0xE9] }
         }
         #expect(error?.cause.hasPrefix(row.words) == true, "\(error as Any)")
     }
 
-    @Test func `a file of settings that is not there is named with its option`() throws {
+    @Test func `a missing environment file is reported with its option`() throws {
         let command = try RunCommand.parse(["--env-file", "/nonexistent/env", "true"])
         let failure = #expect(throws: ClientFailure.self) { try command.request().checkedSpec() }
         #expect(
@@ -200,7 +200,7 @@ import Testing
         task.exitCode = row.exit
         task.reason = row.reason
         #expect(TaskEnd.code(of: task) == row.code)
-        // Who has not got all of the output must not take it for a success.
+        // Incomplete output must not be reported as a success.
         let code = row.code == 0 ? 125 : row.code
         for (ending, code) in [
             (LogFeed.Ending(), row.code), (.init(hasGap: true), code), (.init(gap: "gone"), code),
@@ -219,7 +219,9 @@ import Testing
             ("complete", "a limit is not enforced", nil),
             ("failed", "a cause; limits not enforced on this node: CPU", "failed: a cause"),
         ] as [(String, String, String?)])
-    func `a task's end is told in whole sentences`(state: String, reason: String, words: String?) {
+    func `a task's end is reported in whole sentences`(
+        state: String, reason: String, words: String?
+    ) {
         var task = TaskView(id: "x", state: RunState(state), command: ["a"], submitted: "t")
         task.reason = reason
         #expect(TaskEnd.words(on: task) == words)
@@ -227,7 +229,7 @@ import Testing
 }
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct LogFrameTests {
-    @Test func `what a lost attempt lacks does not condemn a later one`() throws {
+    @Test func `a gap in a lost attempt's log does not affect a later attempt`() throws {
         var progress = LogFeed(of: "a", LogSelection(), try Connection("unix:/none"))
         progress.heed(LogFrame(cursor: "1.7-0-5", hasGap: true))
         #expect(progress.hasGap)
@@ -254,7 +256,7 @@ import Testing
         #expect(UsageText.short(bytes) == text)
     }
 
-    @Test func `a member may say anything of its room`() {
+    @Test func `the node table accepts extreme capacity values`() {
         let node = NodeView(
             id: "i", name: "n", address: "a", state: "alive", eligible: true, voter: false,
             leader: false, running: 0, cpus: 4_294_967.295, memory: .max, load: 1e19,
@@ -263,7 +265,7 @@ import Testing
         #expect(lines.last?.contains("17179869183.9G") == true)
     }
 
-    @Test func `a state shows the wish that waits and the end that is not confirmed`() {
+    @Test func `a state shows a pending cancel and an unconfirmed end`() {
         var task = TaskView(id: "x", state: "queued", command: ["a"], submitted: "t")
         #expect(ListCommand.shownState(of: task) == "queued")
         task.waitsFor = "its node n2 is dead"
@@ -294,7 +296,7 @@ import Testing
         "unix:", "host", "host:port", "a:b:c", "", "http://x:1", ":80", "h/p:1", "u@h:1", "h:70000",
         "unix:/" + String(repeating: "x", count: 107),
     ])
-    func `a node that can't be one is refused`(name: String) {
+    func `an invalid node address is refused`(name: String) {
         #expect(throws: InvalidInput.self) { try Connection(name, environment: [:]) }
     }
 
@@ -310,7 +312,7 @@ import Testing
     }
 
     @Test(arguments: ["10.0.0.1:80", "h:1", "127.0.0.1.evil.example:1", "[fd00::1]:80"])
-    func `another machine is not spoken to without a login`(name: String) {
+    func `a remote node is not contacted without a login`(name: String) {
         let error = #expect(throws: InvalidInput.self) {
             try Connection(name, environment: ["HOME": "/nonexistent"])
         }
@@ -318,11 +320,11 @@ import Testing
     }
 
     @Test(arguments: ["", "a/b", "a?b", "../x", "zz"])
-    func `what can be no task's ID is not sent`(fragment: String) {
+    func `an invalid task ID is not sent`(fragment: String) {
         #expect(!Connection.isID(fragment))
     }
 
-    @Test func `an ID may be written large`() {
+    @Test func `an ID may be in upper case`() {
         #expect(Connection.isID("01A2-F"))
     }
 
@@ -340,7 +342,7 @@ import Testing
         }
     }
 
-    @Test func `a login where nobody listens says so`() async {
+    @Test func `a login to a closed port says so`() async {
         let error = await #expect(throws: Unreachable.self) {
             try await CertificateProbe.look(at: "127.0.0.1", port: 1, name: "127.0.0.1:1")
         }
@@ -350,7 +352,7 @@ import Testing
 }
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct LoginStoreTests {
-    @Test func `logins are kept where nobody else can read them, and not read from elsewhere`()
+    @Test func `logins are stored privately, and a file that others can read is refused`()
         throws
     {
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-logins-\(UUID())"

@@ -104,7 +104,7 @@ private func refusal(_ body: () throws -> Any) -> String {
         ).steps
     }
 
-    @Test func `a cluster is founded only when no host can have one`() throws {
+    @Test func `a cluster is bootstrapped only if no host can have one`() throws {
         #expect(try steps(.unfit("old"), empty, empty) == [.skip("old"), .bootstrap, .join])
         #expect(refusal { try steps(empty, .unknown("down")) }.contains("no new cluster"))
         #expect(refusal { try steps(empty, saved: [.unknown("down")]) }.contains("saved cluster"))

@@ -14,7 +14,7 @@ import Testing
 
 /// `client dashboard`'s proxy, on a real listener in front of a fake node.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct DashboardProxyTests {
-    /// A request as its first line and the headers in which it differs from the page's own.
+    /// A request: its first line, and the headers that differ from the dashboard's own.
     ///
     /// `~` stands for the session's path, and an empty value leaves a header out.
     struct Row: CustomTestStringConvertible {
@@ -120,7 +120,7 @@ import Testing
             [admits(0, 0), admits(1, 1), admits(2, 2), admits(2, 3)] == [true, false, true, false])
     }
 
-    @Test func `a stream waits for the browser, and ends at the node when it goes`() async throws {
+    @Test func `a stream has back-pressure, and closes when the browser does`() async throws {
         let granting: HTTPHeaders = ["set-cookie": "a=b", "access-control-allow-origin": "*"]
         try await Browser.run(answer: .endless(granting)) { browser, node in
             try await browser.send("GET ~/v1/tasks/ab/logs") { inbound in
@@ -128,7 +128,7 @@ import Testing
                 let head = String(buffer: try #require(try await reader.next())).prefix(1_000)
                 #expect(head.contains("content-security-policy: sandbox"))
                 #expect(!head.contains("set-cookie") && !head.contains("access-control"))
-                // Until the node can send no more; without back-pressure, it passes the limit first.
+                // Wait until the node blocks; without back-pressure, it would exceed the limit.
                 var (before, sent) = (-1, 0)
                 while sent != before, sent < 256 << 20 {
                     try await Task.sleep(for: .milliseconds(300))
@@ -156,7 +156,7 @@ import Testing
         }
     }
 
-    @Test func `a large body is refused, and idle connections give way`() async throws {
+    @Test func `a large body is refused, and idle connections are evicted`() async throws {
         try await Browser.run { browser, node in
             var idle: [any Channel] = []
             for _ in 0..<BrowserConnections.countMax {

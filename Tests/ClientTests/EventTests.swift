@@ -13,9 +13,9 @@ import Testing
 @testable import Submission
 @testable import Workspace
 
-/// Events of a node that is quicker than whoever reads them.
+/// Event streams from a node that is faster than its reader.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct EventTests {
-    /// Two events at a time, as often as somebody asks for them.
+    /// An endless body that yields two events per read.
     private final class Endless: AsyncSequence, Sendable {
         let count = Mutex(0)
 

@@ -39,9 +39,9 @@ struct FakeHome {
         try write(name, bytes: Data(contentsOf: URL(filePath: Self.python)))
     }
 
-    /// Returns when the file can be run.
+    /// Writes a file, and returns once it can be executed.
     ///
-    /// A program that another test starts meanwhile has it open for a moment, and so holds the lock.
+    /// Another test's child process may briefly inherit the descriptor, and so holds the `flock`.
     private func write(_ name: String, bytes: Data) throws {
         let file = LocalPath("\(path)/\(name)")
         try FileManager.default.createDirectory(

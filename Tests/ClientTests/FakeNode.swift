@@ -25,19 +25,19 @@ final class FakeNode: Sendable {
         case whole(Int, String)
         /// Status 200, and a binary body.
         case bytes([UInt8])
-        /// The beginning of a body; nothing follows.
+        /// Sends the start of a body, then stalls.
         case begun(String)
         /// The beginning of a body; then the connection ends.
         case broken(String)
         /// Status 200 with these headers, and a body without end, sent as fast as it is read.
         case endless(HTTPHeaders)
-        /// Nothing; the connection stays.
+        /// No reply; the connection stays open.
         case silence
-        /// Nothing; the connection ends.
+        /// No reply; the connection is closed.
         case end
     }
 
-    /// What came in so far.
+    /// The requests received so far.
     private let heard = Mutex<[Request]>([])
     /// The bytes of endless bodies that were sent so far.
     let streamedBytes = Atomic(0)
@@ -76,7 +76,7 @@ final class FakeNode: Sendable {
         try await server.close()
     }
 
-    /// An error as a node tells it.
+    /// An error reply in a node's format.
     static func refusal(_ status: Int, _ code: String) throws -> Answer {
         .whole(status, try text(ErrorBody(code: code, message: "this node says \(code)")))
     }

@@ -17,7 +17,7 @@ import TreeFixtures
 
 /// Uploads and downloads against a node that answers as the test says.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct FileTransferTests {
-    /// An ID from the year 2100, and one from 2025: before and after any local file was written.
+    /// Task IDs from 2100 and 2025: after and before any local file was written.
     private static let lateID = "03bb2cc3-d800-7000-8000-000000000001"
     private static let earlyID = "01942000-0000-7000-8000-000000000001"
 
@@ -86,7 +86,7 @@ import TreeFixtures
         }
     }
 
-    /// Returns a task's files `a` and `.git/config` into a folder that has its own `a`.
+    /// Downloads a task's files `a` and `.git/config` into a folder that has its own `a`.
     private func returned(
         id: String = lateID, patterns: [String] = [], isWanted: Bool = true, isLost: Bool = false
     ) async throws -> (code: Int32?, files: [String: String]) {

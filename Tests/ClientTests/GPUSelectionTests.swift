@@ -6,7 +6,7 @@ import Testing
 @Suite struct GPUSelectionTests {
     private static let name = "CUDA_VISIBLE_DEVICES"
 
-    /// The notice about a script, in which `V` stands for the variable.
+    /// The GPU warning for a script, in which `V` stands for the variable's name.
     private func notice(_ file: String, _ text: String, count: Int = 1, isSet: Bool = false) throws
         -> String?
     {
@@ -38,7 +38,7 @@ import Testing
         ("a.py", "if os.environ['V'] == '2':"), ("a.py", "os.environ['V'] = str(rank)"),
         ("a.py", "os.environ['V'] = ''"), ("a.py", "os.environ['V'] = str(1 - 1)"),
     ])
-    func `a value that works, or is not set, is not`(file: String, text: String) throws {
+    func `a working or unset value gets no warning`(file: String, text: String) throws {
         #expect(try notice(file, text) == nil)
     }
 

@@ -30,7 +30,7 @@ import Testing
         return task
     }
 
-    /// One that runs since long ago, one that just ended after a long run, and 22 short ones.
+    /// A long-running task, a long one that just ended, and 22 short ones.
     private static let tasks =
         [task(1, age: 200_000, time: nil), task(2, age: 11_200, time: 11_100, name: "cafe")]
         + (3...24).map { task($0, age: 10_000 - $0 * 100, name: $0 < 6 ? "build" : nil) }
@@ -105,7 +105,7 @@ import Testing
         #expect(CompactTaskTable.lines(of: rows, width: 200)[2].hasPrefix(rows[1][0]))
     }
 
-    @Test func `the page sets usage beside requests, and says what became of the outputs`() {
+    @Test func `status shows usage beside requests, and the state of the outputs`() {
         var task = HistoryTests.task(7, age: 100, time: 10)
         var spec = SpecView(command: task.command)
         (spec.cpus, spec.memory, spec.unnamedLimits) = (2, 1 << 30, ["memory"])

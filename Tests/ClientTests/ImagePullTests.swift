@@ -18,14 +18,14 @@ import Testing
         deinit { try? FileManager.default.removeItem(atPath: path) }
 
         func write(_ text: String, to file: String) throws {
-            // Not from this process: another test's child could inherit the open file, and a file
-            // that is open for writing cannot be executed.
+            // Write from a subprocess: another test's child could inherit our descriptor, and a
+            // file that is open for writing cannot be executed.
             let script = #"printf %s "$0" | install -D -m 700 /dev/stdin "$1""#
             try #require(
                 Programs.run("/bin/sh", ["-c", script, text, "\(path)/\(file)"]).code == 0)
         }
 
-        /// What is found for an image, and the warnings; variables are paths below the home.
+        /// The credentials and warnings for an image; `variables` are paths below the home.
         func find(
             _ image: String, at registry: String = "r.example",
             with variables: [String: String] = [:]

@@ -75,7 +75,7 @@ import TreeFixtures
         }
     }
 
-    /// What an attached run brings home.
+    /// The files that an attached run downloads.
     private func returned(_ task: TaskView) async throws -> Files {
         let folder = try ScratchFolder()
         try await serve { api in
@@ -114,7 +114,7 @@ import TreeFixtures
         }
     }
 
-    @Test func `of all of the work folder, only a final checkpoint of the last attempt counts`()
+    @Test func `for the whole work folder, only the last attempt's final checkpoint counts`()
         async throws
     {
         var task = task("complete", try checkpoint(["state": "new"], of: ["."]))
@@ -128,14 +128,14 @@ import TreeFixtures
         }
     }
 
-    @Test func `the marks of deleted inputs stay behind`() async throws {
+    @Test func `markers of deleted inputs are not downloaded`() async throws {
         let changes = try checkpoint(["state": "1", ".magpie/deleted/input": ""], of: ["."])
         #expect(try await returned(task("lost", changes)) == ["state": "1"])
     }
 
     // MARK: Stopped attempts
 
-    @Test func `a stopped attempt is named for what the outputs lack, and for nothing else`()
+    @Test func `a stopped attempt is reported only for files that the outputs lack`()
         async throws
     {
         var task = task("complete", try checkpoint(["ckpt/2": "2"]))
@@ -214,7 +214,7 @@ import TreeFixtures
         #expect(resumeCommands(task) == commands.map { "\($0) && client cancel 000000000001" })
     }
 
-    @Test func `an attached run tells once of a remark and of each folder that is set aside`()
+    @Test func `an attached run reports each remark and set-aside folder once`()
         throws
     {
         var task = task("running", try checkpoint(["ckpt/a": "2"]))

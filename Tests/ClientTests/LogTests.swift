@@ -64,7 +64,7 @@ import Testing
 @Suite struct LineStampTests {
     private func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
 
-    @Test func `parts of a line are one line, and streams do not tear each other apart`() {
+    @Test func `a line's parts are joined, and streams do not interleave`() {
         var stamps = LineTimestamper()
         let first = stamps.take("half ".utf8, isError: false, time: "T1")
         let second = stamps.take("bad\n".utf8, isError: true, time: "T2")

@@ -9,9 +9,9 @@ import Testing
 @testable import Client
 @testable import Submission
 
-/// What the client does when its node is gone without a word.
+/// What the client does when its node disappears silently.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct LossTests {
-    @Test func `the kernel looks after connections to other machines`() async throws {
+    @Test func `TCP connections get the options that detect a lost peer`() async throws {
         let configuration = try HTTPClients.configuration(.authorities(nil))
         let prepare = try #require(configuration.http1_1ConnectionDebugInitializer)
         let group = MultiThreadedEventLoopGroup.singleton
@@ -55,13 +55,13 @@ import Testing
         #expect(ends([(1, .nobody), (5, .nobody), (6, .nobody)]) == [6])
         #expect(ends([(4, .nobody), (5, .lock), (10, .nobody), (11, .nobody)]) == [11])
         #expect(ends([(180, .lock), (181, .lock)]) == [181])
-        // A program has its grace.
+        // No deadline applies while the node stops the task: it has a grace period.
         #expect(ends([(3_600, .node), (3_780, .lock), (3_781, .lock)]) == [3_781])
     }
 
     struct Prospect: CustomTestStringConvertible, Sendable {
         let state: String
-        /// The nodes' states; the first one has the task, if any has.
+        /// The nodes' states; a claimed task is on the first node.
         let nodes: [String]
         var voterCount = 3
         let prospect: StopAuthority
@@ -96,7 +96,7 @@ import Testing
         ("running", "1.7", false), ("claimed", "1.7", false), ("queued", "1.7", true),
         ("claimed", "1.9", true), ("running", "1.9", true),
     ])
-    func `a task that was told to end is not to begin anew`(
+    func `a task that was signaled to stop must not restart`(
         state: String, token: String, hasMovedOn: Bool
     ) {
         var task = TaskView(id: "x", state: RunState(state), command: ["a"], submitted: "t")
@@ -104,7 +104,7 @@ import Testing
         #expect(SignalForwarder.hasMovedOn(task, after: "1.7") == hasMovedOn)
     }
 
-    @Test func `a task that may have ended without all its input is said to have`() {
+    @Test func `the client warns if a task may have missed some input`() {
         let start = ContinuousClock.now
         func loss(
             after absence: Duration, isTyped: Bool = false, isWhole: Bool = false
@@ -117,7 +117,7 @@ import Testing
                 input.confirm(upTo: 2)
             }
             input.taskEnded(at: start + absence)
-            // Its output may take its time.
+            // The task's output may arrive much later.
             input.taskEnded(at: start + .seconds(3_600))
             return input.loss
         }
@@ -139,12 +139,12 @@ import Testing
     }
 
     @Test(arguments: [false, true])
-    func `what a node has taken is not sent again when it is back`(isTyped: Bool) {
+    func `input that a node has accepted is not resent on reconnect`(isTyped: Bool) {
         var input = PendingInput(isTyped: isTyped, isSent: true)
         input.read([1, 2, 3])
         input.connected(at: 2)
         #expect(input.bytes == [3] && input.place == 2 && input.loss == nil)
-        // A daemon that was started anew knows of no input: only a terminal can go on.
+        // A restarted daemon has lost the input offset: only terminal input can continue.
         input.connected(at: 0)
         #expect(input.bytes == [3])
         #expect(isTyped ? input.place == 0 && input.loss == nil : input.loss != nil)

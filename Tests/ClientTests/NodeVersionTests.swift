@@ -29,7 +29,7 @@ import Testing
                 == [["0.3.0", "-"], ["0.3.0", "disk_failing"], ["0.1.0", "unknown"]])
     }
 
-    @Test func `an older daemon's answers are not taken for more than they are`() {
+    @Test func `an older daemon's replies are marked as incomplete`() {
         #expect(lastColumns([node("0.1.0"), node("0.3.0")]) == [["0.1.0/0.2.0"], ["0.3.0"]])
         var health = HealthView(
             healthy: true, canStartWork: true, summary: "", tolerance: "", node: "a")

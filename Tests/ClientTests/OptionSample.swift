@@ -1,6 +1,6 @@
 import Testing
 
-/// A submission, and every form that it takes.
+/// A submission in each of its encodings.
 struct OptionSample: CustomTestStringConvertible, Sendable {
     let testDescription: String
     /// The spec in a request, as JSON.

@@ -19,7 +19,7 @@ import Testing
         "--resource gpu=2 --resource licence=1 --resource seat=0",
         "--resource gpu:2 --gpus count=2 --resource licence=1",
     ])
-    func `the flags compose, and name no limit`(flags: String) throws {
+    func `the flags combine, and request no limit`(flags: String) throws {
         var spec = try spec(flags)
         #expect(spec.resources.counts == ResourceCounts(["gpu": 2, "licence": 1]))
         // As a node of the released version stores it.

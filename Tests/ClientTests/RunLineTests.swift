@@ -25,7 +25,7 @@ import Testing
         ["--network", "host", "--ulimit", "nofile=5:unlimited", "--best-effort", "sh"],
         ["--userns", "sh"],
     ])
-    func `the line of a task asks for the same task`(words: [String]) throws {
+    func `a task's command line submits the same task`(words: [String]) throws {
         let spec = try RunCommand.parse(words).request().checkedSpec().spec()
         let line = RunLine(SpecView(spec))
         #expect(line.words.prefix(2) == ["client", "run"])
@@ -33,7 +33,7 @@ import Testing
         #expect(try again.request().checkedSpec().spec() == spec, "\(line.text)")
     }
 
-    @Test func `what is usual is not said`() {
+    @Test func `defaults are omitted`() {
         #expect(RunLine(SpecView(TaskSpec(command: ["ls", "-l"]))).text == "client run ls -l")
     }
 
@@ -41,7 +41,7 @@ import Testing
         ("a-b_c/d.e:f=g,h", "a-b_c/d.e:f=g,h"), ("", "''"), ("a b", "'a b'"), ("$x", "'$x'"),
         ("it's", #"'it'\''s'"#), ("ä", "'ä'"), ("*", "'*'"), ("~", "'~'"),
     ])
-    func `words are quoted where a shell reads something into them`(word: String, quoted: String) {
+    func `arguments with shell syntax are quoted`(word: String, quoted: String) {
         #expect(Shell.quoted(word) == quoted)
     }
 }

@@ -21,7 +21,7 @@ struct SameAnswerTests {
 
     init() throws { home = try FakeHome() }
 
-    @Test mutating func `an environment goes along wherever it lies`() async throws {
+    @Test mutating func `an environment is sent from any location`() async throws {
         try home.venv(".cache/poetry/env")
         home.activate(".cache/poetry/env")
         #expect(home.places(try await home.software("--here pytest")) == ["~/.cache/poetry/env"])
@@ -38,7 +38,7 @@ struct SameAnswerTests {
         async throws
     {
         try home.python(in: "pyenv")
-        // Debian's build has this name for them.
+        // Debian's name for the site-packages folder.
         let package = "lib/python3/dist-packages/large.py"
         try home.write("pyenv/\(package)")
         try home.venv(
@@ -149,7 +149,7 @@ struct SameAnswerTests {
         await #expect(throws: ClientFailure.self) { try await home.run("--here poetry run absent") }
     }
 
-    @Test mutating func `only listed variables go, and the user's own win`() async throws {
+    @Test mutating func `only listed variables are sent, and the user's win`() async throws {
         try home.write("models/hub/a")
         try home.write("project/src/a.py")
         home.variables.merge([
@@ -171,7 +171,7 @@ struct SameAnswerTests {
         }
     }
 
-    @Test mutating func `a program that the node's would stand in for is named`() async throws {
+    @Test mutating func `a program that would differ on the node is reported`() async throws {
         try home.write("mpi/bin/sort")
         home.variables["PATH"] = "~/mpi/bin:/usr/bin"
         #expect(

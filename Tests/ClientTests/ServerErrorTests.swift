@@ -24,7 +24,7 @@ import Testing
             (nil, "there is no /x; /openapi.json lists all", true),
             (nil, "unknown path /x; see /openapi.json", true), (nil, "there is no node x", false),
         ] as [(String?, String, Bool)])
-    func `an unknown route is told by its subcode, or by a released node's words`(
+    func `an unknown route is recognized by subcode, or by an older node's text`(
         subcode: String?, message: String, isUnknown: Bool
     ) async throws {
         let body = ErrorBody(code: "not_found", subcode: subcode, message: message)
@@ -36,7 +36,7 @@ import Testing
             ("no_input", "any words", true), ("conflict", "it waits for input files", false),
             (nil, "the task's input was closed", true), (nil, "the session has ended", false),
         ] as [(String?, String, Bool)])
-    func `a lost input is told by its subcode, or by a released node's words`(
+    func `a lost input is recognized by subcode, or by an older node's text`(
         subcode: String?, message: String, isLost: Bool
     ) async throws {
         let body = ErrorBody(code: "conflict", subcode: subcode, message: message)

@@ -121,7 +121,7 @@ import Testing
         #expect(spec.environment?.contains("SLURM_TASKS_PER_NODE=\(tasks)") == true)
     }
 
-    @Test func `elsewhere the folder is sent, and paths in it follow`() throws {
+    @Test func `an unshared folder is uploaded, and its paths are mapped`() throws {
         let spec = try spec("-o /usr/lib/logs/%j.out", shared: [])
         #expect(spec.files != nil && spec.volumes == nil)
         let variables = Set(spec.environment ?? [])

@@ -59,7 +59,7 @@ struct SoftwarePlanTests {
         #expect(try FakeHome.files(plan.sources) == ["train.py"])
     }
 
-    @Test func `another Python goes along, with every link on the way to it`() async throws {
+    @Test func `another Python is sent, with every link that leads to it`() async throws {
         try home.python(in: "store/3.12.1")
         try home.link("store/3.12", to: "3.12.1")
         try home.link("my pythons", to: "store")
@@ -135,7 +135,7 @@ struct SoftwarePlanTests {
     }
 
     @Test(arguments: ["/work/model", "/work/alice/model", "/root", "/usr/src/app"])
-    func `where the project cannot be a link, its environment is one`(project: String) {
+    func `if the project cannot be a symlink, its environment is linked`(project: String) {
         let layout = SoftwareLayout(project: project)
         #expect(
             layout.links(beside: ["\(project)/.venv", "/work/envs/b"])
@@ -162,7 +162,7 @@ struct SoftwarePlanTests {
         #expect(home.shown([text]) == [kept + "~/my lib\n/work/src"])
     }
 
-    @Test mutating func `uv goes along alone, and installs nothing`() async throws {
+    @Test mutating func `uv is sent without its neighbours, and installs nothing`() async throws {
         for name in ["uv", "secret"] { try home.write(".local/bin/\(name)") }
         home.variables["PATH"] = "\(home.path)/.local/bin"
         #expect(try await home.plan("--here uv sync").software == nil)

@@ -88,7 +88,7 @@ struct SoftwareUploadTests {
     }
 
     @Test(arguments: [SoftwareCache.countMax, SoftwareCache.countMax + 1])
-    func `only so many caches are kept`(count: Int) throws {
+    func `the number of caches is bounded`(count: Int) throws {
         let folder = try ScratchFolder((0..<count).map { "\($0)/tree" })
         SoftwareCache.prune(in: folder.path)
         #expect(folder.files.count == SoftwareCache.countMax)

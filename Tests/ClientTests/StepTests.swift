@@ -46,7 +46,7 @@ import Testing
         #expect(ledger.take(one) == StepGrant(number: 5, nodes: [1], gpus: [[1]]))
     }
 
-    @Test func `a step prefers a node that has none, unless it names its place`() throws {
+    @Test func `a step prefers an idle node, unless it names one`() throws {
         var ledger = StepLedger(nodeCount: 2, cpus: 4, gpus: 2)
         let nodes = try ["-n1", "-n1 -r0", "-n1", "-n1 --whole", "-n1"].map {
             ledger.take(try demand($0))?.nodes
@@ -94,7 +94,7 @@ import Testing
         #expect(throws: ClientFailure.self) { try demand(line) }
     }
 
-    @Test func `a step's time limit asks first, and a failure then cuts nobody's time short`()
+    @Test func `a step's time limit sends SIGTERM first, and a failure keeps the grace`()
         throws
     {
         var step = try progress("-t1 -K")
@@ -134,7 +134,7 @@ import Testing
         )
     }
 
-    @Test func `a line is held up to its bound`() {
+    @Test func `a partial line is buffered up to a limit`() {
         var buffer = LineBuffer(label: "1: ")
         #expect(buffer.take(Array("a\nb".utf8)) == Array("1: a\n".utf8))
         #expect(buffer.take(nil) == Array("1: b\n".utf8))

@@ -10,7 +10,7 @@ import Testing
 
 /// Standard streams that another program has made non-blocking.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct StreamTests {
-    @Test func `a full stream is waited for, and an empty one is not at its end`() throws {
+    @Test func `a full stream is waited for, and an empty one is not EOF`() throws {
         var ends: [Int32] = [0, 0]
         try #require(pipe(&ends) == 0)
         let (input, output) = (ends[0], ends[1])
@@ -40,7 +40,7 @@ import Testing
         return isDone.wait(timeout: .now() + 240) == .success ? heard.withLock { $0 } : nil
     }
 
-    @Test func `a terminal that was closed is told from a reader that went away`() throws {
+    @Test func `a closed terminal is distinguished from a closed pipe`() throws {
         var (far, near): (Int32, Int32) = (-1, -1)
         try #require(openpty(&far, &near, nil, nil, nil) == 0)
         #expect(!Output.isHungUp(near))

@@ -9,7 +9,7 @@ import Testing
 @testable import Submission
 @testable import Workspace
 
-/// What becomes of a submission whose answer does not come.
+/// Submissions that get no reply.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct SubmissionTests {
     private static let id = "019b0000-0000-7000-8000-000000000001"
 
@@ -37,7 +37,7 @@ import Testing
 
     struct Loss: CustomTestStringConvertible, Sendable {
         let answers: [FakeNode.Answer]
-        /// Whether the task may have been taken in.
+        /// Whether the node may have accepted the task.
         let isUnknown: Bool
         var testDescription: String { "\(answers)" }
     }
@@ -56,7 +56,7 @@ import Testing
     }
 
     @Test(arguments: try losses)
-    func `who gives up names the task that may run all the same`(row: Loss) async throws {
+    func `a client that gives up names the task that may still run`(row: Loss) async throws {
         try await FakeNode.run { _, number in
             row.answers[number]
         } _: { node, connection in

@@ -7,7 +7,7 @@ import Testing
 @testable import Submission
 @testable import Workspace
 
-/// Waiting for several tasks, of which each is known for a while only once it has ended.
+/// Waiting for several tasks, each of which is collected soon after it ends.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct TaskEndTests {
     private func task(_ id: String, _ state: String, retain: Double? = nil) -> TaskView {
         var task = TaskView(id: id, state: RunState(state), command: ["true"], submitted: "t")
@@ -18,7 +18,7 @@ import Testing
 
     @Test func `an end is seen while an earlier task still runs, and kept`() async throws {
         try await FakeNode.run { request, _ in
-            // The second task ends after the first look, and is dropped before the first one ends.
+            // The second task ends after the first poll, and is dropped before the first ends.
             let isSecond = request.path.hasPrefix(APIPaths.task("b"))
             if isSecond, request.path.hasSuffix("wait=0") {
                 return .whole(200, try FakeNode.text(task("b", "failed")))
@@ -33,7 +33,7 @@ import Testing
         }
     }
 
-    @Test func `one whose end was missed does not keep the others`() async throws {
+    @Test func `a task whose end was missed does not block the others`() async throws {
         try await FakeNode.run { request, _ in
             request.path.hasPrefix(APIPaths.task("b"))
                 ? try FakeNode.refusal(404, "not_found")
@@ -52,7 +52,7 @@ import Testing
             ([nil, nil], 30), ([1, nil], 30), ([nil, 3_600], 30), ([nil, 40, 20], 10),
             ([nil, 0], 1), ([nil], 30),
         ] as [([Double?], Int)])
-    func `others are looked at before they may be dropped`(retained: [Double?], seconds: Int) {
+    func `tasks are polled before their retention can expire`(retained: [Double?], seconds: Int) {
         let tasks = retained.map { task("x", "running", retain: $0) }
         #expect(TaskWaiter.waitSeconds(for: tasks) == seconds)
     }

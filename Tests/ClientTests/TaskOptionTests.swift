@@ -9,7 +9,7 @@ import Testing
 @testable import Submission
 @testable import Workspace
 
-/// Every task option, through all the forms that follow from its rows.
+/// Every task option, in each of its encodings.
 @Suite struct TaskOptionTests {
     private func spec(of sample: OptionSample) throws -> TaskSpec {
         try JSONDecoder().decode(SpecView.self, from: Data(sample.request.utf8)).spec()
@@ -42,12 +42,12 @@ import Testing
             .spec()
         // `-t` takes the size of the terminal in which the tests run.
         if again.options.terminal != nil { again.options.terminal = spec.options.terminal }
-        // `--here` takes the folder in which it runs.
+        // `--here` depends on the current folder.
         if again.deletesLocally {
             (again.localPaths, again.localHome) = (spec.localPaths, spec.localHome)
             again.localVariables = spec.localVariables
         }
-        // These follow from the folder in which it runs, too.
+        // These fields also depend on the current folder.
         (again.localFolder, again.localOptions) = (spec.localFolder, spec.localOptions)
         again.replacesInWords = spec.replacesInWords
         #expect(again == spec)
@@ -88,7 +88,7 @@ import Testing
         // A shown task lacks the digests of its software, so `SoftwareUploadTests` has that sample.
         #expect(unset(in: specs, plainSpec) == (setByNodes + ["software"]).sorted())
         #expect(unset(in: specs.map(\.options), plainSpec.options) == [])
-        // No flag makes a desk, so `CheckpointOptionTests` has that one.
+        // No flag enables live sync, so `CheckpointOptionTests` covers it.
         #expect(unset(in: views, plainView) == ["desk", "software"])
         #expect(unset(in: views.map(\.container), plainView.container) == [])
     }

@@ -17,7 +17,7 @@ import Testing
             try TunnelStream.multiplex(end, as: mode) { _ in }
             try end.connect(to: SocketAddress(unixDomainSocketPath: "/ssh")).wait()
         }
-        /// Moves what is under way in one direction, and returns its size.
+        /// Transfers the pending bytes in one direction, and returns their count.
         func carry(from source: EmbeddedChannel, to target: EmbeddedChannel) throws -> Int {
             loop.run()
             var sizeBytes = 0

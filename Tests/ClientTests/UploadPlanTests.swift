@@ -77,7 +77,7 @@ import TreeFixtures
         #expect(failure?.message.contains(words) == true, "\(failure as Any)")
     }
 
-    @Test func `the line of a task does not hide its uploads`() throws {
+    @Test func `a task's command line shows its uploads`() throws {
         var spec = try RunCommand.parse(["--download", "/work/*.o", "make"]).request().checkedSpec()
         #expect(RunLine(spec).text == "client run --download '*.o' make")
         spec.files?.inputs = TreeView(digest: nil, sizeBytes: 1, entries: 1)

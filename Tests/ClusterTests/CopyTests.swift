@@ -12,7 +12,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A disk that comes up on another machine: what its node had there may go on.
+/// A node's disk starts on another machine, while the original's tasks may still run.
 @Suite struct CopyTests {
     private static let task = TaskID(Wide128(high: 0x0190_0000_0000_7000, low: 1 << 63))
 
@@ -27,7 +27,7 @@ import Testing
         return (rig, id)
     }
 
-    @Test func `a copy does not take the original's attempt for lost before its session is over`()
+    @Test func `a copy marks the original's attempt lost only after its session`()
         throws
     {
         var (rig, _) = try rig()
@@ -35,14 +35,14 @@ import Testing
         rig.run(for: .seconds(3))
         #expect(rig.node.task(CopyTests.task)?.state == .running)
         #expect(rig.creates(of: CopyTests.task).isEmpty)
-        // Alone, it may be the node itself that has moved: it goes on when a lease is over.
+        // A lone node may simply have moved, so it resumes once the lease has expired.
         for _ in 0..<400 where rig.creates(of: CopyTests.task).isEmpty {
             rig.run(for: .seconds(1))
         }
         #expect(rig.creates(of: CopyTests.task).count == 1)
     }
 
-    @Test func `a restart on the same machine takes it for lost at once`() throws {
+    @Test func `a restart on the same machine marks the attempt lost at once`() throws {
         var (rig, _) = try rig()
         try rig.restart(finding: [])
         rig.run(for: .seconds(1))
@@ -50,7 +50,7 @@ import Testing
     }
 
     /// Found with `simulate run --faults clone,…`.
-    @Test func `what a copy has taken for lost is not claimed again by the node that runs it`()
+    @Test func `a running task that a copy marked lost is not claimed again`()
         throws
     {
         var (rig, id) = try rig()
@@ -67,7 +67,7 @@ import Testing
         #expect(rig.node.task(CopyTests.task)?.state == .complete)
     }
 
-    @Test func `a copy of one voter of several has no vote, one of a lone voter waits`() throws {
+    @Test func `a voter's copy has no vote, but a lone voter's copy waits`() throws {
         let (rig, _) = try rig()
         let image = rig.image
         let node = rig.node.id

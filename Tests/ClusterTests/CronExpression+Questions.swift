@@ -3,7 +3,7 @@ import Model
 @testable import Cron
 
 extension CronExpression {
-    /// Tells whether the expression names a time.
+    /// Whether the expression matches a time.
     func matches(_ minute: LocalMinute) -> Bool {
         latest(atOrBefore: minute) == minute
     }

@@ -11,9 +11,9 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// The list of all tasks, of which a node makes a bounded part at a time.
+/// The list of all tasks, which a node returns in bounded pages.
 @Suite struct TaskListTests {
-    /// Goes from part to part; a list that does not end is cut off.
+    /// Fetches all pages; an endless list is cut off.
     private func parts(of node: Node, in states: Set<TaskState>) -> [[TaskID]] {
         var parts: [[TaskID]] = []
         var next: TaskID?
@@ -43,7 +43,7 @@ import Testing
         #expect(all.count == partCount)
         #expect(all.allSatisfy { $0.count <= Node.listedMax })
         #expect(rig.node.taskCounts == (count == 0 ? [:] : [.queued: count]))
-        // Those that are not wanted count, too: a look is short, whatever it finds.
+        // Filtered-out tasks count toward the page size, so each scan is bounded.
         let none = parts(of: rig.node, in: [.running])
         #expect(none.count == partCount && none.allSatisfy(\.isEmpty))
     }

@@ -24,7 +24,7 @@ import Testing
         let bench = ImageBench(count)
         let (image, request) = try imported(on: bench)
         #expect(bench.copies[request] == nil)
-        // Less than keepers wait by themselves.
+        // Shorter than the delay of background replication.
         bench.run(for: ImageReplica.upkeepDelay / 2)
         #expect(bench.copies[request] == 2)
         #expect((1..<count).contains { bench.has(image, $0) })
@@ -88,7 +88,7 @@ import Testing
         #expect(bench.replicas[2].catalog.count == 1)
     }
 
-    @Test func `fetches for keeping leave room for one that a task needs`() throws {
+    @Test func `background fetches leave a slot for one that a task needs`() throws {
         let bench = ImageBench(2)
         let images = (0...UInt8(FetchQueue.activeMax)).map { bench.image($0, parts: [10]) }
         for (number, image) in images.enumerated() {
@@ -120,7 +120,7 @@ import Testing
         let missing = "the image app:latest (\(digest.short)) is missing: no reachable node has it"
         #expect(rig.node.task(task)?.state == .queued)
         #expect(why().hasPrefix(missing))
-        // A node that has not tried itself reads it in the attempt.
+        // A node that has not tried the fetch learns the cause from the attempt.
         let record = try #require(rig.node.table.record(task))
         #expect(MissingImage.obstacle(to: record, failures: [:])?.hasPrefix(missing) == true)
         rig.run(for: .seconds(10))

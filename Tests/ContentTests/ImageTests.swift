@@ -29,7 +29,7 @@ import Testing
         "", ":", "Busybox", "a//b", "/a", "a/", "a b", "a:", "a:-x", "-a", "a-", "a:b:c", "ä",
         "host.example/", "a@sha256",
     ])
-    func `what is no name is refused`(text: String) throws {
+    func `an invalid name is refused`(text: String) throws {
         #expect(ImageName(text) == nil)
     }
 
@@ -50,7 +50,7 @@ import Testing
         #expect(ImageDigest(Array(repeating: 0, count: 31)) == nil)
     }
 
-    @Test func `a task that can't be read again with its image's digest is refused`() throws {
+    @Test func `a task is refused if its image's digest makes it too large`() throws {
         let name = try #require(ImageName("tool"))
         let digest = ImageBench.digest([1])
         var rig = try NodeRig()
@@ -164,7 +164,7 @@ import Testing
         #expect(bench.refused[again]?.code == .notFound)
     }
 
-    @Test func `a cluster without images says nothing about them`() {
+    @Test func `a cluster without images sends no image messages`() {
         let bench = ImageBench(5)
         bench.run(for: .seconds(600))
         #expect(bench.sentBytes == 0)
@@ -172,7 +172,7 @@ import Testing
 
     // MARK: Getting images
 
-    @Test func `an image that was imported on one node is got by another`() throws {
+    @Test func `an image imported on one node is fetched by another`() throws {
         let bench = ImageBench(3)
         let image = bench.image(3, parts: [100, 3 * ImageChunk.sizeBytesMax + 5, 0])
         _ = bench.importImage(image, as: "app", on: 0)
@@ -226,7 +226,7 @@ import Testing
         #expect(bench.has(image, 0))
     }
 
-    @Test func `what nobody has is unavailable after a bounded number of questions`() throws {
+    @Test func `an image that no node has is unavailable after bounded requests`() throws {
         let bench = ImageBench(FetchQueue.sourcesMax + 8)
         let image = bench.image(6, parts: [10])
         bench.need(image.digest, on: 0)
@@ -257,7 +257,7 @@ import Testing
         #expect(bench.stores[0].partial.isEmpty)
     }
 
-    @Test func `an image stays until its tasks have ended, whatever its name means`() throws {
+    @Test func `an image stays until its tasks end, even if its name moves`() throws {
         var rig = try NodeRig()
         let (old, new) = (ImageBench.digest([1]), ImageBench.digest([2]))
         let images = [old, new, ImageBench.digest([3])]
@@ -276,7 +276,7 @@ import Testing
         rig.step(.container(attempt, .created))
         rig.step(.container(attempt, .started))
         rig.step(.container(attempt, .exited(ExitStatus(code: 1))))
-        // It rests before its next attempt.
+        // The task is in backoff before its next attempt.
         rig.run(for: RestartBackoff.delayMin / 2)
         #expect(rig.node.task(task)?.state == .queued)
         #expect(rig.node.needed(of: images) == [old, new])
@@ -286,7 +286,7 @@ import Testing
         #expect(rig.node.needed(of: images) == [new])
     }
 
-    @Test func `only so many fetches run at once, and needed ones go first`() throws {
+    @Test func `concurrent fetches are bounded, and needed ones go first`() throws {
         let bench = ImageBench(2)
         bench.mute = [1]
         let images = (0..<UInt8(FetchQueue.activeMax + 2)).map { bench.image($0, parts: [10]) }
@@ -296,7 +296,7 @@ import Testing
         #expect(bench.replicas[0].fetches.waiting.count == 2)
     }
 
-    @Test func `only so many readings are served at once`() {
+    @Test func `concurrent reads are bounded`() {
         var replica = ImageReplica(
             node: ImageBench.id(0), restored: DurableImage(), seed: 1,
             at: Instant(nanoseconds: 0))

@@ -8,7 +8,7 @@ import Testing
 @testable import Reports
 @testable import Table
 
-/// When the folder of an ended attempt leaves its node, and what its task says.
+/// When an ended attempt's folder is removed from its node, and what its task reports.
 @Suite struct KeptFolderTests {
     private let first = FileCluster.task(1)
 
@@ -86,7 +86,7 @@ import Testing
         #expect(dropped(in: cluster) == [id])
     }
 
-    @Test func `for room, a fetched folder goes first, and a result only when no task could run`()
+    @Test func `fetched folders are evicted first, and results only if no task could run`()
         throws
     {
         let cluster = try FileCluster(1)
@@ -174,7 +174,7 @@ import Testing
         }
     }
 
-    @Test func `an urgent copy pushes out no unfetched result`() throws {
+    @Test func `an urgent copy evicts no unfetched result`() throws {
         let cluster = try FileCluster(2)
         try cluster.leave(1, bytes: 600)
         cluster.giveDisk(1_000, to: 1)

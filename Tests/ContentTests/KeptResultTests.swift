@@ -26,7 +26,7 @@ import Testing
     }
 
     @Test(arguments: [nil, NodeMutation.evictsUnfetchedResults])
-    func `results that are at home make room, and a pinned input makes none`(
+    func `fetched results are evicted, and a pinned input evicts no result`(
         mutation: NodeMutation?
     ) throws {
         let cluster = try FileCluster(1, mutation: mutation)
@@ -49,8 +49,7 @@ import Testing
         #expect(numbers(on: 0, in: cluster) == (mutation == nil ? [1, 22, 100] : [100]))
     }
 
-    @Test func `they count against the disk, go largest first after a warning, and say so`() throws
-    {
+    @Test func `results count against the disk, and go largest first after a warning`() throws {
         let cluster = try FileCluster(1)
         cluster.giveDisk(4_000, to: 0)
         for (number, bytes) in [(1, 800), (2, 1_500), (3, 700)] as [(UInt8, UInt64)] {
@@ -75,7 +74,7 @@ import Testing
         #expect(cluster[0].warnings.count { $0.contains("\(task(2))") && $0.contains("disk") } == 1)
     }
 
-    @Test func `an explicit budget holds for them too`() throws {
+    @Test func `an explicit budget applies to results too`() throws {
         let cluster = try FileCluster(1)
         cluster.giveDisk(100_000, budget: 1_000, to: 0)
         for (number, bytes) in [(1, 300), (2, 400), (3, 290)] as [(UInt8, UInt64)] {
@@ -89,7 +88,7 @@ import Testing
         #expect(try cluster.status(task(2), at: 0).keeping.summary.removal?.cause == .filesMax)
     }
 
-    @Test func `none goes for a shortage that passes, or that it could not end`() throws {
+    @Test func `no result is evicted for a brief shortage, or in vain`() throws {
         let cluster = try FileCluster(1)
         cluster.giveDisk(4_000, to: 0)
         try cluster.leave(1, bytes: 40)
@@ -108,8 +107,7 @@ import Testing
         #expect(numbers(on: 0, in: cluster).isEmpty)
     }
 
-    @Test func `a running task's input costs none, although it takes the disk to its floor`() throws
-    {
+    @Test func `a running task's input evicts no result, even on a full disk`() throws {
         let cluster = try FileCluster(1)
         cluster.giveDisk(1_000, to: 0)
         try cluster.leave(1, bytes: 400)
@@ -117,7 +115,7 @@ import Testing
         cluster.sizes[input.digest] = 260
         cluster.put(input, on: 0)
         _ = try cluster.launch(FileCluster.spec(inputs: input), as: task(2))
-        // It is unpacked too.
+        // The unpacked input takes space too.
         cluster.giveDisk(1_000, free: 740, to: 0)
         cluster.run(for: patience)
         #expect(numbers(on: 0, in: cluster) == [1, 2])
@@ -168,7 +166,7 @@ import Testing
         #expect(try numbers(on: 0, in: cluster).isEmpty && cluster.fate(of: task(1)) == .fetched)
     }
 
-    @Test func `a schedule that nobody fetches from keeps its newest results, and costs no others`()
+    @Test func `an unfetched schedule keeps its newest results, and evicts no others`()
         throws
     {
         let cluster = try FileCluster(1)
@@ -211,7 +209,7 @@ import Testing
         #expect(try cluster.node(0) { $0.table.awaitedTasks }.isEmpty)
     }
 
-    @Test func `a node does not leave with the only copy of one`() throws {
+    @Test func `a node does not leave with a result's only copy`() throws {
         let cluster = try FileCluster(2)
         cluster[1].storeFailure = "no space left"
         try cluster.leave(1)

@@ -103,7 +103,7 @@ import Testing
         _ = cluster.ask(0, .cancelMatching(TaskFilter(), submitter: "alice"))
         cluster.run(for: .milliseconds(100))
         #expect(cluster.state(3) == .canceled && cluster.state(4) == .queued)
-        // The peer still has the hold, which covers these lower IDs.
+        // The peer still holds back starts for the cancel, which covers these lower IDs.
         cluster.insert(1...2, at: 1, spec)
         cluster.run(for: .seconds(2))
         #expect(!cluster.hasStarted(1) && cluster.hasStarted(2))

@@ -13,7 +13,7 @@ import Testing
 @testable import Scheduling
 @testable import Table
 
-/// A task's installed folders travel as its inputs do, and it runs only where they can work.
+/// A task's installed folders are sent like inputs; it runs only where they can work.
 @Suite struct SoftwareTests {
     enum Shape: CaseIterable { case task, array, schedule }
 
@@ -52,7 +52,7 @@ import Testing
     }
 
     @Test(arguments: Shape.allCases)
-    func `it waits without an attempt, every node says why, and it starts once the file is there`(
+    func `a task waits for a missing system file, and every node says why`(
         shape: Shape
     ) throws {
         let cluster = try cluster(3)
@@ -86,7 +86,7 @@ import Testing
         #expect(try announced(by: 0, in: cluster).report?.missingFiles == [])
     }
 
-    @Test func `a file that is removed ends the offer, and a restart forgets no task`() throws {
+    @Test func `a removed file makes a node ineligible, and a restart forgets no task`() throws {
         let cluster = try cluster(1)
         cluster[0].systemFiles = [Self.python]
         var large = FileCluster.plain()
@@ -114,7 +114,8 @@ import Testing
     }
 
     @Test(arguments: [0, 400])
-    func `peers hear each task's first file, as far as the metadata has room`(labelSize: Int) throws
+    func `peers learn each task's first missing file, if the metadata has room`(labelSize: Int)
+        throws
     {
         let label = "a=" + String(repeating: "x", count: labelSize / 2)
         let cluster = try FileCluster(2) { $1.labels = [label, label] }
@@ -144,7 +145,7 @@ import Testing
         #expect(records.count == 300 && questions == 1)
     }
 
-    @Test func `its folders are copied before the answer, pinned, and named when they are lost`()
+    @Test func `a task's folders are copied before the reply, pinned, and reported if lost`()
         throws
     {
         let cluster = try cluster(3)
@@ -162,7 +163,7 @@ import Testing
         #expect(wait?.kind == .fetch && wait?.reason.contains("the folder /home/ann/env") == true)
     }
 
-    @Test func `it is refused without its tree, without files, and beside an older node`() throws {
+    @Test func `a task is refused without its tree or files, or with an older node`() throws {
         let cluster = try FileCluster(1)
         #expect(cluster.submit(1, spec())?.refusal == .noSuchTree)
         cluster.put(Self.folder, on: 0)

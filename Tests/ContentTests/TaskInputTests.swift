@@ -87,7 +87,7 @@ import Testing
         cluster.put(inputs, on: 0)
         let refusal = try #require(cluster.reply(0, submission())?.refusal)
         #expect(refusal.code == .conflict && refusal.message.contains("version: node3 (0.1.0);"))
-        // No log is stored meanwhile, and the older node hears nothing new.
+        // No log is stored meanwhile, and the older node gets no new message types.
         let plain = try cluster.launch(TaskSpec(command: ["true"]), as: FileCluster.task(2))
         cluster.tell(plain.node, .container(plain.id, .exited(ExitStatus(code: 0))))
         _ = cluster.reply(1, .locateTree(FileCluster.tree(9).digest))

@@ -86,7 +86,7 @@ import Testing
     }
 
     @Test(arguments: [nil, NodeMutation.dropsNamedTrees])
-    func `unnamed trees go after a grace that starts again when they are stored`(
+    func `unreferenced trees go after a grace period that storing them restarts`(
         mutation: NodeMutation?
     ) throws {
         let cluster = try FileCluster(1, mutation: mutation)
@@ -117,7 +117,7 @@ import Testing
         #expect(cluster.holders(of: inputs).isEmpty)
     }
 
-    @Test func `a full store drops unnamed trees, then inputs, then the oldest outputs`() throws {
+    @Test func `a full store drops unused trees, then inputs, then the oldest outputs`() throws {
         let cluster = try FileCluster(1)
         let order = (2...5).map(FileCluster.tree)
         pin(inputs, at: 0, in: cluster)
@@ -126,7 +126,7 @@ import Testing
         cluster.put(order[0], on: 0)
         cluster.run(for: timing.evictionGrace)
         for count in 1...5 {
-            // Each time one tree too many.
+            // In each round, the store is over budget by one tree.
             cluster.tell(0, .blobs(.usage(usedBytes: 100, budgetBytes: 100)))
             cluster.run(for: timing.repairDelay)
             cluster.tell(0, .blobs(.usage(usedBytes: 0, budgetBytes: 100)))

@@ -56,7 +56,7 @@ import Testing
         #expect(error?.description.contains(words) == true)
     }
 
-    @Test func `scattered and entangled ranges have their bounds`() throws {
+    @Test func `scattered and overlapping ranges are bounded`() throws {
         func pairs(_ count: Int) -> String {
             (0..<count).map { "\(5 * $0)-\(5 * $0 + 1)" }.joined(separator: ",")
         }
@@ -111,7 +111,7 @@ import Testing
         #expect(error?.description.contains(words) == true)
     }
 
-    @Test func `only part of an ID and an index name a member`() {
+    @Test func `a member's name is an ID fragment and an index`() {
         #expect(MemberID("3F-9a_017") == MemberID(array: "3F-9a", index: 17))
         let others = ["3f9a", "_1", "3f_", "3f_+1", "3f_1_2", "step_1", "3f_4294967296"]
         #expect(others.compactMap { MemberID($0) }.isEmpty)

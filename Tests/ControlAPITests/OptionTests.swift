@@ -66,12 +66,12 @@ import Testing
         Row(fields: #""ulimits":["core=1","core=2"]"#, word: "ulimits"),
         Row(fields: #""shm_size":1"#, word: "shm_size"), Row(fields: #""disk":1"#, word: "disk"),
     ])
-    func `what makes no sense is refused by name`(row: Row) throws {
+    func `an invalid option is refused by name`(row: Row) throws {
         let error = #expect(throws: InvalidInput.self) { try options(row.fields) }
         #expect(error?.description.contains(row.word) == true)
     }
 
-    @Test func `a host name has its bound, and not one more`() throws {
+    @Test func `a host name's length is bounded exactly`() throws {
         let most = String(repeating: "a", count: ContainerOptions.hostnameSizeBytesMax)
         #expect(try options(#""hostname":"\#(most)""#).hostname == most)
         #expect(throws: InvalidInput.self) { try options(#""hostname":"\#(most)a""#) }

@@ -130,7 +130,7 @@ import Testing
         #"{"command":["x"],"max_attempts":1000001}"#, #"{"command":["x"],"retain_seconds":-1}"#,
         #"{"command":["x"],"retain_seconds":1e9}"#, #"{"command":["x"],"on_partition":"stop"}"#,
     ])
-    func `what makes no sense is refused with its field's name`(json: String) throws {
+    func `an invalid value is refused with its field's name`(json: String) throws {
         let view = try JSONDecoder().decode(SpecView.self, from: Data(json.utf8))
         do {
             _ = try view.spec()
@@ -199,11 +199,11 @@ import Testing
         "", "soon", "2026-13-01", "2025-02-29", "2026-01-01T25:00:00Z", "2026-01-01T", "1e99",
         "2026-01-01T10", "2026-01-01T10:00:00.Z", "--", "2026-1-1", "10x", "inf", "nan",
     ])
-    func `what is not a valid time is refused`(text: String) {
+    func `an invalid time is refused`(text: String) {
         #expect(throws: InvalidInput.self) { try Quantities.time(text, now: now) }
     }
 
-    @Test func `what was written is read again`() throws {
+    @Test func `formatted values parse back`() throws {
         let time = WallTime(milliseconds: 1_764_057_600_123)
         #expect(try Quantities.time(Quantities.text(time), now: now) == time)
     }

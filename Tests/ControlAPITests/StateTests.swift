@@ -7,7 +7,7 @@ import Testing
         try JSONDecoder().decode(TaskView.self, from: JSONEncoder().encode(task))
     }
 
-    @Test func `a later release's state is kept as its word, and ends no task`() throws {
+    @Test func `a later release's state is kept as text, and ends no task`() throws {
         let json = Data(#"["complete","hibernating"]"#.utf8)
         let states = try JSONDecoder().decode([RunState].self, from: json)
         #expect(states == [.complete, .unknown("hibernating")])

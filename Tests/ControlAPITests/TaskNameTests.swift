@@ -10,7 +10,7 @@ import Testing
         (String(repeating: "x", count: TaskFilter.nameSizeBytesMax), true),
         (String(repeating: "x", count: TaskFilter.nameSizeBytesMax + 1), false),
     ])
-    func `a name is one word that no shell and no path reads anything into`(
+    func `a name is one word without shell or path syntax`(
         name: String, isGood: Bool
     ) throws {
         var view = SpecView(command: ["a"])
@@ -18,7 +18,7 @@ import Testing
         #expect((try? view.spec())?.name == (isGood ? name : nil))
     }
 
-    @Test func `labels have a bound, a form, and a key once`() throws {
+    @Test func `labels are bounded, well-formed and have unique keys`() throws {
         func spec(_ labels: [String]) throws -> TaskSpec {
             var view = SpecView(command: ["a"])
             view.labels = labels
@@ -41,17 +41,18 @@ import Testing
         (TaskFilter(labels: ["team=x", "run"]), true), (TaskFilter(labels: ["team=y"]), false),
         (TaskFilter(labels: ["tea"]), false), (TaskFilter(names: ["a"], labels: ["gone"]), false),
     ])
-    func `a choice takes any of its names, and all of its labels`(choice: TaskFilter, isMeant: Bool)
-    {
+    func `a filter matches any of its names, and all of its labels`(
+        choice: TaskFilter, isMeant: Bool
+    ) {
         #expect(choice.contains(name: "a", labels: ["team=x", "run=7"]) == isMeant)
     }
 
-    @Test func `who has no name is not meant by one`() {
+    @Test func `a name filter does not match an unnamed task`() {
         #expect(!TaskFilter(names: ["a"]).contains(name: nil, labels: []))
         #expect(TaskFilter().contains(name: nil, labels: []))
     }
 
-    /// A spec in which nothing is as usual.
+    /// A spec with no default values.
     static let unusual: TaskSpec = {
         var spec = TaskSpec(command: ["sh", "-c", "exit 3"])
         (spec.name, spec.labels) = ("nightly", ["team=x"])
@@ -80,7 +81,7 @@ import Testing
     }()
 
     @Test(arguments: [TaskSpec(command: ["true"]), unusual])
-    func `what is shown of a task asks for the same task`(spec: TaskSpec) throws {
+    func `a task's shown spec submits the same task`(spec: TaskSpec) throws {
         #expect(try SpecView(spec).spec() == spec)
     }
 }

@@ -2,7 +2,7 @@ import ControlAPI
 import Model
 import Testing
 
-/// What the user did not name is recorded as such, in a way that older nodes pass over.
+/// Limits that the user did not set are marked in a field that older nodes ignore.
 @Suite struct UnnamedLimitTests {
     @Test func `a value that equals the default counts as named`() throws {
         var view = SpecView(command: ["x"])
@@ -13,7 +13,7 @@ import Testing
         #expect(try view.spec().asksForLimits)
     }
 
-    @Test func `an older node sees today's defaults and one odd field`() throws {
+    @Test func `an older node sees the defaults and one unknown field`() throws {
         var spec = try SpecView(command: ["x"]).spec()
         #expect(spec.pidsLimit == 4_096)
         #expect(try TaskSpec(decoding: spec.encoded) == spec)

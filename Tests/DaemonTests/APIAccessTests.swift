@@ -21,7 +21,7 @@ struct APIAccessTests {
     private static func ask(
         _ api: TestAPI, _ route: APIRoute, token: String?
     ) async throws -> TestAPI.Answer {
-        // A body that no route takes: what is allowed is refused for another reason.
+        // An invalid body, so that an authorized request fails without side effects.
         let body: String? = route.method == .get ? nil : "{}"
         return try await api.ask(
             HTTPMethod(rawValue: route.method.rawValue), path(route), body,
@@ -45,7 +45,7 @@ struct APIAccessTests {
         }
     }
 
-    @Test func `a token says what it is, and is refused with its reason when it is none`()
+    @Test func `a token shows its role, and an invalid one is refused with a reason`()
         async throws
     {
         try await TestAPI.run(isSecure: true) { api in
@@ -64,7 +64,7 @@ struct APIAccessTests {
         }
     }
 
-    @Test func `wrong tokens are looked at ten times, and then no token of that source is`()
+    @Test func `after ten wrong tokens, a source's tokens are no longer checked`()
         async throws
     {
         try await TestAPI.run(isSecure: true) { api in
@@ -83,7 +83,7 @@ struct APIAccessTests {
         }
     }
 
-    @Test func `tokens are made, listed and taken back by way of the API`() async throws {
+    @Test func `tokens are created, listed and revoked through the API`() async throws {
         try await TestAPI.run { api in
             let made = try await api.ask(
                 .POST, APIPaths.apiTokens, #"{"role":"read","lifetime_seconds":60}"#
@@ -107,7 +107,7 @@ struct APIAccessTests {
         }
     }
 
-    @Test func `one source can't take all connections, and gets back what it gives back`()
+    @Test func `one source can't take all connections, and closing frees its share`()
         async throws
     {
         try await TestAPI.run(isSecure: true) { api in
@@ -118,7 +118,7 @@ struct APIAccessTests {
                 group in
                 for _ in 0..<ConnectionShares.ofOneMax + tooMany {
                     group.addTask {
-                        // They are more than the listen queue holds, so the kernel retries some.
+                        // The connections overflow the listen queue, so the kernel retries some.
                         try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
                             .connectTimeout(.minutes(10))
                             .connect(host: "127.0.0.1", port: port).get()

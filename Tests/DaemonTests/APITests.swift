@@ -25,7 +25,7 @@ import Testing
         var testDescription: String { "\(method) \(path) \(body ?? "")" }
     }
 
-    /// A call that might be.
+    /// A well-formed exec session ID.
     private static let someExecSession =
         "1-0123456789abcdef0123456789abcdef-01900000-0000-7000-8000-000000000000.1.2"
 
@@ -144,7 +144,7 @@ import Testing
         }
     }
 
-    @Test func `what can't be granted gets a status, a code and words`() async throws {
+    @Test func `a refused request gets a status, a code and a message`() async throws {
         try await TestAPI.run { api in
             for row in APITests.refused {
                 let answer = try await api.ask(
@@ -201,7 +201,7 @@ import Testing
         }
     }
 
-    @Test func `tasks are found by what they are called, and show no secrets`() async throws {
+    @Test func `tasks are found by name, and show no secrets`() async throws {
         try await TestAPI.run { api in
             func submit(_ name: String, _ label: String) async throws -> String {
                 var spec = SpecView(command: ["true"])
@@ -234,7 +234,7 @@ import Testing
 
     @Test func `a long list comes whole, as an array and as lines`() async throws {
         try await TestAPI.run { api in
-            // One more than a part has, and more than is written at once.
+            // One task more than a page, and more bytes than one write.
             let command = String(repeating: "x", count: 1 << 10)
             for _ in 0...Node.listedMax { _ = try await api.submit(command: command) }
             let list = try await api.ask(.GET, "/v1/tasks").value([TaskView].self)
@@ -249,7 +249,7 @@ import Testing
         }
     }
 
-    @Test func `a task's end is told, even when the change itself was lost among many`()
+    @Test func `a task's end is reported even if its change event was dropped`()
         async throws
     {
         try await TestAPI.run { api in
@@ -273,7 +273,7 @@ import Testing
         }
     }
 
-    @Test func `who waits for a task while the node goes down is not told that there is none`()
+    @Test func `a wait during shutdown does not report the task as missing`()
         async throws
     {
         try await TestAPI.run { api in
@@ -287,7 +287,7 @@ import Testing
                     return false
                 }
             }
-            // From its first look on it waits.
+            // The request is waiting once it has polled for the first time.
             for await _ in looks { break }
             await api.driver.stop()
             await #expect(throws: CancellationError.self) { try await waiting.value }
@@ -296,7 +296,7 @@ import Testing
         }
     }
 
-    @Test func `a listener that went away is forgotten at the next change`() async throws {
+    @Test func `a disconnected listener is dropped at the next change`() async throws {
         try await TestAPI.run { api in
             for _ in 0..<20 {
                 let listening = try await api.stream("/v1/events")
@@ -332,13 +332,13 @@ import Testing
         }
     }
 
-    @Test func `the node says that it lives and that it is ready`() async throws {
+    @Test func `the node reports liveness and readiness`() async throws {
         try await TestAPI.run { api in
             #expect(try await api.ask(.GET, "/healthz").text == "ok\n")
             #expect(try await api.ask(.GET, "/readyz").text == "ready\n")
             let nodes = try await api.ask(.GET, "/v1/nodes").value([NodeView].self)
             #expect(nodes.map(\.name) == ["alone"])
-            // A node may be named, or its ID begun with four digits or more.
+            // A node is selected by name, or by an ID prefix of four digits or more.
             let id = try #require(nodes.first?.id)
             for fragment in ["alone", id, String(id.prefix(4)), id.prefix(9).uppercased()] {
                 let answer = try await api.ask(.POST, "/v1/nodes/\(fragment)/forget")
@@ -355,13 +355,13 @@ import Testing
     }
 
     @Test(arguments: [TimingProfile.local, .wan])
-    func `who asks a node to leave is answered before the daemon ends`(
+    func `a leave request is answered before the daemon exits`(
         profile: TimingProfile
     ) async throws {
         try await TestAPI.run(profile: profile) { api in
             let (ends, end) = AsyncStream<Void>.makeStream()
             api.driver.onEnd { [driver = api.driver] in
-                // As the daemon does: whoever still waits for an answer gets none.
+                // Like the daemon, stop without answering pending requests.
                 Task {
                     await driver.stop()
                     end.finish()
@@ -373,7 +373,7 @@ import Testing
         }
     }
 
-    @Test func `tokens are listed without their secrets, and taken back by name`() async throws {
+    @Test func `tokens are listed without their secrets, and revoked by name`() async throws {
         try await TestAPI.run { api in
             let made = try await api.ask(
                 .POST, "/v1/tokens", #"{"lifetime_seconds":60,"uses":2}"#
@@ -398,7 +398,7 @@ import Testing
         ("127.0.0.1:8080", true), ("localhost", true), ("[::1]:80", true), ("127.9.9.9", true),
         ("evil.example:80", false), ("", false), ("10.0.0.1:80", false), ("localhost.x:1", false),
     ])
-    func `only loopback names are taken for ours`(host: String, isOurs: Bool) {
+    func `only loopback host names are accepted`(host: String, isOurs: Bool) {
         #expect(BrowserGuard.isLoopback(host) == isOurs)
     }
 }

@@ -28,7 +28,7 @@ import Testing
         return (store, texts)
     }
 
-    @Test func `a token is good until it expires, and no other text is`() throws {
+    @Test func `a token is valid until it expires, and no other text is`() throws {
         let (store, texts) = try store(2)
         let now = APITokenTests.now
         #expect(store.check(texts[0], at: now) == .good(store.records[0]))
@@ -39,7 +39,7 @@ import Testing
         }
     }
 
-    @Test func `a token that was taken back is good no more`() throws {
+    @Test func `a revoked token is invalid`() throws {
         var (store, texts) = try store(2)
         try store.revoke(store.records[0].name)
         #expect(store.check(texts[0], at: APITokenTests.now) == .revoked(store.records[0]))
@@ -49,7 +49,7 @@ import Testing
     }
 
     @Test
-    func `no more tokens are kept than may be; those that expire or were taken back make room`()
+    func `the token count is bounded, and expired or revoked ones make room`()
         throws
     {
         var (store, _) = try store(APITokenStore.recordsMax)
@@ -89,7 +89,7 @@ import Testing
         #expect(throws: StartFailure.self) { try APITokenService(dataDirectory: folder) }
     }
 
-    @Test func `a token that was taken back stays so after a power cut`() throws {
+    @Test func `a revoked token stays revoked after a power cut`() throws {
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-tokens-\(UUID())"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: folder) }
@@ -99,7 +99,7 @@ import Testing
         defer { close(watch) }
         #expect(inotify_add_watch(watch, folder, UInt32(IN_MOVED_TO | IN_OPEN)) >= 0)
         try service.revoke(record.name)
-        // Only who opens the directory can sync it, and that must come after the new name.
+        // Opening the directory indicates its fsync, which must follow the rename.
         var steps: [String] = []
         var buffer = [UInt8](repeating: 0, count: 4_096)
         let count = read(watch, &buffer, buffer.count)
@@ -115,7 +115,7 @@ import Testing
         #expect(steps == ["name", "directory"])
     }
 
-    @Test func `after ten wrong tokens of a source none is looked at, until a minute is over`()
+    @Test func `ten wrong tokens block their source for a minute`()
         throws
     {
         func source(_ number: Int) -> PeerAddress {
@@ -139,7 +139,7 @@ import Testing
         #expect(limiter.admits(first, at: now + .seconds(2)))
     }
 
-    @Test func `a token that has expired or was taken back is no guess`() throws {
+    @Test func `an expired or revoked token does not count as a guess`() throws {
         let folder = FileManager.default.temporaryDirectory.path + "/magpie-tokens-\(UUID())"
         try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(atPath: folder) }
@@ -164,7 +164,7 @@ import Testing
     }
 
     @Test(arguments: ["", "sha256:", "sha1:" + String(repeating: "ab", count: 20), "no"])
-    func `what is no fingerprint is not read`(text: String) {
+    func `an invalid fingerprint is refused`(text: String) {
         #expect(CertificateFingerprint(text) == nil)
     }
 }

@@ -14,7 +14,7 @@ import TreeFixtures
 
 @testable import Daemon
 
-/// What each role may do on every route, and the ways around that a user must not find.
+/// What each role may do on every route, and that users can't bypass those rules.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct AccessTableTests {
     /// The callers; `{id}` always names something of alice's.
     private static let callers: [(name: String, role: APIRole)] = [

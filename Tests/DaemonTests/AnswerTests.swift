@@ -6,10 +6,10 @@ import Testing
 
 @testable import NodeIO
 
-/// Whoever has opened a stream is answered on it, by the right node and under the right key.
+/// Replies use the stream that the peer opened, with the right node and key.
 @Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct AnswerTests {
-    /// Opens two nodes, of which the first one has called the second, and closes them in the end.
+    /// Runs `body` with two nodes, the first connected to the second, and then closes them.
     private func withExecSession(
         limits: StreamLimits = .patient,
         standing: @escaping @Sendable (NodeID) -> StreamStanding = { .member($0) },
@@ -35,7 +35,7 @@ struct AnswerTests {
         #expect(await there.next()?.bytes == frame)
     }
 
-    @Test func `who has called is answered on its own connection`() async throws {
+    @Test func `a peer is answered on the connection that it opened`() async throws {
         try await withExecSession { here, there in
             for content in 1...3 as ClosedRange<UInt8> {
                 let answer = StreamPeer.frame(of: there.id, [content])
@@ -49,7 +49,7 @@ struct AnswerTests {
     }
 
     @Test(arguments: [true, false])
-    func `either end of a stream hears who has gone`(isCallerGone: Bool) async throws {
+    func `either end of a stream learns which peer has gone`(isCallerGone: Bool) async throws {
         let (here, there) = (try await StreamPeer.open(), try await StreamPeer.open())
         try await call(there, by: here)
         let (gone, left) = isCallerGone ? (here, there) : (there, here)
@@ -59,13 +59,13 @@ struct AnswerTests {
         await left.close()
     }
 
-    @Test func `a seed that was called as anybody is the same by its name`() async throws {
+    @Test func `a connection to an unidentified seed is reused for its ID`() async throws {
         try await withExecSession { here, there in
             let other = try await StreamPeer.open()
             try await call(other, by: here, as: NodeID.none)
             try await call(other, by: here)
             #expect(try await other.counts().all == 1)
-            // Another node at that address is called anew, and is not there.
+            // Another ID at that address needs a new connection, which fails.
             try await here.send(
                 StreamPeer.frame(of: here.id), to: other.address, of: there.id)
             #expect(await here.refusal() == .otherKey)
@@ -73,7 +73,7 @@ struct AnswerTests {
         }
     }
 
-    @Test func `of two with one key each hears what is said to it`() async throws {
+    @Test func `two peers with one key each get their own replies`() async throws {
         try await withExecSession { here, there in
             let duplicate = try await StreamPeer.open(seed: here.seed)
             try await call(there, by: duplicate)
@@ -87,12 +87,12 @@ struct AnswerTests {
         }
     }
 
-    @Test func `who has called twice is answered on the later connection`() async throws {
+    @Test func `a peer that connects twice is answered on the later connection`() async throws {
         try await withExecSession { here, there in
             let answer = StreamPeer.frame(of: there.id, [1])
             try await there.send(answer, to: here.address, of: here.id)
             #expect(await here.next()?.bytes == answer)
-            // The same key again: the older connection ends, and nothing is said to it.
+            // Reload the same key: the older connection closes, and gets no replies.
             try await here.loop.submit { [transport = here.transport, seed = here.seed] in
                 transport.replaceIdentity(try StreamIdentity(seed: seed))
             }.get()
@@ -128,7 +128,7 @@ struct AnswerTests {
         }
     }
 
-    @Test func `an answer says nothing for others, and is no larger than its sender may send`()
+    @Test func `a reply can't name another sender, or exceed its sender's limit`()
         async throws
     {
         let sizeBytesMax = StreamPeer.frame(of: .none, [1]).count

@@ -10,8 +10,7 @@ import Testing
 
 /// Arrays, dependencies, retry and bulk cancel on a node that runs nothing.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ArrayAPITests {
-    @Test func `an array is one task, and what makes no sense for it says what does`() async throws
-    {
+    @Test func `an array is one task, and invalid requests for it get advice`() async throws {
         try await TestAPI.run { api in
             let id = try await api.submit(script: "true") {
                 $0.array = ArrayView(indices: "2-2000000:2", chunk: 10)

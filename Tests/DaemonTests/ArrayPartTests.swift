@@ -15,7 +15,7 @@ import Testing
 @Suite struct ArrayPartTests {
     private static let id = TaskID(Wide128(high: 1, low: 2))
 
-    /// The frames of a chunk of the members 1 to 3, of which 1 and 3 failed, as words.
+    /// The log frames, as text, of a chunk with members 1 to 3, of which 1 and 3 failed.
     private func words(log records: [String], failure: String? = nil) throws -> [String] {
         var spec = TaskSpec(command: ["a"])
         spec.arrayRole = .chunk(ChunkSpec(array: Self.id, number: 4, indices: MemberIndices(1...3)))

@@ -13,7 +13,7 @@ import Testing
         var task = TaskStatus(
             id: TaskID(id), state: .queued, spec: TaskSpec(command: ["a"]), attempt: 2,
             isCancelRequested: false, isUnconfirmed: false, submitted: time, reason: "")
-        // Given back; lost while it ran; given back; lost with its node before the start.
+        // Released; lost while running; released; lost with its node before the start.
         let claims: [(Int, WallTime?)] = [(0, nil), (1, time), (1, nil), (2, nil)]
         task.attempts = claims.map { number, started in
             AttemptStatus(

@@ -35,7 +35,7 @@ import Testing
     private struct Holder {
         let api: TestAPI
         let secret: String
-        /// The fields that name it.
+        /// The audit log fields that identify this caller.
         let fields: String
 
         init(_ name: String, _ role: APIRole, _ api: TestAPI) throws {
@@ -127,7 +127,7 @@ import Testing
             let denial =
                 "action=tasks.cancel result=denied error=forbidden \(bob.fields) task=\(id) "
             #expect(log.take().map { $0.hasPrefix(denial) } == [true])
-            // Its response begins before the registry, a closed port, has refused.
+            // The response begins before the registry, a closed port, has refused.
             _ = try await api.ask(
                 .POST, APIPaths.images + "/pull", #"{"reference":"a"}"#,
                 headers: [("authorization", "Bearer \(ada.secret)"), ("accept", APIPaths.frames)])

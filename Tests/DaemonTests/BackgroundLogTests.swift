@@ -18,7 +18,7 @@ import Testing
         }
     }
 
-    @Test func `a blocked output holds up nobody, and what does not fit is counted`() async {
+    @Test func `a blocked output blocks no logger, and dropped lines are counted`() async {
         let (output, log) = (BlockedOutput(), BackgroundLog())
         let logger = log.wrapping(
             Logger(label: "test") { StreamLogHandler(label: $0, stream: output) })

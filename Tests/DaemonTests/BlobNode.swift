@@ -25,12 +25,12 @@ extension BlobLimits {
 
 /// A blob service with a real store and a transport on loopback, without a core.
 final class BlobNode: Sendable {
-    /// What the transport and the service have told.
+    /// The events that the transport and the service have reported.
     struct Heard {
         var events: [BlobEvent] = []
         var refusals: [StreamRefusal] = []
         var endedStreams = 0
-        /// The keys that this node takes for strangers.
+        /// The keys that this node treats as unauthenticated peers.
         var unauthenticated: Set<NodeID> = []
     }
 

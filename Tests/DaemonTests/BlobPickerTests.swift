@@ -42,7 +42,7 @@ private struct Swarm {
         }
     }
 
-    /// Returns how long all need, in times of one copy over one link.
+    /// Returns the time until all nodes finish, in units of one copy over one link.
     mutating func run() -> Double {
         for tick in 0..<20_000 {
             let waiting = nodes.indices.filter { !nodes[$0].picker.isDone }

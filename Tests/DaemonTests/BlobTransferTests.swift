@@ -13,7 +13,7 @@ import Testing
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct BlobTransferTests {
     private static var impatient: BlobLimits {
         var limits = BlobLimits.patient
-        // The transfers before and after the stall must not reach it.
+        // Long enough that the transfers before and after the stall don't time out.
         limits.stallTime = .seconds(10)
         limits.checkTime = .milliseconds(50)
         return limits
@@ -48,7 +48,7 @@ import Testing
         }
     }
 
-    @Test func `fetches share one connection, whose end is no failed peer`() async throws {
+    @Test func `fetches share one connection, whose close is no peer failure`() async throws {
         try await BlobNode.run { nodes in
             let (giver, taker) = (nodes[0], nodes[1])
             let (tree, data) = try await giver.storeTree()
@@ -70,7 +70,7 @@ import Testing
         }
     }
 
-    @Test func `more blobs than may be asked for ahead arrive in order`() async throws {
+    @Test func `more blobs than the request window arrive in order`() async throws {
         try await BlobNode.run { nodes in
             let (tree, data) = try await nodes[0].storeTree()
             let wanted = (0..<200).map { $0.isMultiple(of: 3) ? tree : data[0] }
@@ -180,7 +180,7 @@ import Testing
         }
     }
 
-    @Test func `one transfer more than may wait is refused`() async throws {
+    @Test func `a transfer beyond the wait queue's limit is refused`() async throws {
         var limits = BlobLimits.patient
         (limits.transfersMax, limits.waitingMax) = (1, 0)
         try await BlobNode.run(limits: limits) { nodes in
@@ -195,7 +195,7 @@ import Testing
         }
     }
 
-    @Test func `a blob connection keeps its place among the handshakes until its own ends`()
+    @Test func `a blob connection holds a handshake slot until its handshake ends`()
         async throws
     {
         var limits = StreamLimits.patient

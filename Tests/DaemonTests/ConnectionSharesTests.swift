@@ -10,7 +10,7 @@ import Testing
         PeerAddress(ip: [10, 0, 0, number], port: 0)
     }
 
-    @Test func `a source has so many connections, and not one more until one has ended`() {
+    @Test func `a source's open connections are bounded`() {
         var shares = ConnectionShares(at: ConnectionSharesTests.now)
         func begin(_ source: PeerAddress, _ now: Instant) -> Bool {
             shares.begin(from: source, at: now)
@@ -27,7 +27,7 @@ import Testing
         #expect(!begin(first, later))
     }
 
-    @Test func `a source begins so many connections in a second, and not one more`() {
+    @Test func `a source's new connections per second are bounded`() {
         var shares = ConnectionShares(at: ConnectionSharesTests.now)
         func begin(_ source: PeerAddress, _ now: Instant) -> Bool {
             shares.begin(from: source, at: now)

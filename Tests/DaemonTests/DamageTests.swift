@@ -5,7 +5,7 @@ import Testing
 
 @testable import NodeIO
 
-/// Databases that are not what was written: what can be read is kept, what can't is named.
+/// Corrupt databases: readable rows are kept, and the rest is reported.
 @Suite struct DamageTests {
     private func withDatabase(
         _ writes: [DurableWrite], _ body: (String) throws -> Void
@@ -40,7 +40,7 @@ import Testing
         .put(.membership, key: [1], value: [14]),
     ]
 
-    @Test func `a sound database is opened without a word`() throws {
+    @Test func `a sound database reports no damage`() throws {
         try withDatabase(sound) { path in
             let (_, image, damage) = try DurableStore.recover(path: path, done: { _ in })
             #expect(damage.isNone)
@@ -49,7 +49,7 @@ import Testing
         }
     }
 
-    @Test func `a damaged row of the table is dropped once, and the table is told`() throws {
+    @Test func `a damaged table row is dropped and reported once`() throws {
         try withDatabase(sound) { path in
             try spoil(.task, [1], in: path)
             let (store, image, damage) = try DurableStore.recover(path: path, done: { _ in })
@@ -64,7 +64,7 @@ import Testing
         }
     }
 
-    @Test func `a damaged row of the lock is found again until the node has forsworn its vote`()
+    @Test func `a damaged lock row is reported until the node has given up its vote`()
         throws
     {
         try withDatabase(sound) { path in
@@ -83,7 +83,7 @@ import Testing
         }
     }
 
-    @Test func `who does not know its cluster any more does not start, and nothing is changed`()
+    @Test func `a node with a damaged identity does not start, and changes nothing`()
         throws
     {
         try withDatabase(sound) { path in
@@ -99,7 +99,7 @@ import Testing
         }
     }
 
-    @Test func `a start that was interrupted while it replaced a damaged file is gone on with`()
+    @Test func `an interrupted replacement of a damaged file is resumed`()
         throws
     {
         try withDatabase(sound) { path in
@@ -108,7 +108,7 @@ import Testing
             var damage = DurableDamage()
             damage.cut = [.task, .raftLog]
             try DurableStore.write(image, damage, to: DurableStore.newPath(of: path))
-            // The damaged file has its new name, what belongs to it has not.
+            // The damaged file was renamed, but its WAL file was not.
             let manager = FileManager.default
             try manager.moveItem(atPath: path, toPath: "\(path).damaged-1")
             try Data([1]).write(to: URL(fileURLWithPath: "\(path)-wal"))
@@ -126,7 +126,7 @@ import Testing
         }
     }
 
-    @Test func `what an interrupted start has left of a new file is no reason to take it`() throws {
+    @Test func `a partial new file from an interrupted start is ignored`() throws {
         try withDatabase(sound) { path in
             let new = URL(fileURLWithPath: DurableStore.newPath(of: path))
             try Data(repeating: 7, count: 9_000).write(to: new)
@@ -138,9 +138,9 @@ import Testing
         }
     }
 
-    /// Whichever page of the file is overwritten: what is read is what was written, nothing is made
-    /// up, and a second start finds no new damage.
-    @Test func `a page that is overwritten takes no more than itself along`() throws {
+    /// Whichever page is overwritten, only rows that were written are read back, and a second start
+    /// finds no new damage.
+    @Test func `an overwritten page loses only its own rows`() throws {
         var writes = sound
         for number in 0..<400 as Range<Int> {
             let key = [UInt8(number >> 8), UInt8(number & 255), 7]
@@ -202,7 +202,7 @@ import Testing
 /// Power cuts: the log of SQLite is cut at any byte, with and without rubbish behind the cut.
 @Suite struct PowerCutTests {
     @Test(arguments: [false, true])
-    func `what was confirmed is there, and nothing half, wherever the power goes`(
+    func `after any power cut, confirmed writes exist and none is partial`(
         leavesRubbish: Bool
     ) throws {
         let folder =
@@ -211,7 +211,7 @@ import Testing
         defer { try? FileManager.default.removeItem(atPath: folder) }
         let path = "\(folder)/s.sqlite"
         let store = try DurableStore(path: path, done: { _ in })
-        // Each write sets a key, its twin, and a counter: all or nothing.
+        // Each write atomically sets a key in two spaces, and a counter.
         var confirmed: [(logSize: Int, count: Int)] = [(0, 0)]
         for number in 1...12 {
             store.submit(

@@ -17,7 +17,7 @@ import TreeFixtures
 
 /// The dashboard's page, the routes that feed it, and what keeps other sites out.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct DashboardAPITests {
-    /// Checks that a reply's keys are described, and returns it.
+    /// Checks that the API's schema has all of a reply's keys, and returns the reply.
     @discardableResult
     private func described(_ object: Any?, as name: String) throws -> [String: Any] {
         let fields = try #require(object as? [String: Any])
@@ -205,7 +205,7 @@ import TreeFixtures
         expectEqual(history.view(ofLast: 86_400, at: time(200)).samples.map(\.queued), [9, 5])
     }
 
-    @Test func `equal questions share one computation, up to a number of questions`() async throws {
+    @Test func `equal queries share one computation, up to a number of queries`() async throws {
         let results = SharedResults<Int, Int>(lifetimeMin: .seconds(120))
         let count = Atomic(0)
         let keys = 0...SharedResults<Int, Int>.countMax

@@ -16,7 +16,7 @@ import Testing
         Doctor.examine(machine).filter { $0.level != .ok }.map { "\($0.level) \($0.subject)" }
     }
 
-    @Test func `a machine that has all is well, and its cgroup mode is named`() {
+    @Test func `a complete machine is healthy, and its cgroup mode is named`() {
         #expect(bad(healthy).isEmpty)
         let groups = Doctor.examine(healthy).first { $0.subject == "cgroups" }
         #expect(groups?.message == "v2")
@@ -32,7 +32,7 @@ import Testing
         #expect(bad(machine) == ["error runtime", "error seccomp"])
     }
 
-    @Test func `what is not enforced is told from what forbids tasks`() {
+    @Test func `unenforced limits are warnings, and blockers are errors`() {
         var machine = healthy
         machine.controllers = ["memory"]
         machine.countsSwap = false
@@ -45,7 +45,7 @@ import Testing
         #expect(Doctor.examine(machine).last?.message.contains("prjquota") == true)
     }
 
-    @Test func `an ordinary user is told what is lost, and what to install`() {
+    @Test func `a rootless user is told what is lost, and what to install`() {
         var machine = healthy
         machine.cgroups = .none
         machine.rootlessUser = Doctor.RootlessStatus(userCount: 65_537)

@@ -12,7 +12,7 @@ import Testing
 @testable import Daemon
 
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct EventStreamTests {
-    /// Reads a stream until it ends, or has `last`; gives each event as a task's state or a gap's reason.
+    /// Reads events until the stream ends or `last` arrives, each as a state or a gap's reason.
     private static func read(
         _ path: String, after id: String?, until last: String? = nil, _ api: TestAPI
     ) async throws -> (events: [String], lastID: String?) {

@@ -8,10 +8,10 @@ import Testing
 
 @testable import Daemon
 
-/// Output of programs on its way to clients that take their time.
+/// Exec session output to slow clients.
 @Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct ExecSessionOutputTests {
-    @Test func `a program is not given up while its client takes nothing`() async throws {
+    @Test func `a session is kept alive while its client reads nothing`() async throws {
         let sent = (0..<3 * ExecSessionCommand.chunkSizeBytesMax).map {
             UInt8(truncatingIfNeeded: $0 / 251)
         }
@@ -28,7 +28,7 @@ struct ExecSessionOutputTests {
             else { return .refused(.invalid, "\(command)") }
             return .output(runs, next: next, end: next == sent.count ? .exited(7) : nil)
         } write: { bytes in
-            // Takes nothing until the task's node has heard that somebody is there, again and again.
+            // Block until three keep-alives were sent to the task's node.
             var signs = 0
             while signs < 3, let command = await question.next() {
                 if case .read(_, waitAtMost: .zero) = command { signs += 1 }

@@ -4,7 +4,7 @@ import Testing
 
 @testable import NodeIO
 
-/// Who may begin a handshake, and who makes room, without any socket.
+/// Admission and eviction of handshakes, without sockets.
 @Suite struct HandshakeLedgerTests {
     private static let now = Instant(nanoseconds: 1_000_000_000)
 
@@ -22,7 +22,7 @@ import Testing
         return HandshakeLedger(limits, at: now)
     }
 
-    @Test func `up to the bound nobody makes room, and one past it the oldest of the source`() {
+    @Test func `only beyond its limit is a source's oldest handshake evicted`() {
         var ledger = HandshakeLedgerTests.ledger(handshakes: 100, ofOne: 3)
         for _ in 1...3 {
             #expect(displaced(&ledger, 1) == .some(nil))
@@ -33,7 +33,7 @@ import Testing
         #expect(ledger.handshakeCount == 4)
     }
 
-    @Test func `when all places are taken, the source with the most makes room`() {
+    @Test func `when all slots are taken, the source with the most loses one`() {
         var ledger = HandshakeLedgerTests.ledger(handshakes: 4)
         for source in [1, 2, 2, 3] as [UInt8] {
             #expect(displaced(&ledger, source) == .some(nil))
@@ -42,7 +42,7 @@ import Testing
         #expect(ledger.handshakeCount == 4)
     }
 
-    @Test func `places are given back by handshakes that end, well or not`() throws {
+    @Test func `a handshake frees its slot, whether it succeeds or fails`() throws {
         var ledger = HandshakeLedgerTests.ledger(handshakes: 2)
         let first = try #require(begin(&ledger, 1)).id
         let second = try #require(begin(&ledger, 1)).id
@@ -52,7 +52,7 @@ import Testing
         #expect(displaced(&ledger, 1) == .some(nil))
     }
 
-    @Test func `a source's allowance is its own, and all of a network of IPv6 share one`() {
+    @Test func `rate limits are per source, and an IPv6 network is one source`() {
         var limits = StreamLimits()
         limits.handshakesOfOnePerSecondMax = 2
         limits.handshakesPerSecondMax = 5
@@ -69,12 +69,12 @@ import Testing
         #expect(ledger.begin(from: six(2, 1), at: now) != nil)
         #expect(ledger.begin(from: six(3, 1), at: now) != nil)
         #expect(ledger.begin(from: six(4, 1), at: now) != nil)
-        // The allowance of all is used up, and fills up again.
+        // The global rate limit is used up, and then refills.
         #expect(ledger.begin(from: six(5, 1), at: now) == nil)
         #expect(ledger.begin(from: six(6, 1), at: now + .milliseconds(400)) != nil)
     }
 
-    @Test func `strangers end for a newer one, or when their time is over`() throws {
+    @Test func `unauthenticated peers are evicted by newer ones, or time out`() throws {
         var ledger = HandshakeLedgerTests.ledger(handshakes: 9, ofOne: 9, unauthenticated: 2)
         let now = HandshakeLedgerTests.now
         let ids = try (0..<4).map { _ in try #require(begin(&ledger, 1)).id }
@@ -96,7 +96,7 @@ import Testing
         ledger.begin(from: HandshakeLedgerTests.address(source), at: HandshakeLedgerTests.now)
     }
 
-    /// Who made room, if anybody; `nil` alone when the handshake may not begin.
+    /// The evicted handshake: `.some(nil)` for none, and `nil` if the new one is refused.
     private func displaced(
         _ ledger: inout HandshakeLedger, _ source: UInt8
     ) -> HandshakeLedger.ID?? {

@@ -10,7 +10,7 @@ import Testing
 
 @testable import NodeIO
 
-/// Whoever is not a node, or not the node that it says, gets nothing out of a stream's port.
+/// The stream port reveals nothing to non-nodes, or to nodes with a false identity.
 @Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct HostileStreamTests {
     /// Opens a node, and closes it however the test ends.
@@ -29,7 +29,7 @@ struct HostileStreamTests {
         await peer.close()
     }
 
-    /// A node that means well still gets through.
+    /// Checks that a well-behaved node can still connect.
     private func expectService(of peer: StreamPeer) async throws {
         let friend = try await StreamPeer.open()
         let frame = StreamPeer.frame(of: friend.id, [42])
@@ -121,7 +121,7 @@ struct HostileStreamTests {
 
     // MARK: Not this node
 
-    @Test func `who answers with another key than the one that was called hears nothing`()
+    @Test func `a peer that presents an unexpected key is sent nothing`()
         async throws
     {
         try await withPeer { middle in
@@ -131,7 +131,7 @@ struct HostileStreamTests {
             try await here.send(frame, to: middle.address, of: there.id)
             #expect(await here.refusal() == .otherKey)
             #expect(await middle.refusal() == .failedHandshake)
-            // Who is asked as a seed may be anybody.
+            // A seed may have any key.
             try await here.send(frame, to: middle.address, of: .none)
             #expect(await middle.next()?.bytes == frame)
             await here.close()
@@ -160,7 +160,7 @@ struct HostileStreamTests {
     // MARK: Slow
 
     @Test(arguments: [[], [22, 3, 1, 2, 0, 1]] as [[UInt8]])
-    func `a handshake that does not go on is ended`(bytes: [UInt8]) async throws {
+    func `a stalled handshake times out`(bytes: [UInt8]) async throws {
         var limits = StreamLimits.patient
         limits.handshakeTime = .milliseconds(100)
         try await withPeer(limits) { peer in
@@ -182,7 +182,7 @@ struct HostileStreamTests {
         }
     }
 
-    @Test func `one handshake more than may be under way displaces the oldest`() async throws {
+    @Test func `a handshake beyond the limit displaces the oldest`() async throws {
         var limits = StreamLimits.patient
         limits.handshakesOfOneMax = 3
         try await withPeer(limits) { peer in
@@ -197,29 +197,29 @@ struct HostileStreamTests {
             #expect(await peer.refusal() == .displaced)
             _ = try await silent[0].end()
             #expect(try await peer.counts().handshakes == 3)
-            // A node finds a place however many are silent.
+            // A real node gets a slot however many connections are silent.
             try await expectService(of: peer)
             for raw in silent { try? await raw.channel.close() }
         }
     }
 
-    @Test func `one handshake more in a second than may begin is closed`() async throws {
+    @Test func `a handshake beyond the rate limit is closed`() async throws {
         var limits = StreamLimits.patient
         limits.handshakesOfOnePerSecondMax = 1
         limits.handshakesOfOneMax = 1_000
         try await withPeer(limits) { peer in
             let refusal = Task { await peer.refusal() }
             var all: [RawConnection] = []
-            // Two within a second are enough, however slow this machine is.
+            // Any two connections within a second suffice, even on a slow machine.
             for _ in 1...20 { all.append(try await RawConnection.open(to: peer.address)) }
             #expect(await refusal.value == .tooManyHandshakes)
             for raw in all { try? await raw.channel.close() }
         }
     }
 
-    // MARK: Strangers
+    // MARK: Unauthenticated peers
 
-    @Test func `a stranger may send small frames for a while, and one more displaces the oldest`()
+    @Test func `unauthenticated peers are limited in frame size, time and number`()
         async throws
     {
         var limits = StreamLimits.patient
@@ -238,7 +238,7 @@ struct HostileStreamTests {
                 #expect(await peer.next()?.bytes == frame)
                 unauthenticated.append(unauthenticated)
             }
-            // The first one for the third, the others when their time is over.
+            // The third peer displaces the first, and the other two time out.
             for _ in 1...3 { #expect(await peer.refusal() == .unauthenticatedEnded) }
             try await eventually("no stream is left") { try await peer.counts() == (0, 0) }
             let large = StreamPeer.frame(of: unauthenticated[0].id, [1, 2])
@@ -248,7 +248,7 @@ struct HostileStreamTests {
         }
     }
 
-    @Test func `one connection more of a key than it may have displaces the oldest`()
+    @Test func `a connection beyond a key's limit displaces the oldest`()
         async throws
     {
         var limits = StreamLimits.patient

@@ -76,7 +76,7 @@ import Testing
         #expect(user.dataDirectory == user.hostDirectory)
     }
 
-    @Test func `an adopted node keeps its proxy, but no password goes into the open file`() throws {
+    @Test func `an adopted node keeps its proxy, but stores no password`() throws {
         let path = "\(folder)/proxies"
         let notes = try StoredOptions(path: path)
             .keep(["https_proxy": "http://p:1", "HTTP_PROXY": "http://a:secret@p", "TERM": "x"])

@@ -72,7 +72,7 @@ import Testing
         "", "mirror", "library", "http://a.example", "a.example/team", "a.example:0", "a:70000",
         "a b.example",
     ])
-    func `what is no registry is refused`(text: String) {
+    func `an invalid registry is refused`(text: String) {
         #expect(throws: StartFailure.self) { try DaemonSettings(["default-registry": [text]]) }
     }
 }

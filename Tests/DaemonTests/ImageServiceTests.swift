@@ -7,15 +7,15 @@ import Testing
 
 @testable import Daemon
 
-/// What a node takes in of images at a time.
+/// Limits on concurrent image transfers into a node.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct ImageServiceTests {
-    @Test func `of one manifest too many the longest unused one begins anew`() async throws {
+    @Test func `beyond the limit, the least recently used manifest restarts`() async throws {
         let bench = try ImageServiceFixture()
         let images = (0...ImageService.incomingMax).map { ImageDigest(of: [UInt8($0)]) }
         for image in images.dropLast() {
             #expect(await bench.write(to: image, of: image, from: 0) == .stored(next: 3))
         }
-        // There may be so many: each goes on.
+        // At the limit, every transfer continues.
         for image in images.dropLast() {
             #expect(await bench.write(to: image, of: image, from: 3) == .stored(next: 6))
         }
@@ -25,7 +25,7 @@ import Testing
         #expect(await bench.write(to: images[0], of: images[0], from: 6) == .stored(next: 0))
     }
 
-    @Test func `of one blob too many the longest unused one is free for others`() async throws {
+    @Test func `beyond the limit, the least recently used blob is released`() async throws {
         let bench = try ImageServiceFixture()
         let blobs = (0...ImageService.incomingMax).map { ImageDigest(of: [UInt8($0)]) }
         let image = try await bench.receive(manifestOf: blobs)
@@ -37,12 +37,12 @@ import Testing
         #expect(await bench.write(to: one, of: image, from: 0) == .stored(next: 3))
         #expect(await bench.isFree(blobs[0], of: image))
         for blob in blobs.dropFirst() { #expect(await !bench.isFree(blob, of: image)) }
-        // What has come of it is still there.
+        // The bytes already received are kept.
         #expect(await bench.write(to: blobs[0], of: image, from: 0) == .stored(next: 3))
         #expect(await bench.write(to: blobs[0], of: image, from: 3) == .stored(next: 6))
     }
 
-    @Test func `images that share a blob take it in together`() async throws {
+    @Test func `images that share a blob receive it together`() async throws {
         let bench = try ImageServiceFixture()
         let content = (0..<100).map { UInt8($0) }
         let blob = ImageDigest(of: content)
@@ -54,13 +54,13 @@ import Testing
         #expect(ended == Array(repeating: .finished, count: count))
     }
 
-    @Test func `a damaged blob that images share begins anew for the others`() async throws {
+    @Test func `a damaged shared blob restarts for every image`() async throws {
         let bench = try ImageServiceFixture()
         let blob = ImageDigest(of: [1])
         let images = try await bench.receive(imagesWith: blob)
         let damaged = [UInt8](repeating: 0, count: 100)
         let results = await bench.write(damaged[...], to: blob, ofEach: images, from: 0)
-        // Nobody fails: each has thrown away what it sent.
+        // No transfer fails for good: each only discards its bytes.
         #expect(results == Array(repeating: .corrupt, count: images.count))
     }
 }
@@ -79,7 +79,7 @@ private final class ImageServiceFixture: Sendable {
 
     deinit { try? FileManager.default.removeItem(atPath: folder) }
 
-    /// Writes a few bytes of a hundred.
+    /// Writes a few bytes of a 100-byte blob.
     func write(
         _ bytes: [UInt8] = [1, 2, 3], to part: ImageDigest, of image: ImageDigest,
         from offset: UInt64
@@ -90,7 +90,7 @@ private final class ImageServiceFixture: Sendable {
         return result
     }
 
-    /// Writes the same for several images at once.
+    /// Writes the same bytes for several images at once.
     func write(
         _ bytes: ArraySlice<UInt8>, to part: ImageDigest, ofEach images: [ImageDigest],
         from offset: UInt64
@@ -103,7 +103,7 @@ private final class ImageServiceFixture: Sendable {
         }
     }
 
-    /// Has the store know as many images with this layer as parts are taken in at a time.
+    /// Stores the manifests of `ImageService.incomingMax` images that share this layer.
     func receive(imagesWith layer: ImageDigest) async throws -> [ImageDigest] {
         var images: [ImageDigest] = []
         for index in 0..<ImageService.incomingMax {
@@ -113,7 +113,7 @@ private final class ImageServiceFixture: Sendable {
         return images
     }
 
-    /// Has the store know an image with these layers, none of which is there.
+    /// Stores the manifest of an image with these layers, but not the layers.
     func receive(manifestOf layers: [ImageDigest]) async throws -> ImageDigest {
         let described = layers.map {
             #"{"mediaType":"application/vnd.oci.image.layer.v1.tar","digest":"\#($0)","size":100}"#
@@ -128,7 +128,7 @@ private final class ImageServiceFixture: Sendable {
         return image
     }
 
-    /// Whether somebody else may take a blob in.
+    /// Whether another transfer may start to receive a blob.
     func isFree(_ blob: ImageDigest, of image: ImageDigest) async -> Bool {
         (try? await service.store.writer(for: blob, of: image)) != nil
     }

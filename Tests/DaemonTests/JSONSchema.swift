@@ -34,7 +34,7 @@ enum JSONValue: Decodable, Hashable {
     subscript(path: String...) -> JSONValue { path.reduce(self) { $0.members[$1] ?? .null } }
 }
 
-/// Checks values against the schemas of the API's description; traps on a keyword that it lacks.
+/// Validates values against the API's schemas; traps on an unsupported keyword.
 struct JSONSchema {
     let document: JSONValue
 

@@ -14,13 +14,13 @@ import Testing
     }
 
     @Test(arguments: ["secret", "secret\n", " secret \r\n"])
-    func `a token is read from its file without what surrounds it`(text: String) throws {
+    func `a token is read from its file without surrounding whitespace`(text: String) throws {
         defer { unlink(path) }
         try write(text)
         #expect(try JoinTokenSource.file(path).read() == "secret")
     }
 
-    @Test func `a token's file has so many bytes and not one more`() throws {
+    @Test func `a token file's size is bounded exactly`() throws {
         defer { unlink(path) }
         let longest = String(repeating: "a", count: SecretInput.sizeBytesMax)
         try write(longest)
@@ -30,7 +30,7 @@ import Testing
     }
 
     @Test(arguments: ["", "token: secret", String(repeating: "secret", count: 1_000)])
-    func `what is no token is refused with a remedy, and not shown`(text: String) throws {
+    func `an invalid token is refused with a remedy, and not shown`(text: String) throws {
         defer { unlink(path) }
         try write(text)
         let failure = try #require(throws: StartFailure.self) {
@@ -53,8 +53,7 @@ import Testing
         #expect(try DaemonSettings(given: given).token.read() == "secret")
     }
 
-    @Test func `either option outranks both of a lower rank, and both at once are refused`() throws
-    {
+    @Test func `either token option overrides the file, and both at once are refused`() throws {
         defer { unlink(path) }
         try write("token = old\n")
         let settings = try DaemonSettings(given: ["config": [path], "token-file": ["new"]])

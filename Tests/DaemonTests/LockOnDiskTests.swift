@@ -36,7 +36,7 @@ private struct LockOnDisk {
         now = end
     }
 
-    /// What is written counts as written at once: this is about rows, not about crashes.
+    /// Handles an event, completing writes at once: these tests are about rows, not crashes.
     mutating func handle(_ event: LockEvent) {
         var events = [event]
         while !events.isEmpty {

@@ -11,7 +11,7 @@ import Testing
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct LogPageTests {
     private struct Gone: Error {}
 
-    /// What a request is given when there is a first line, and then no answer.
+    /// The response to a request when the node returns one line and then stops answering.
     private func read(_ path: String) async throws -> String {
         let place = LogCursor(segment: 0, offset: 9)
         let entry = LogEntry(
@@ -29,7 +29,7 @@ import Testing
         return text
     }
 
-    @Test func `a part of the output is not taken for all of it`() async throws {
+    @Test func `partial output is not reported as complete`() async throws {
         await #expect(throws: Gone.self) { try await read("/logs") }
     }
 
@@ -41,7 +41,7 @@ import Testing
         #expect(filter.apply(to: entries).kept.flatMap(\.bytes) == Array("a\n\r2%\r\nb".utf8))
     }
 
-    @Test func `output that is missing is told to programs, too`() throws {
+    @Test func `a gap in the output is flagged in JSON too`() throws {
         let place = LogCursor(segment: 3, offset: 0)
         var page = LogPage(query: try LogQuery(URI("/logs").queryParameters), isFramed: true)
         for hasGap in [true, false] {
@@ -53,8 +53,8 @@ import Testing
         }
     }
 
-    /// What a lost node alone knows: whether the program had written anything that nobody has read.
-    @Test func `only output that is known to be missing is said to be`() throws {
+    /// Only a lost node knows whether its program wrote further output.
+    @Test func `output is called missing only when that is certain`() throws {
         let place = LogCursor(segment: 3, offset: 0)
         var page = LogPage(query: try LogQuery(URI("/logs").queryParameters), isFramed: true)
         for isCertain in [true, false] {
@@ -70,7 +70,7 @@ import Testing
     }
 
     @Test(arguments: ["/logs?follow=true&attempt=1", "/logs?follow=true"])
-    func `whoever wants one attempt has had enough when that is over`(path: String) throws {
+    func `a request for one attempt ends with that attempt`(path: String) throws {
         let place = LogCursor(segment: 0, offset: 9)
         var page = LogPage(query: try LogQuery(URI(path).queryParameters), isFramed: true)
         for isEnd in [false, true] {
@@ -84,7 +84,7 @@ import Testing
     }
 
     @Test(arguments: ["", "a"])
-    func `a reader hears of a later attempt before that has written anything`(last: String) throws {
+    func `a reader learns of a later attempt before it has output`(last: String) throws {
         let path = "/logs?follow=true&from=1.7-0-9"
         var page = LogPage(query: try LogQuery(URI(path).queryParameters), isFramed: true)
         let entry = LogEntry(
@@ -101,10 +101,10 @@ import Testing
         }
     }
 
-    /// The log of a program that writes three lines whenever somebody looks; two fit a look.
+    /// A log that grows by three lines on each read, while a read returns only two.
     private final class GrowingLog {
         private(set) var count: Int
-        /// How far the looks have gone.
+        /// The number of reads so far.
         private(set) var looks = 0
 
         init(count: Int) {
@@ -137,7 +137,7 @@ import Testing
     }
 
     @Test(arguments: [("/logs", 10...20), ("/logs?tail=1", 1...1), ("/logs?tail=3", 3...3)])
-    func `who does not follow gets what there is, however fast more is written`(
+    func `a read without follow ends, however fast the log grows`(
         path: String, lines: ClosedRange<Int>
     ) async throws {
         let log = GrowingLog(count: 10)
@@ -155,7 +155,7 @@ import Testing
         #expect(numbers == Array(first..<(first + numbers.count)))
     }
 
-    @Test func `lines that came later are had from the last cursor on`() throws {
+    @Test func `later lines are available from the last cursor`() throws {
         let log = GrowingLog(count: 10)
         let query = try LogQuery(URI("/logs?tail=1").queryParameters)
         var page = LogPage(query: query, isFramed: true)
@@ -163,7 +163,7 @@ import Testing
         #expect(text.contains("\"cursor\":\"1.7-0-10\"") && page.isPast, "\(text)")
     }
 
-    @Test func `who follows hears something of the node though nothing happens`() async throws {
+    @Test func `a follower gets keep-alives while nothing happens`() async throws {
         let place = LogCursor(segment: 0, offset: 9)
         let silent = LogLook(
             chunk: LogChunk(entries: [], next: place, isEnd: false),
@@ -182,7 +182,7 @@ import Testing
         #expect(text == "\n\n\n")
     }
 
-    @Test func `who follows comes again where the answer ended`() async throws {
+    @Test func `a follower's reply ends cleanly, so that it can resume`() async throws {
         #expect(try await read("/logs?follow=true") == "a\n")
     }
 }

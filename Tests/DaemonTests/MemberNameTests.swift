@@ -6,7 +6,7 @@ import Testing
 @Suite struct MemberNameTests {
     private func id(_ number: UInt64) -> NodeID { NodeID(Wide128(high: 0, low: number)) }
 
-    @Test func `a member is called by its name, and by its ID where that does not tell`() {
+    @Test func `a member is shown by name, or by ID if the name is unclear`() {
         let names = MemberNames([
             (id(1), "a"), (id(2), "b"), (id(3), "b"), (id(4), "x\ny"), (id(5), ""),
         ])

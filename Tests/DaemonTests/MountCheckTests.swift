@@ -5,7 +5,7 @@ import Testing
 
 @testable import Daemon
 
-/// Which mounts a node misses.
+/// Detection of mounts that a node is missing.
 @Suite struct MountCheckTests {
     /// `mounted` has the kind of file system at each point.
     private func missing(

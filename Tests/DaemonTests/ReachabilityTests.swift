@@ -34,7 +34,7 @@ import Testing
             (.blocked, false, 2), (.blocked, true, 4), (.rankPortsBlocked, false, 2),
             (.unanswered, false, 10),
         ] as [(Reachability.Outcome, Bool, Int)])
-    func `a complaint takes several failures, and ends with one success`(
+    func `a fault is reported after several failures, and cleared by one success`(
         outcome: Reachability.Outcome, wasReached: Bool, count: Int
     ) {
         var reach = Reachability()

@@ -4,14 +4,14 @@ import Testing
 
 @testable import Daemon
 
-/// Which address a member has after a restart, by what the machine has then.
+/// Which address a member takes after a restart, given the machine's current addresses.
 @Suite struct RestartAddressTests {
     struct Row: CustomTestStringConvertible, Sendable {
         let testDescription: String
-        /// Where the disk says that the node is, and that the others are.
+        /// The saved addresses of this node and of its peers.
         var own: String?
         var others: [String] = ["10.0.0.1"]
-        /// The machine's addresses, by what is reached from each.
+        /// The local source address for each destination.
         var routes: [String: String] = [:]
         let expected: RestartAddress
     }
@@ -50,7 +50,7 @@ import Testing
     ]
 
     @Test(arguments: rows)
-    func `the address that others know comes first, then the way to them`(row: Row) {
+    func `the address that peers know comes first, then the route to them`(row: Row) {
         func address(_ host: String) -> PeerAddress {
             PeerAddress(ip: RestartAddressTests.ip(host), port: 7_946)
         }
@@ -64,7 +64,7 @@ import Testing
         #expect(found == row.expected)
     }
 
-    @Test func `the machine has its loopback address, and none for documentation`() {
+    @Test func `a loopback address is local, and a documentation address is not`() {
         #expect(DaemonSettings.isOwn([127, 0, 0, 1]))
         #expect(!DaemonSettings.isOwn([192, 0, 2, 77]))
     }

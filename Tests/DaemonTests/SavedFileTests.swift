@@ -83,7 +83,7 @@ import Testing
         #expect(failure?.message.hasPrefix(words) == true)
     }
 
-    @Test func `what is no text file is refused`() {
+    @Test func `anything but a text file is refused`() {
         #expect(throws: TextFile.Failure.notText) { try TextFile(bytes: [0xFF, 0xFE, 0x41]) }
         #expect(throws: TextFile.Failure.notText) { try TextFile(bytes: [0x7F, 0x45, 0x4C, 0]) }
         #expect(throws: TextFile.Failure.unreadable(EISDIR)) { try TextFile(path: "/") }

@@ -18,14 +18,14 @@ import Testing
             #expect(throws: StartFailure.self) { _ = try DataDirectory(path) }
             _ = consume first
         }
-        // A process that was forked when the first one ended may hold its lock for a moment.
+        // A process forked as the first daemon ended may briefly hold its lock.
         let second = try DataDirectory(path)
         #expect(try second.keys.seed() == seed)
         let attributes = try FileManager.default.attributesOfItem(atPath: "\(path)/node.key")
         #expect((attributes[.posixPermissions] as? Int) == 0o600)
     }
 
-    /// A daemon takes up a directory and fails; something may have been there before.
+    /// Simulates a failed daemon start in a directory, which may already exist.
     private func fail(in path: String, afterLife hasLived: Bool = false) throws {
         let directory = try DataDirectory(path)
         _ = try directory.keys.seed()
@@ -35,20 +35,20 @@ import Testing
         directory.fresh?.removeUnlessKept()
     }
 
-    @Test func `a start that failed takes away what it has made, and nothing else`() throws {
+    @Test func `a failed start removes only what it created`() throws {
         let manager = FileManager.default
         let folder = manager.temporaryDirectory.path + "/magpie-dir-\(UUID().uuidString)"
         try manager.createDirectory(atPath: folder, withIntermediateDirectories: true)
         defer { try? manager.removeItem(atPath: folder) }
         try fail(in: "\(folder)/new/deep")
         #expect(try manager.contentsOfDirectory(atPath: folder).isEmpty)
-        // The operator's own directory, and what a file system has in it.
+        // A directory that the operator created, with the file system's `lost+found`.
         let own = "\(folder)/own"
         try manager.createDirectory(
             atPath: "\(own)/lost+found", withIntermediateDirectories: true)
         try fail(in: own)
         #expect(try manager.contentsOfDirectory(atPath: own) == ["lost+found"])
-        // Others may know of a node that has lived; the next start finds all of it.
+        // Peers may know a node that has run, so its files are kept for the next start.
         try fail(in: own, afterLife: true)
         let kept = try manager.contentsOfDirectory(atPath: own).sorted()
         #expect(kept == ["images", "lock", "lost+found", "node.key"])
@@ -56,7 +56,7 @@ import Testing
         #expect(try manager.contentsOfDirectory(atPath: own).sorted() == kept)
     }
 
-    @Test func `the machine's start has one mark until the next one`() throws {
+    @Test func `the machine's boot ID is known and stable`() throws {
         let mark = try DataDirectory.machineBoot()
         #expect(mark != .unknown)
         #expect(try DataDirectory.machineBoot() == mark)
@@ -75,7 +75,7 @@ import Testing
         }
     }
 
-    @Test func `the next key is drawn once, and takes its place when the node speaks under it`()
+    @Test func `the next key is generated once, and replaces the key when used`()
         throws
     {
         let path = FileManager.default.temporaryDirectory.path + "/magpie-dir-\(UUID().uuidString)"
@@ -90,7 +90,7 @@ import Testing
         #expect(try keys.drawNextKey().publicKey == next.publicKey)
         let attributes = try FileManager.default.attributesOfItem(atPath: "\(path)/node.key.next")
         #expect((attributes[.posixPermissions] as? Int) == 0o600)
-        // Another key takes nobody's place.
+        // Keeping any other key replaces nothing.
         try keys.keep(NodeKey(seed: first).publicKey)
         #expect(try keys.seed() == first)
         try keys.keep(next.publicKey)
@@ -122,7 +122,7 @@ import Testing
         }
     }
 
-    @Test func `a copy of a directory is another place, the directory itself is not`() throws {
+    @Test func `a copied directory gets a new machine ID, and a moved one does not`() throws {
         let path = FileManager.default.temporaryDirectory.path + "/magpie-dir-\(UUID().uuidString)"
         defer {
             for path in [path, path + "-copy", path + "-moved"] {
@@ -237,7 +237,7 @@ extension DataDirectoryTests {
         #expect(settings.capabilitiesAllowed == [] && !settings.allowsHostNetwork)
     }
 
-    @Test func `how far tasks may open themselves is the operator's to say`() throws {
+    @Test func `the operator decides which privileges tasks may request`() throws {
         let settings = try DaemonSettings([
             "allow-cap": ["net_raw", "CAP_SYS_PTRACE"], "allow-host-network": ["true"],
         ])
@@ -250,14 +250,14 @@ extension DataDirectoryTests {
         #expect(try DaemonSettings(["retain": ["0"]]).retention == .zero)
     }
 
-    @Test func `a node may listen on all addresses of both kinds`() throws {
+    @Test func `a node may listen on all IPv4 and IPv6 addresses`() throws {
         #expect(try DaemonSettings([:]).bind.description == "0.0.0.0:7946")
         let settings = try DaemonSettings(["bind": ["[::]:7946"], "api": ["[::1]:8080"]])
         #expect(settings.bind.isWildcard)
         #expect(settings.api?.description == "[::1]:8080")
     }
 
-    @Test func `a node's own address is of the kind that its peer has`() throws {
+    @Test func `a node's own address has the family of its peer's`() throws {
         let six = try DaemonSettings.address("[::1]:1", option: "--x")
         let four = try DaemonSettings.address("127.0.0.1:1", option: "--x")
         #expect(DaemonSettings.ownAddress(towards: six, isIPv6: true) == six.ip)
@@ -281,11 +281,11 @@ extension DataDirectoryTests {
         }
     }
 
-    @Test func `variables hold options, several parted by commas, empty ones none`() {
+    @Test func `variables set options, split at commas, unless empty`() {
         let values = DaemonSettings.environment([
             "MAGPIE_NAME": "a", "MAGPIE_LABEL": "x=1,y=2", "MAGPIE_LOG_LEVEL": "",
             "MAGPIE_NODE": "unix:/x", "HOME": "/root",
-            // What tasks find: a daemon in one is not to take it for its own.
+            // A daemon that runs inside a task must ignore the task's variables.
             "MAGPIE_TASK_ID": "1", "MAGPIE_FENCING_TOKEN": "1.2", "MAGPIE_NODE_NAME": "b",
         ])
         #expect(values == ["name": ["a"], "label": ["x=1", "y=2"]])
@@ -310,7 +310,7 @@ extension DataDirectoryTests {
         #expect(throws: StartFailure.self) { try DaemonSettings.seeds(["127.0.0.1:port"]) }
     }
 
-    @Test func `a cursor's text comes back`() {
+    @Test func `a cursor round-trips through its text`() {
         let cursor = AttemptCursor(
             attempt: FencingToken(generation: 1, index: 42),
             place: LogCursor(segment: 3, offset: 99))
@@ -318,7 +318,7 @@ extension DataDirectoryTests {
         for text in ["", "1", "1.2-3", "1-2-3", "a.b-1-2"] { #expect(AttemptCursor(text) == nil) }
     }
 
-    @Test func `a cursor behind the end of the largest file is none`() {
+    @Test func `a cursor beyond the largest file offset is invalid`() {
         #expect(AttemptCursor("1.42-0-\(Int64.max)")?.place.offset == UInt64(Int64.max))
         #expect(AttemptCursor("1.42-0-\(UInt64(Int64.max) + 1)") == nil)
         #expect(AttemptCursor("1.42-0-\(UInt64.max)") == nil)

@@ -5,8 +5,8 @@ import Testing
 @testable import Daemon
 
 @Suite(.sharesCore, .serialized, .timeLimit(.minutes(30))) struct SignalTests {
-    /// A daemon that was told to end in the moment in which it became ready went on for ever.
-    @Test func `a signal that comes as soon as it is caught is not lost`() async throws {
+    /// Regression: a daemon that was signaled just as it became ready never exited.
+    @Test func `a signal right after the handler is installed is not lost`() async throws {
         for _ in 0..<200 {
             let signals = await Signals.caught([SIGUSR2])
             kill(getpid(), SIGUSR2)

@@ -12,7 +12,7 @@ import TreeFixtures
 
 @testable import Daemon
 
-/// The node that takes a task in describes its large trees.
+/// The node that accepts a task computes sketches of its large trees.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct SketchAPITests {
     @Test(arguments: [TreeSketch.sizeBytesMin - 1, TreeSketch.sizeBytesMin])
     func `a large tree gets a sketch, which the API does not show`(sizeBytes: UInt64) async throws {

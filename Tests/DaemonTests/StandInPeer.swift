@@ -9,7 +9,7 @@ import Testing
 
 /// A member that serves another node's blobs as a test says.
 struct StandInPeer: BlobProvider {
-    /// Is given a request, its sender and the true answer.
+    /// Makes a reply from a request, its sender and the genuine reply.
     typealias Answer = @Sendable (BlobRequest, NodeID, BlobContent) async throws -> BlobContent?
 
     private let provider: StoreProvider
@@ -38,7 +38,7 @@ struct StandInPeer: BlobProvider {
         await transport.close()
     }
 
-    /// The same for a member that stalls after some bytes.
+    /// Runs `body` while a member listens that stalls after `sizeBytes`.
     static func run(
         serving node: BlobNode, stallingAfter sizeBytes: Int,
         _ body: (BlobPeer) async throws -> Void

@@ -4,13 +4,13 @@ import Testing
 
 @testable import Daemon
 
-/// What a daemon keeps of its options, and what it tells its peers of them.
+/// The options that a daemon saves, and those that it reports to peers.
 @Suite struct StartRecordTests {
     private func warning(_ former: OptionTexts, then now: OptionTexts = [:]) -> String {
         StartRecord(now).warning(after: StartRecord(former)) ?? ""
     }
 
-    @Test func `lost options and values are named as a shell takes them`() {
+    @Test func `dropped options are listed in shell syntax`() {
         let former = [
             "label": ["a=1", "b=2"], "allow-volume": ["/my data"], "no-tasks": ["yes"],
             "cpus": ["1", "2"],
@@ -19,7 +19,7 @@ import Testing
         #expect(warning(former, then: ["label": ["a=1"]]).contains(words))
     }
 
-    @Test func `new values and new sources are no loss`() {
+    @Test func `changed values and sources cause no warning`() {
         let former = ["cpus": ["1"], "label": ["a=1"], "config": ["f"], "data-dir": ["/d"]]
         #expect(warning(former, then: ["cpus": ["2"], "label": ["a=2"], "name": ["n"]]) == "")
         #expect(warning(["no-tasks": ["false"]]) == "")
@@ -47,7 +47,7 @@ import Testing
         #expect(try !String(contentsOf: file, encoding: .utf8).contains("secret"))
     }
 
-    @Test func `peers see no spelling, no default and nothing of the machine`() throws {
+    @Test func `peers see normalized options, without defaults or local ones`() throws {
         let first = ["retain": ["24h"], "allow-volume": ["/b/", "/a"], "shared-dir": ["/s"]]
         let second = [
             "retain": ["1d"], "allow-volume": ["/a", "/b", "/s"], "shared-dir": ["/s/"],

@@ -7,7 +7,7 @@ import Testing
 @testable import Daemon
 @testable import NodeIO
 
-/// What the store told, in order.
+/// The store's completion reports, in order.
 final class Told: @unchecked Sendable {
     private let lock = NSLock()
     private var list: [(tickets: [PersistTicket], failed: Bool)] = []
@@ -58,8 +58,8 @@ final class Told: @unchecked Sendable {
         #expect(rows[0].value == [200])
     }
 
-    /// Nothing but them is written in a cluster that nobody uses.
-    @Test func `news of members come to the disk by themselves, and in order`() async throws {
+    /// An idle cluster writes nothing but membership changes.
+    @Test func `membership changes reach the disk unprompted, and in order`() async throws {
         let folder = try folder()
         defer { try? FileManager.default.removeItem(atPath: folder) }
         let (answers, told) = AsyncStream<WriteQueue.Answer>.makeStream()
@@ -81,7 +81,7 @@ final class Told: @unchecked Sendable {
         #expect(try store.load()[.membership].map(\.key) == [[1], [2], [3], [4]])
     }
 
-    @Test func `whoever waits for a write waits for the disk, also in an old database`() throws {
+    @Test func `commits are fully synced, also in an existing database`() throws {
         let folder = try folder()
         defer { try? FileManager.default.removeItem(atPath: folder) }
         for _ in 0..<2 {
@@ -110,7 +110,7 @@ final class Told: @unchecked Sendable {
         #expect(try store.load()[.task].map(\.key) == [[0], [1], [5], [6], [8]])
     }
 
-    @Test func `after a failure everything fails until it was told, and nothing stands alone`()
+    @Test func `after a failure, all writes fail until it has been handled`()
         throws
     {
         let folder = try folder()
@@ -131,8 +131,8 @@ final class Told: @unchecked Sendable {
         store.flush()
         #expect(told.failedTickets == [PersistTicket(1), PersistTicket(2)])
         let first = try #require(told.lastFailure)
-        // Asked for before the failure was told: as long as nobody knows that it failed, too,
-        // nothing goes on.
+        // This write is submitted before the failure is handled, so it fails too, and blocks later
+        // writes until its own failure is handled.
         store.submit([put(3, 3)], PersistTicket(3))
         store.resume(after: first)
         store.submit([put(4, 4)], PersistTicket(4))

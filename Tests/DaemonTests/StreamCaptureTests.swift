@@ -6,7 +6,7 @@ import Testing
 
 @testable import NodeIO
 
-/// Somebody listens on the wire between two nodes.
+/// An eavesdropper between two nodes.
 @Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct StreamCaptureTests {
     @Test func `nothing of a frame can be read on the wire`() async throws {
@@ -15,13 +15,13 @@ struct StreamCaptureTests {
         let secret = Array("--env PASSWORD=hunter2 output of the task".utf8)
         let frame = StreamPeer.frame(
             of: here.id, Array(repeating: secret, count: 100).flatMap { $0 })
-        // The node is called at the address of the wiretap; its key is its own.
+        // Connect through the wiretap's address, but expect the real node's key.
         try await here.send(frame, to: wiretap.address, of: there.id)
         #expect(await there.next()?.bytes == frame)
         let heard = await wiretap.close()
         #expect(heard.count > frame.count)
         #expect(!contains(heard, secret))
-        // Nor whose certificates they are.
+        // The node IDs in the certificates are hidden too.
         for id in [here.id, there.id] {
             #expect(!contains(heard, id.value.bytes.prefix(16).map { $0 }))
         }

@@ -5,9 +5,9 @@ import Testing
 
 @testable import NodeIO
 
-/// The connections that others have opened, without any socket.
+/// Incoming connections, without any socket.
 @Suite struct StreamListenerTests {
-    /// Where a connection ends, but not before it may.
+    /// Delays a connection's close until the test allows it.
     private final class Farewell: ChannelOutboundHandler {
         typealias OutboundIn = ByteBuffer
 
@@ -29,7 +29,7 @@ import Testing
         }
     }
 
-    @Test func `all connections are told to close before one has, and the last is waited for`()
+    @Test func `all connections close in parallel, and the last is waited for`()
         throws
     {
         let loop = EmbeddedEventLoop()

@@ -15,7 +15,7 @@ extension StreamLimits {
     }
 }
 
-/// A transport that is open, and what arrives and is refused there.
+/// An open transport, with the frames that it receives and refuses.
 struct StreamPeer: Sendable {
     let seed: [UInt8]
     let transport: Transport
@@ -31,7 +31,7 @@ struct StreamPeer: Sendable {
         (0..<NodeKey.seedSizeBytes).map { _ in UInt8.random(in: 0...255) }
     }
 
-    /// Opens a transport for which others have this standing.
+    /// Opens a transport; `standing` gives each peer's trust level.
     static func open(
         _ ip: [UInt8] = ipv4, seed: [UInt8] = randomSeed(), limits: StreamLimits = .patient,
         standing: @escaping @Sendable (NodeID) -> StreamStanding = { .member($0) }
@@ -64,13 +64,13 @@ struct StreamPeer: Sendable {
         }.get()
     }
 
-    /// What arrives next.
+    /// The next frame received.
     func next() async -> (bytes: [UInt8], source: PeerAddress)? {
         var iterator = arrivals.makeAsyncIterator()
         return await iterator.next()
     }
 
-    /// What is refused next.
+    /// The next refusal.
     func refusal() async -> StreamRefusal? {
         var iterator = refusals.makeAsyncIterator()
         return await iterator.next()
@@ -101,12 +101,12 @@ struct StreamPeer: Sendable {
     }
 }
 
-/// A bare connection to a transport: it sends what it is told, and keeps what it hears.
+/// A raw connection to a transport: sends given bytes, and records those received.
 struct RawConnection: Sendable {
     let channel: any NIOCore.Channel
     private let ear: Ear
 
-    /// Connects; `handlers` may put TLS before the ear.
+    /// Connects; `handlers` may add TLS ahead of the recording handler.
     static func open(
         to peer: PeerAddress,
         handlers: @escaping @Sendable (any NIOCore.Channel) throws -> Void = { _ in }
@@ -140,7 +140,7 @@ struct RawConnection: Sendable {
         channel.writeAndFlush(ByteBuffer(bytes: bytes), promise: nil)
     }
 
-    /// Waits until the other side has closed, and returns all that it has said.
+    /// Waits until the peer closes, and returns all bytes received.
     func end() async throws -> [UInt8] {
         try await channel.closeFuture.get()
         return try await channel.eventLoop.submit { ear.heard }.get()
@@ -162,7 +162,7 @@ struct RawConnection: Sendable {
 }
 
 extension TLSConfiguration {
-    /// What a node with this key would use as a client, for tests to spoil.
+    /// The TLS client configuration of a node with this key, for tests to corrupt.
     static func node(seed: [UInt8]) throws -> TLSConfiguration {
         let certificate = try SelfSignedCertificate(ed25519Seed: seed, name: "test")
         var configuration = TLSConfiguration.makeClientConfiguration()

@@ -59,7 +59,7 @@ struct SwarmTests {
         }
     }
 
-    @Test func `a holder without news sends each blob once`() async throws {
+    @Test func `a holder that reports no swarm updates sends each blob once`() async throws {
         try await BlobNode.run { nodes in
             let (tree, data) = try await nodes[0].storeTree(
                 fileCount: 16, sizeBytes: Self.blobSizeBytes)

@@ -38,7 +38,7 @@ struct TestAPI: Sendable {
         }
     }
 
-    /// Runs `body` beside a node that has founded a cluster of its own.
+    /// Runs `body` beside a node that has bootstrapped its own cluster.
     ///
     /// With TLS each request needs a token. Only root can run tasks.
     static func run(
@@ -157,7 +157,7 @@ struct TestAPI: Sendable {
             at: NodeDriver.now)
     }
 
-    /// Asks; a string is a body of JSON.
+    /// Sends a request; `body` is JSON.
     func ask(
         _ method: HTTPMethod, _ path: String, _ body: String? = nil,
         headers: [(String, String)] = []
@@ -173,7 +173,7 @@ struct TestAPI: Sendable {
             text: String(buffer: bytes))
     }
 
-    /// Opens a stream and hands over its pieces.
+    /// Opens a streaming response and returns its body.
     func stream(_ path: String) async throws -> HTTPClientResponse.Body {
         let request = HTTPClientRequest(url: base + path)
         return try await http.execute(request, timeout: .minutes(5)).body

@@ -10,13 +10,13 @@ import Testing
 
 @testable import NodeIO
 
-/// Datagrams and frames between nodes that mean well, over real sockets on loopback.
+/// Datagrams and frames between well-behaved nodes, over real sockets on loopback.
 @Suite(.sharesCore, .timeLimit(.minutes(30)))
 struct TransportTests {
     private static let ipv6: [UInt8] = Array(repeating: 0, count: 15) + [1]
 
     @Test(arguments: [StreamPeer.ipv4, ipv6])
-    func `a node that listens on all IPv6 addresses speaks with peers of both kinds`(
+    func `a node that listens on all IPv6 addresses also reaches IPv4 peers`(
         ip: [UInt8]
     ) async throws {
         let all = try await StreamPeer.open(Array(repeating: 0, count: 16))
@@ -37,7 +37,7 @@ struct TransportTests {
         await all.close()
     }
 
-    /// Where the kernel sends nothing from IPv4: another kind of address, no port, and all at once.
+    /// Destinations that an IPv4 socket refuses: IPv6, port 0, and broadcast.
     private static let refused = [
         PeerAddress(ip: ipv6, port: 9), PeerAddress(ip: StreamPeer.ipv4, port: 0),
         PeerAddress(ip: [255, 255, 255, 255], port: 9),
@@ -82,14 +82,14 @@ struct TransportTests {
         await there.close()
     }
 
-    @Test func `a node with a new key is heard under it, and only under it`() async throws {
+    @Test func `a node with a new key is accepted only under that key`() async throws {
         let here = try await StreamPeer.open()
         let there = try await StreamPeer.open()
         try await here.send(StreamPeer.frame(of: here.id), to: there.address, of: there.id)
         _ = await there.next()
         let seed = StreamPeer.randomSeed()
         let newer = try StreamIdentity(seed: seed)
-        // What was said under the old key before still arrives.
+        // A frame sent earlier under the old key still arrives.
         let last = StreamPeer.frame(of: here.id, [1])
         let first = StreamPeer.frame(of: newer.id, [2])
         try await here.loop.submit { [transport = here.transport, place = there.address] in
@@ -101,7 +101,7 @@ struct TransportTests {
         #expect(heard.contains(last) && heard.contains(first))
         try await here.send(StreamPeer.frame(of: here.id), to: there.address, of: there.id)
         #expect(await there.refusal() == .foreignFrame)
-        // Who calls the node finds the new key, too.
+        // Incoming connections see the new key, too.
         try await there.send(
             StreamPeer.frame(of: there.id, [3]), to: here.address, of: newer.id)
         #expect(await here.next()?.bytes == StreamPeer.frame(of: there.id, [3]))
@@ -109,7 +109,7 @@ struct TransportTests {
         await there.close()
     }
 
-    @Test func `a renewed key is its node's, a retired one is heard as a stranger's alone`()
+    @Test func `a rotated key acts as its node, and the old one is unauthenticated`()
         async throws
     {
         let here = try await StreamPeer.open()
@@ -125,12 +125,12 @@ struct TransportTests {
         })
         try await here.send(frame, to: there.address, of: there.id)
         #expect(await there.next()?.bytes == frame)
-        // Who has not heard of its new key may say that it is there, and no more.
+        // A process that still uses the retired key may send only small frames.
         try await retired.send(frame, to: there.address, of: there.id)
         #expect(await there.next()?.bytes == frame)
         try await retired.send(frame + [0], to: there.address, of: there.id)
         #expect(await there.refusal() == .badFrame)
-        // Whoever calls the node is answered under its new key; under the old one when any will do.
+        // A connection to the node needs its new key, unless any key is accepted.
         let answer = StreamPeer.frame(of: there.id, [2])
         try await there.send(answer, to: here.address, of: node)
         #expect(await here.next()?.bytes == answer)
@@ -173,7 +173,7 @@ struct TransportTests {
         await there.close()
     }
 
-    /// What is set on the sockets of this process that are ends of connections to a port.
+    /// The `TCP_USER_TIMEOUT` of this process's sockets that are connected to or from a port.
     private static func lossLimits(ofStreamsTo port: UInt16) throws -> [CInt] {
         try FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd").compactMap { name in
             guard let socket = CInt(name), let other = self.port(of: socket, getpeername),

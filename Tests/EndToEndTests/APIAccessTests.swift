@@ -13,7 +13,7 @@ struct APIAccessTests {
         let api: String
         let folder: URL
 
-        /// The user's environment: nothing of it is this machine's.
+        /// The user's environment, isolated from this machine's configuration.
         var environment: [String: String] {
             ["XDG_CONFIG_HOME": folder.path, "MAGPIE_NODE": ""]
         }
@@ -72,7 +72,7 @@ struct APIAccessTests {
     @Test func `the role submit cannot mount a shared folder as another user`() async throws {
         try await withStage(["--shared-dir", "/srv/home"]) { stage in
             try await stage.login("submit")
-            // The last may be the folder's real path, or become a link into it.
+            // The last source may be the folder's real path, or become a link into it.
             for source in ["/srv/home/bob", "/srv//./home", "/srv", "/srv/b"] {
                 let run = try await stage.client("-N", stage.api, "run", "-v", "\(source):/m", "id")
                 #expect(run.errors.contains("runs as its submitter"), "\(run.errors)")
@@ -93,7 +93,7 @@ struct APIAccessTests {
         }
     }
 
-    @Test func `each role may do what it may, and is told what it lacks`() async throws {
+    @Test func `each role gets its permissions, and a denial names the needed role`() async throws {
         try await withStage { stage in
             let before = try await stage.client("-N", stage.api, "list")
             #expect(before.code == 1)
@@ -178,7 +178,7 @@ struct APIAccessTests {
         }
     }
 
-    @Test func `another certificate than the pinned one is not spoken to`() async throws {
+    @Test func `a certificate other than the pinned one is refused`() async throws {
         try await withStage { stage in
             try await stage.login("read")
             await stage.node.stop()
@@ -191,7 +191,7 @@ struct APIAccessTests {
         }
     }
 
-    @Test func `an own certificate is shown, and an authority of one's own is trusted`()
+    @Test func `a custom certificate is served, and a custom authority is trusted`()
         async throws
     {
         let folder = FileManager.default.temporaryDirectory
@@ -234,7 +234,7 @@ struct APIAccessTests {
         }
     }
 
-    @Test func `loopback without TLS is had when it is asked for, and TLS is not spoken there`()
+    @Test func `loopback without TLS works on request, and then refuses TLS`()
         async throws
     {
         try await withStage(["--api-insecure-loopback"]) { stage in

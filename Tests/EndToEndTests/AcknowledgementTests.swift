@@ -2,7 +2,7 @@ import Foundation
 import TestSupport
 import Testing
 
-/// What an acknowledged submission is worth, and what is said when it is worth less.
+/// The durability of an acknowledged submission, and the warning if it falls short.
 @Suite(.needsCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct AcknowledgementTests {
     @Test func `a submission says on how many disks it is, and is there when its node is gone`()
@@ -16,7 +16,7 @@ struct AcknowledgementTests {
             let four = try await submit(to: nodes[0], ack: "4")
             #expect(four.notice.contains("only 3 of 4 disks hold the task"), "\(four.notice)")
 
-            // Who was told that three disks hold it finds it on any of them, at once.
+            // A task acknowledged by three disks is on each of them at once.
             let everywhere = try await submit(to: nodes[0], ack: "3")
             await nodes[0].kill()
             for node in nodes.dropFirst() {

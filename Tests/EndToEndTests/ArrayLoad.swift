@@ -43,7 +43,7 @@ actor ArrayLoad {
         entry = node
     }
 
-    /// Returns when no submission depends on the former node any more, so that it may be killed.
+    /// Submits through `node` from now on; returns once the former node may be killed.
     func enter(through node: TestNode) async {
         entry = node
         _ = await submission?.result
@@ -57,7 +57,7 @@ actor ArrayLoad {
             while !Task.isCancelled {
                 ended += journal(from: &read).count { $0.event == "end" }
                 if arrays.count * Self.arraySize - ended < Self.backlog {
-                    // In a task of its own: a canceled client may still have submitted.
+                    // A separate `Task`, because a canceled client may still have submitted.
                     let next = Task { try await submit(Self.arraySize, "sleep 1.5") }
                     submission = next
                     arrays.append(try await next.value)
@@ -104,7 +104,7 @@ actor ArrayLoad {
 
     /// Lets all tasks end, and checks the journal against what the cluster has acknowledged.
     func finishAndCheck() async throws {
-        // Members take their time, while the operator's commands are as quick as the machine.
+        // The operator's commands may finish long before the members do.
         try await eventually("enough members have ended") { @Sendable [self] in
             journal.count { $0.event == "end" } >= 30
         }

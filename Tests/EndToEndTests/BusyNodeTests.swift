@@ -96,8 +96,7 @@ struct BusyNodeTests {
         .enabled(
             if: getpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0) == 0,
             "the tests run with nice"))
-    func `the event loop and the guard come first, and tasks inherit nothing of that`() async throws
-    {
+    func `the event loop and the guard get priority, and tasks don't inherit it`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
             // Process 1 is the guard's child.
@@ -108,7 +107,7 @@ struct BusyNodeTests {
             let daemon = "/proc/\(try #require(await node.processID))"
             let threads = try await Program.run(
                 "/bin/sh", ["-c", "sed 's/.*) //' \(daemon)/task/*/stat | cut -d' ' -f17"])
-            // The event loop, and the watchers of memory, its peaks, disk and process IDs.
+            // The event loop, and the watchers of memory, memory peaks, disk and process IDs.
             #expect(threads.output.split(separator: "\n").count { $0 == "-10" } == 5)
             let memory = try String(contentsOfFile: daemon + "/smaps_rollup", encoding: .utf8)
             #expect(memory.contains(/Locked: +[1-9]/), "\(memory)")

@@ -37,8 +37,8 @@ struct ChurnTests {
         }
     }
 
-    /// Nobody but the inviter has ever heard of the admission.
-    @Test func `a newcomer works with those who were away, though its inviter is gone`()
+    /// Only the sponsor knows of the admission.
+    @Test func `a joiner works with absent members, though its sponsor is gone`()
         async throws
     {
         try await TestCluster.run(of: 3) { cluster in
@@ -92,7 +92,7 @@ struct ChurnTests {
             for node in cluster.nodes.dropFirst() where !Task.isCancelled {
                 await node.kill()
                 try await node.start(["start"])
-                // Lets it work for a while; the pause shapes the load, no outcome hangs on it.
+                // The pause only shapes the load; no assertion depends on it.
                 try await Task.sleep(for: .seconds(2))
             }
         }

@@ -44,11 +44,11 @@ struct ClientCommandTests {
         Row(arguments: ["--version"], code: 0, output: "0.6.0\n"),
     ]
 
-    @Test func `commands give the output, exit codes and words that their users expect`()
+    @Test func `commands give the expected output, exit codes and messages`()
         async throws
     {
         try await TestCluster.run(of: 3) { cluster in
-            // Allowed, but not there.
+            // An allowed path that does not exist.
             let missing = cluster.shared.path + "/nonexistent"
             let rootless = Row(
                 arguments: ["run", "--rootfs", missing, "true"], code: 125, words: missing)
@@ -121,7 +121,7 @@ struct ClientCommandTests {
             #expect(result.code == 0, "\(result.errors)")
             #expect(try Data(contentsOf: copy) == bytes)
         }
-        // Who reads only the beginning does not keep the client.
+        // The client exits when its reader closes the pipe early.
         let closed = cluster.shared.appendingPathComponent("code").path
         let head =
             "(\(Program.path("client")) run sh -c 'while echo y; do :; done'; "
@@ -136,10 +136,10 @@ struct ClientCommandTests {
         #expect(ended.code == 128 + SIGHUP, "\(ended.errors)")
     }
 
-    /// How many read one task's output at a time.
+    /// The number of concurrent readers of one task's output.
     static let readerCount = 16
 
-    /// Counts what happens in several tasks.
+    /// A counter shared by concurrent tasks.
     private actor Tally {
         private var number = 0
 
@@ -165,7 +165,7 @@ struct ClientCommandTests {
                 group.addTask {
                     try await Program.watchClient(["logs", "-f", id], of: node, errors: errors) {
                         line, _ in
-                        // The task ends once all have read its beginning.
+                        // End the task once all readers have its first line.
                         let count = line == "a" ? await beginning.count() : 0
                         guard count == ClientCommandTests.readerCount else { return }
                         _ = FileManager.default.createFile(atPath: file, contents: nil)
@@ -180,7 +180,7 @@ struct ClientCommandTests {
         try await eventually("nothing stays open") { try await node.descriptorCount() <= open + 2 }
     }
 
-    @Test func `who follows events hears the end, and stops when nobody reads`() async throws {
+    @Test func `following events ends with the task, or when nobody reads`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
             let file = cluster.shared.appendingPathComponent("go").path
@@ -193,7 +193,7 @@ struct ClientCommandTests {
                 ["events", "-f", id], of: node, errors: errors
             ) { line, _ in
                 guard line.contains("  started") else { return }
-                // Its farewell is not the task's end.
+                // The node's shutdown must not count as the task's end.
                 await node.stop()
                 try await node.start(["start"])
                 _ = FileManager.default.createFile(atPath: file, contents: nil)
@@ -228,7 +228,7 @@ struct ClientCommandTests {
         let why = try await node.client("why", id, "-o", "json")
         #expect(why.output.contains("does not have the label nowhere=1"))
         #expect(try await node.client("logs", id).output.isEmpty)
-        // One that is unknown is told before anybody waits; one more does not keep the others.
+        // An unknown ID fails `wait` at once, but does not stop `cancel` for the other IDs.
         #expect(try await node.client("wait", id, "ffff0000").code == 125)
         let cancel = try await node.client("cancel", "ffff0000", id)
         #expect(cancel.code == 1)
@@ -268,7 +268,7 @@ struct ClientCommandTests {
                     "trap 'echo no' INT; echo up; while :; do sleep 0.05; done",
                 ], of: node, errors: errors
             ) { _, id in
-                // Each press is answered by a line; the second within a second counts.
+                // Each SIGINT prints a line; a second one within a second cancels.
                 kill(id, SIGINT)
             }
             #expect(twice.code == 143, "\(twice.errors)")
@@ -305,13 +305,13 @@ struct ClientCommandTests {
         Farewell(
             signal: SIGHUP, script: "trap 'echo bye; exit 0' HUP", code: 0, output: "up\nbye\n",
             state: "complete"),
-        // Ended by the signal alone it would begin anew.
+        // The client must cancel: after a mere signal, the task would restart.
         Farewell(
             signal: SIGHUP, options: ["--restart", "always"], script: "trap 'exit 7' TERM",
             code: 7, output: "up\n", state: "canceled"),
     ]
 
-    @Test func `who ends the client ends the task, whatever it is at`() async throws {
+    @Test func `ending the client ends the task, in any state`() async throws {
         try await TestCluster.run(of: 2) { cluster in
             let node = cluster.nodes[0]
             let errors = cluster.folder.appendingPathComponent("errors")
@@ -342,18 +342,18 @@ struct ClientCommandTests {
                 of: "[ -e /s/1 ] && echo again && exit 0; touch /s/1; echo up", at: "up", cluster)
             #expect(again.code == 0, "\(again.errors)")
             #expect(again.output == "up\nagain\n")
-            // Another attempt says nothing, and goes on until it is canceled.
+            // A second attempt prints nothing, and runs until it is canceled.
             let told = try await loseNode(
                 of: "trap 'echo told' HUP; [ -e /s/2 ] || echo up; touch /s/2", at: "told", cluster)
-            // What was not told yet to start is killed.
+            // An attempt that has not started yet is killed, and gives 137.
             #expect([137, 143].contains(told.code), "\(told.errors)")
             #expect(told.errors.contains("canceled"), "\(told.errors)")
         }
     }
 
-    /// Runs a script, then a loop without end, on a node that is lost at a line of the output.
+    /// Runs a script and then an endless loop; the node is lost when the script prints `last`.
     ///
-    /// At the line "up" before that the client is sent SIGHUP. The node comes back in the end.
+    /// An earlier line "up" sends the client SIGHUP. The node is restarted at the end.
     private func loseNode(
         of script: String, at last: String, _ cluster: TestCluster
     ) async throws -> ProgramResult {
@@ -408,7 +408,7 @@ struct ClientCommandTests {
         #expect(result.errors.contains("canceled"), "\(result.errors)")
     }
 
-    /// Without a node the client says how the task can be ended, and that is so.
+    /// Checks that a client that lost its node prints a cancel command that works.
     private func checkCutOff(_ node: TestNode, errors: URL) async throws {
         let left = try await Program.watchClient(
             ["run", "sh", "-c", "echo up; while :; do sleep 0.05; done"], of: node, errors: errors

@@ -8,12 +8,12 @@ import Testing
 /// What becomes of tasks whose client loses its node, or its terminal, at the wrong moment.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ClientLossTests {
-    @Test func `a task that was taken in before its node restarted is not submitted anew`()
+    @Test func `a task accepted before its node restarted is not resubmitted`()
         async throws
     {
         try await TestCluster.run(of: 2) { cluster in
             let (node, other) = (cluster.nodes[0], cluster.nodes[1])
-            // The answer waits for a second disk, and the restart falls into that time.
+            // The reply waits for a second disk, and the restart happens meanwhile.
             await other.signal(SIGSTOP)
             async let submission = node.client("run", "-d", "true")
             try await eventually("the task is there") {
@@ -30,7 +30,7 @@ struct ClientLossTests {
         }
     }
 
-    @Test func `who ends the client while its node restarts ends the task`() async throws {
+    @Test func `ending the client while its node restarts ends the task`() async throws {
         try await TestCluster.run(of: 2) { cluster in
             let node = cluster.nodes[0]
             let script = "trap 'exit 7' TERM; echo up; while :; do sleep 0.05; done"
@@ -53,9 +53,9 @@ struct ClientLossTests {
             var (far, near): (Int32, Int32) = (-1, -1)
             try #require(openpty(&far, &near, nil, nil, nil) == 0)
             try #require(fcntl(far, F_SETFL, O_NONBLOCK) == 0)
-            // Programs that other tests start must not keep it open.
+            // Other tests' child processes must not keep the terminal open.
             try #require(fcntl(far, F_SETFD, FD_CLOEXEC) == 0)
-            // It is not the one that the client belongs to: no signal tells of its end.
+            // This is not the client's controlling terminal, so closing it sends no SIGHUP.
             async let client = TerminationStatus.ofClient(
                 ["run", "sh", "-c", "trap 'exit 7' HUP; while :; do echo x; sleep 0.05; done"],
                 of: node, writingTo: FileDescriptor(rawValue: near))
@@ -78,7 +78,7 @@ struct ClientLossTests {
 }
 
 extension TerminationStatus {
-    /// How the client ends whose output goes to a descriptor, which is closed here.
+    /// Runs the client with stdout on `output`, which this closes; returns its exit status.
     fileprivate static func ofClient(
         _ arguments: [String], of node: TestNode, writingTo output: FileDescriptor
     ) async throws -> TerminationStatus {

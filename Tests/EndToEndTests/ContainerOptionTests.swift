@@ -81,7 +81,7 @@ struct ContainerOptionTests {
         }
     }
 
-    @Test func `what no node allows waits, and why says for what`() async throws {
+    @Test func `a task that no node allows waits, and why names the option`() async throws {
         try await TestCluster.run(of: 1) { cluster in
             let node = cluster.nodes[0]
             for (option, word) in [
@@ -123,7 +123,7 @@ struct ContainerOptionTests {
                 #expect(view.unnamedLimits == ["cpus", "memory", "pids"])
                 #expect(table.output.contains("CPU TIME") && table.output.contains("shared"))
                 #expect(try await node.client("kill", "-s", "USR2", id).code == 0)
-                // A shell hears two signals as one that come while a program of its runs.
+                // Wait for each signal: a shell merges two that arrive while its child runs.
                 output += "hello\n"
                 try await eventually("the signal arrived") {
                     try await cluster.nodes[1].client("logs", id).output == output
@@ -131,7 +131,7 @@ struct ContainerOptionTests {
             }
             let nonsense = try await cluster.nodes[1].client("kill", "-s", "NOPE", id)
             #expect(nonsense.code == 1 && nonsense.errors.contains("NOPE"))
-            // One node runs it: for the other this goes over the network.
+            // Only one node runs the task; from the other, the signal crosses the network.
             let other = cluster.nodes[Bool.random() ? 0 : 1]
             #expect(try await other.client("kill", "-s", "SIGUSR1", id).code == 0)
             #expect(try await other.client("wait", id).code == 9)

@@ -11,7 +11,7 @@ struct DaemonLifecycleTests {
         let words: String
         let arguments: [String]
         var before: [String] = []
-        /// Whether others were asked to let the node in: its key stays, whatever they have said.
+        /// Whether a join request was sent; if so, the node's key is kept whatever the reply.
         var hasAsked = false
         var testDescription: String { words }
     }
@@ -24,7 +24,7 @@ struct DaemonLifecycleTests {
     }
 
     private func expectFailure(_ row: Row) async throws {
-        // The time-out ends what started against all expectation.
+        // The timeout ends a daemon that unexpectedly starts.
         let command = ["20"] + row.before + [Program.path("daemon").string] + row.arguments
         let reply = try await Program.run("/usr/bin/timeout", command)
         #expect(reply.code == 1, "\(row.arguments): \(reply.output) \(reply.errors)")
@@ -176,7 +176,7 @@ struct DaemonLifecycleTests {
         try await TestCluster.run(of: 2) { cluster in
             let first = cluster.nodes[0]
             let file = { (name: String) in cluster.shared.appendingPathComponent(name).path }
-            // Asked to end it takes its time, and the first attempt ends with 9.
+            // The task stops slowly on SIGTERM, and its first attempt exits with 9.
             let reply = try await first.client(
                 "run", "-d", "--grace", "600s", "--on-partition", "wait", "-v",
                 "\(cluster.shared.path):/shared", "sh", "-c",
@@ -233,7 +233,7 @@ struct DaemonLifecycleTests {
                     "MAGPIE_NAME=ignored",
                     "MAGPIE_TOKEN=\(try await token(of: cluster.nodes[0]))",
                 ])
-            // A seed that is dead and one that is unknown do not keep it from the third.
+            // The join must skip an unresolvable seed and a dead one, and use the third.
             try await second.start([
                 "join", "no.such.host.invalid:1", LoopbackAddresses.draw(1)[0],
                 cluster.nodes[0].address,

@@ -3,7 +3,7 @@ import Glibc
 import Synchronization
 import TestSupport
 
-/// Hears all datagrams that any program of this machine sends, as somebody on the wire would.
+/// Captures all datagrams sent on this machine, like an eavesdropper on the wire.
 final class DatagramTap: Sendable {
     private let socket: Int32
     private let heard = Mutex<Heard>(Heard())
@@ -24,7 +24,7 @@ final class DatagramTap: Sendable {
         }
     }
 
-    /// Begins to listen, which root alone may.
+    /// Starts capturing; requires root.
     init() throws {
         // All protocols (ETH_P_ALL), in the network's order of bytes.
         socket = Glibc.socket(AF_PACKET, Int32(SOCK_DGRAM.rawValue), Int32(UInt16(3).bigEndian))
@@ -60,7 +60,7 @@ final class DatagramTap: Sendable {
         return Datagram(target: "\(ip):\(port)", payload: Array(packet[(header + 8)...]))
     }
 
-    /// What was heard so far.
+    /// The datagrams captured so far.
     var datagrams: [Datagram] { heard.withLock { $0.datagrams } }
 
     /// Stops listening.
@@ -69,7 +69,7 @@ final class DatagramTap: Sendable {
         try await eventually("the tap has ended") { heard.withLock { $0.isThreadDone } }
     }
 
-    /// Says something on loopback that whoever listens can read.
+    /// Sends a plaintext datagram on loopback.
     static func say(_ text: String) -> String? {
         let speaker = Glibc.socket(AF_INET, Int32(SOCK_DGRAM.rawValue), 0)
         defer { close(speaker) }

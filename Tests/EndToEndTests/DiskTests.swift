@@ -5,7 +5,7 @@ import Model
 import TestSupport
 import Testing
 
-/// Disks that are full, and files that are not what was written.
+/// Full disks and corrupt files.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct DiskTests {
     @Test func `a full disk refuses submissions, says so, harms no task, and works again`()
@@ -35,7 +35,7 @@ struct DiskTests {
         }
         let refused = try await node.client("run", "-d", "true")
         #expect(refused.errors.contains("disk"), "\(refused.errors)")
-        // Longer than a lease: nothing that is needed to keep it needs the disk.
+        // Outlast a lease: renewing it must not need the disk.
         let before = count()
         try await eventually("the task goes on for longer than a lease") { count() > before + 400 }
         try mount.empty()
@@ -50,7 +50,7 @@ struct DiskTests {
         #expect(complaints <= 2, "\(complaints) lines say that the disk refuses writes")
     }
 
-    @Test func `a damaged row of the table is found, said so, and fetched again`() async throws {
+    @Test func `a damaged table row is detected, reported and fetched again`() async throws {
         try await TestCluster.run(of: 2) { cluster in
             let run = try await cluster.nodes[0].client("run", "true")
             #expect(run.code == 0, "\(run.errors)")
@@ -74,7 +74,7 @@ struct DiskTests {
         }
     }
 
-    /// Has the rows of the table differ from what was written.
+    /// Corrupts the table's rows on disk.
     private func spoil(_ path: String) throws {
         let database = try DatabaseQueue(path: path)
         try database.write { database in

@@ -3,7 +3,7 @@ import SystemPackage
 import TestSupport
 import Testing
 
-/// What an operator has to look at a machine, and to run a node under systemd.
+/// The operator's tools: the doctor, and the systemd unit.
 @Suite(.sharesCore, .timeLimit(.minutes(30))) struct OperatorTests {
     private static let analyzer = "/usr/bin/systemd-analyze"
 
@@ -23,7 +23,7 @@ import Testing
         #expect(lines.contains("Delegate=yes"))
     }
 
-    /// Else a task that has one as a volume finds an empty directory after a start of the machine.
+    /// Otherwise a volume on a network file system is an empty directory after boot.
     @Test func `the daemon starts after the network's file systems`() throws {
         let after = try unit().split(separator: "\n").filter { $0.hasPrefix("After=") }
             .flatMap { $0.dropFirst("After=".count).split(separator: " ") }
@@ -31,7 +31,7 @@ import Testing
     }
 
     /// systemd gives up after five starts within ten seconds, unless it is told otherwise.
-    @Test func `systemd never gives the daemon up`() throws {
+    @Test func `systemd never stops restarting the daemon`() throws {
         let sections = try unit().components(separatedBy: "\n[")
         let general = try #require(sections.first { $0.hasPrefix("Unit]") })
         #expect(general.contains("\nStartLimitIntervalSec=0\n"))
@@ -52,7 +52,7 @@ import Testing
             .appendingPathComponent("magpie-unit-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: folder) }
-        // Here the daemon is where it was built.
+        // Point the unit at the daemon in the build folder.
         let here = try unit().replacing("/usr/bin/daemon", with: Program.path("daemon").string)
         let path = folder.appendingPathComponent("magpie.service")
         try Data(here.utf8).write(to: path)

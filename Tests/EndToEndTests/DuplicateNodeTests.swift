@@ -41,8 +41,7 @@ struct DuplicateNodeTests {
         }
     }
 
-    @Test func `a copy that took over from a frozen original ends when that is back`() async throws
-    {
+    @Test func `a copy that took over from a frozen original exits when it thaws`() async throws {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in
             try await eventually("all three vote") {
                 try await cluster.members(seenBy: cluster.nodes[0]).count { $0.voter } == 3
@@ -100,7 +99,7 @@ struct DuplicateNodeTests {
         return copy
     }
 
-    /// Where the daemon of a copy listens: drawn from its directory's name, so that both know it.
+    /// The listen address of a copy's daemon, derived from its directory's path.
     private static func address(of copy: URL) -> String {
         let number = copy.path.utf8.reduce(0) { ($0 &* 31 &+ Int($1)) % 62_500 }
         return "127.251.\(number / 250).\(number % 250 + 1):\(20_000 + number % 10_000)"

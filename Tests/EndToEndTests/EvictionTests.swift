@@ -3,7 +3,7 @@ import SystemPackage
 import TestSupport
 import Testing
 
-/// A node is shut out for good: what it ran runs elsewhere, once, and its key opens nothing.
+/// An evicted node's tasks run once elsewhere, and its key is refused for good.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct EvictionTests {
     @Test func `tasks of an evicted node run elsewhere once, and it can't come back`() async throws
@@ -43,7 +43,7 @@ struct EvictionTests {
         }
     }
 
-    @Test func `what makes no sense is refused, and any voter can be evicted`() async throws {
+    @Test func `invalid evictions are refused, and any voter can be evicted`() async throws {
         try await TestCluster.run(of: 4, options: TestCluster.shortLease) { cluster in
             let asker = cluster.nodes[0]
             try await eventually("three vote") {
@@ -53,13 +53,13 @@ struct EvictionTests {
             #expect(unknown.code == 1 && unknown.errors.contains("there is no node nobody"))
             let itself = try await asker.client("nodes", "evict", asker.name)
             #expect(itself.code == 1 && itself.errors.contains("can't evict itself"))
-            // It has let in everybody else: a cascade would leave nobody.
+            // This node sponsored all others, so a cascade would leave nobody.
             let cascade = try await cluster.nodes[1].client(
                 "nodes", "evict", "--cascade", asker.name)
             #expect(cascade.code == 1, "\(cascade.output)")
             #expect(cascade.errors.contains("would evict this node too"), "\(cascade.errors)")
 
-            // The lock's leader, by another member.
+            // Evict the lock's leader through another member.
             let leader = try await leader(seenBy: asker)
             let others = cluster.nodes.filter { $0.name != leader }
             let reply = try await others[0].client("nodes", "evict", leader)
@@ -70,7 +70,7 @@ struct EvictionTests {
             let again = try await others[1].client("nodes", "evict", leader)
             #expect(again.code == 1 && again.errors.contains("already evicted"), "\(again.errors)")
 
-            // Without the lock's voters it waits for them.
+            // Without a majority of voters, an eviction waits.
             try await eventually("three vote again") {
                 try await cluster.members(seenBy: others[0]).count { $0.voter } == 3
             }
@@ -87,7 +87,7 @@ struct EvictionTests {
 
     // MARK: Parts
 
-    /// Tasks of both kinds, as many as there are nodes; each writes its token again and again.
+    /// Starts four tasks, with `wait` and `rerun` policies; each keeps writing its token.
     private func startTasks(in cluster: TestCluster) async throws -> [String] {
         var ids: [String] = []
         for number in 0..<4 {
@@ -116,7 +116,7 @@ struct EvictionTests {
             .map(String.init)
     }
 
-    /// The first copy wrote nothing after the second one had begun.
+    /// Checks that the first attempt wrote nothing after the second began.
     private func runsOnce(_ task: String, in cluster: TestCluster) async throws {
         try await eventually("\(task) goes on") {
             Set(tokens(of: task, in: cluster)).count == 2
@@ -130,7 +130,7 @@ struct EvictionTests {
         #expect(!runs.contains(first), "\(task) ran twice at a time")
     }
 
-    /// Neither the daemon, nor a restart, nor its key with a good token, nor a copy of its disk.
+    /// Checks that the daemon, a restart, a rejoin with its key and a disk copy are all refused.
     private func isEvicted(
         _ node: TestNode, _ others: [TestNode], _ copy: URL, in cluster: TestCluster
     ) async throws {
@@ -157,7 +157,7 @@ struct EvictionTests {
         #expect(joined.code == 1)
         #expect(joined.errors.contains("key was evicted"), "\(joined.errors)")
 
-        // Its disk from before, which knows nothing of it: it is told where it is.
+        // A disk copy from before the eviction learns of it from the peers.
         let ghost = TestNode(
             name: "ghost", address: LoopbackAddresses.draw(1)[0], dataDirectory: copy,
             options: TestCluster.shortLease,
@@ -173,7 +173,7 @@ struct EvictionTests {
     }
 
     private func daemon(_ words: String..., at directory: URL) async throws -> ProgramResult {
-        // The time-out ends what goes on against all expectation.
+        // The timeout ends a daemon that unexpectedly keeps running.
         try await Program.run(
             "/usr/bin/timeout",
             ["30", Program.path("daemon").string] + words + [

@@ -5,8 +5,7 @@ import SystemPackage
 import TestSupport
 import Testing
 
-/// Programs that clients start in tasks, and what clients type, by way of nodes that do and that do
-/// not run the task.
+/// Exec sessions and task input, both through the node that runs the task and through other nodes.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct ExecSessionTests {
     /// Starts a task that stays, and waits until every node knows that it runs.
@@ -23,7 +22,7 @@ struct ExecSessionTests {
         return id
     }
 
-    /// Runs a line of the shell on this machine, with a node's client at hand as `$client`.
+    /// Runs a local shell command, with a node's client as `$client`.
     private func shell(
         _ node: TestNode, _ line: String, script: String = ""
     ) async throws -> ProgramResult {
@@ -98,7 +97,7 @@ struct ExecSessionTests {
     @Test func `a program has a terminal, by way of any node`() async throws {
         try await TestCluster.run(of: 2) { cluster in
             let id = try await sleeper(cluster)
-            // The size comes with the program, not always before it.
+            // The terminal's size may be set just after the program starts.
             let script = """
                 until stty size | grep -v '0 0'; do :; done; echo $TERM; read x; echo got $x; exit 5
                 """
@@ -110,7 +109,7 @@ struct ExecSessionTests {
                         'stty rows 31 cols 71; $client exec -it \(id) sh -c "$SCRIPT"' /dev/null
                     """, script: script)
                 #expect(result.code == 5, "\(result.output) \(result.errors)")
-                // What is typed shows between any two lines.
+                // The echo of typed input may appear between any two lines.
                 for line in ["31 71", "vt100"] {
                     #expect(result.output.contains("\(line)\r\n"), "\(result.output)")
                 }
@@ -144,7 +143,7 @@ struct ExecSessionTests {
                 #expect(result.code == 137)
                 try await eventually("nothing is left") { sleepers(seconds) == 0 }
             }
-            // The task's daemon is killed, and comes back; or the client's; or the one of both.
+            // Kill and restart the task's daemon, the client's, or one that is both.
             let json = try await cluster.nodes[0].client("status", "-o", "json", id).output
             let task = try JSONDecoder().decode(TaskView.self, from: Data(json.utf8))
             let holder = try #require(cluster.nodes.first { $0.name == task.node })
@@ -165,10 +164,10 @@ struct ExecSessionTests {
 
     // MARK: Input of tasks
 
-    @Test func `a task reads what comes in at its client, by way of any node`() async throws {
+    @Test func `a task reads its client's input, through any node`() async throws {
         try await TestCluster.run(of: 2) { cluster in
             for node in cluster.nodes {
-                // Both nodes run some of them.
+                // Repeat so that both nodes run some of the tasks.
                 for _ in 0..<3 {
                     let result = try await shell(
                         node,
@@ -213,7 +212,7 @@ struct ExecSessionTests {
     }
 
     @Test(arguments: [(1, "cat; sleep 1"), (3, "cat")])
-    func `input that was cut off is said to be so`(nodeCount: Int, script: String) async throws {
+    func `truncated input is reported`(nodeCount: Int, script: String) async throws {
         try await TestCluster.run(of: nodeCount) { cluster in
             let (node, holder) = (cluster.nodes[0], cluster.nodes[nodeCount - 1])
             let pipe = cluster.folder.appendingPathComponent("pipe").path

@@ -3,14 +3,14 @@ import Glibc
 import TestSupport
 import Testing
 
-/// A task that is run again elsewhere does not run any more where it was, whatever happened there.
+/// A task that is rerun elsewhere has stopped on its old node, whatever the fault.
 @Suite(.sharesCore, .serialized, .needsContainers, .timeLimit(.minutes(30)))
 struct FencingTests {
-    /// What becomes of the node that runs the task.
+    /// The fault injected into the node that runs the task.
     enum Blow: CaseIterable {
         /// The daemon is killed; its container is not.
         case killed
-        /// The daemon stands still for longer than its lease; its container does not.
+        /// The daemon is frozen for longer than its lease; its container is not.
         case frozen
         /// The node can't be reached, nor reach anybody.
         case cutOff
@@ -80,7 +80,7 @@ struct FencingTests {
             .map(String.init)
     }
 
-    /// What was written under one token without another in between.
+    /// The runs of consecutive writes under the same token.
     private func blocks(_ beats: URL) -> [(token: String, count: Int)] {
         tokens(beats).reduce(into: []) { blocks, token in
             if blocks.last?.token == token {

@@ -1,9 +1,9 @@
 import CRDT
 package import Model
 
-/// One attempt at a task: written by its holder, joined whole under a total order.
+/// One attempt at a task, written by its holder; a merge keeps the greater row whole.
 ///
-/// The one exception is the `lost` row of `ReleasedClaims`.
+/// Only the `lost` row of `ReleasedClaims` is written by another node.
 package struct AttemptRow: Hashable, Sendable {
     /// How far an attempt has come; a later phase outranks an earlier one.
     package enum Phase: UInt8, Hashable, Comparable, Sendable, CaseIterable {
@@ -13,13 +13,13 @@ package struct AttemptRow: Hashable, Sendable {
         case starting = 2
         /// The program runs.
         case running = 3
-        /// Nobody knows how it ended. A late truthful report outranks this.
+        /// The result is unknown. A late report of the real result outranks this.
         case lost = 4
         /// A user ended it.
         case canceled = 5
         /// It ended with a failure.
         case failed = 6
-        /// It ended well.
+        /// The attempt succeeded.
         case complete = 7
 
         /// Orders by raw value.
@@ -31,7 +31,7 @@ package struct AttemptRow: Hashable, Sendable {
         package var isTerminal: Bool { self >= .lost }
     }
 
-    /// What names an attempt within its task.
+    /// Identifies an attempt within its task.
     struct Key: Hashable, Comparable, Sendable {
         /// The claim's token.
         var token: FencingToken
@@ -46,9 +46,9 @@ package struct AttemptRow: Hashable, Sendable {
 
     /// The claim's token.
     package var token: FencingToken
-    /// How far it has come.
+    /// The attempt's progress.
     package var phase: Phase
-    /// Which of the times there are, by the bits of `Part`.
+    /// Which timestamps are set, as a mask of `Part` bits.
     private var times: UInt8 = 0
     /// The session that claimed it.
     package var session: SessionID
@@ -58,7 +58,7 @@ package struct AttemptRow: Hashable, Sendable {
     package var count = AttemptCount.first
     /// The process's exit, once there is one.
     package var exit: ExitStatus?
-    /// Why it is in this phase, when there is more to say.
+    /// Why the attempt is in this phase; may be empty.
     package var reason: OutcomeReason {
         get { remarks?.content.reason ?? "" }
         set { remark { $0.reason = newValue } }
@@ -78,23 +78,23 @@ package struct AttemptRow: Hashable, Sendable {
         get { time(Part.ended, endedMilliseconds) }
         set { set(newValue, Part.ended, \.endedMilliseconds) }
     }
-    /// What its processes have used up, once they have ended and that much is known.
+    /// The resources that the attempt's processes used, if known after they exited.
     package var usage: ResourceUsage? {
         get { remarks?.content.usage }
         set { remark { $0.usage = newValue } }
     }
-    /// What a newer version wrote behind all this.
+    /// Trailing bytes written by a newer version.
     private(set) var unknownTail: [UInt8] {
         get { remarks?.content.unknownTail ?? [] }
         set { remark { $0.unknownTail = newValue } }
     }
-    // Optional times take twice the room, and a table has hundreds of thousands of rows.
+    // Optionals would double the size, and a table has hundreds of thousands of rows.
     private var claimedMilliseconds: Int64 = 0
     private var startedMilliseconds: Int64 = 0
     private var endedMilliseconds: Int64 = 0
     private var remarks: Box<Remarks>?
 
-    /// What there is to say about few attempts, or about ended ones alone.
+    /// Fields that are rarely set, or set only for ended attempts.
     fileprivate struct Remarks: Hashable, Sendable {
         var reason: OutcomeReason = ""
         var usage: ResourceUsage?
@@ -109,8 +109,7 @@ package struct AttemptRow: Hashable, Sendable {
         self.phase = phase
     }
 
-    /// How the attempt ended, as far as its task's policy asks; `nil` while it has not, or when a
-    /// user ended it.
+    /// The result for the restart policy; `nil` if the attempt is unfinished or was canceled.
     package var end: AttemptEnd? {
         switch phase {
         case .claimed, .starting, .running, .canceled: nil
@@ -120,7 +119,7 @@ package struct AttemptRow: Hashable, Sendable {
         }
     }
 
-    /// What names the attempt.
+    /// Identifies the attempt within its task.
     var key: Key { Key(token: token, session: session) }
 
     private mutating func remark(_ change: (inout Remarks) -> Void) {
@@ -168,9 +167,10 @@ extension TaskOutcome.Kind {
 }
 
 extension AttemptRow: Lattice {
-    /// The row of the later phase; between two of one phase, the one whose bytes are larger.
+    /// Keeps the row with the later phase or, in the same phase, the larger encoding.
     ///
-    /// Before the attempt has ended, a row with an exit outranks one without: see `isStoringOutputs`.
+    /// Before the attempt has ended, a row with an exit outranks one without: see
+    /// `isStoringOutputs`.
     @discardableResult
     mutating func join(_ other: AttemptRow) -> Bool {
         guard self != other else { return false }
@@ -187,9 +187,9 @@ extension AttemptRow: Lattice {
 }
 
 extension AttemptRow {
-    /// A short number for all that the row says, the same on every machine.
+    /// The row's fingerprint, the same on every machine.
     ///
-    /// Of the fields and not of the row's bytes: encoding it would be a quarter of a change's cost.
+    /// Hashes the fields directly: encoding the row would be a quarter of a change's cost.
     var print: UInt64 {
         let steps = UInt64(token.generation) << 32 | UInt64(phase.rawValue) << 8 | UInt64(times)
         var sum = Fingerprint.part(0, token.index) &+ Fingerprint.part(1, steps)
@@ -226,7 +226,7 @@ extension AttemptRow.Remarks {
 }
 
 extension AttemptRow: WireCodable {
-    /// Which of the optional parts follow.
+    /// Bit flags for the optional fields of an encoded row.
     enum Part {
         static let exit: UInt8 = 1
         static let outOfMemory: UInt8 = 2
@@ -246,7 +246,7 @@ extension AttemptRow: WireCodable {
         return parts
     }
 
-    /// Writes all that there is; times as their distance from the one before.
+    /// Writes the row; each timestamp is an offset from the previous one.
     package func encode(into writer: inout ByteWriter) {
         writer.counted(encodeContent)
     }
@@ -301,14 +301,14 @@ extension AttemptRow: WireCodable {
         started = try time(Part.started, &row)
         ended = try time(Part.ended, &row)
         (usage, unknownTail) = AttemptRow.tail(try row.tail(max: UnknownFields.tailSizeBytesMax))
-        // Parts that this version does not know, or that say nothing, have no canonical form.
+        // Reject flags that are unknown or that mark an empty field.
         guard parts == self.parts else { throw .notCanonical }
     }
 
-    /// The tail begins with the usage as a tagged field; older versions keep it as it came.
+    /// The tag of the usage field, which starts the tail; older versions preserve it.
     private static let usageTag: UInt64 = 1
 
-    /// Takes the usage off a tail; one of a newer form stays in it.
+    /// Splits the usage field off a tail; usage in a newer format stays in the tail.
     private static func tail(_ bytes: [UInt8]) -> (ResourceUsage?, [UInt8]) {
         var reader = ByteReader(bytes)
         guard (try? reader.varint()) == usageTag,

@@ -1,7 +1,6 @@
-/// A content that never changes, in one place for all who hold it.
+/// An immutable value on the heap, shared by reference.
 ///
-/// What is large and passed on as it is, such as a task's spec, is shared by a record, its deltas
-/// and copies of both.
+/// Lets a record, its deltas and their copies share large values such as a task's spec.
 final class Box<Content: Hashable & Sendable>: Hashable, Sendable {
     let content: Content
 

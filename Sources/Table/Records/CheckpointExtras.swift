@@ -1,16 +1,16 @@
 package import Model
 
-/// A task's folders that are set aside, and the latest remark on its checkpoints; both only grow.
+/// A task's set-aside checkpoints and its latest checkpoint remark; both are grow-only.
 ///
-/// A node of release 0.3.0 keeps the larger of two encodings of a field that it does not know. So both
-/// are ordered by their bytes, which makes a join at least as large as its parts.
+/// Release 0.3.0 merges an unknown field by keeping the larger encoding. So both are ordered by
+/// their bytes, which makes a join at least as large as its inputs.
 package struct CheckpointExtras: Hashable, Sendable {
     /// A remark, and the attempt that made it.
     package struct Remark: Hashable, Sendable {
         var token: FencingToken
         var remark: CheckpointRemark
 
-        /// Names a remark and its attempt.
+        /// Pairs a remark with its attempt's token.
         package init(token: FencingToken, remark: CheckpointRemark) {
             (self.token, self.remark) = (token, remark)
         }
@@ -47,7 +47,7 @@ extension CheckpointExtras: WireCodable {
         writer.raw((remark?.bytes ?? []) + setAside.flatMap(\.bytes))
     }
 
-    /// Reads them, within their bounds.
+    /// Reads the remark and the set-aside checkpoints, checking size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         if try reader.bool() {
             let token = try FencingToken(ordered: &reader)
@@ -115,7 +115,7 @@ extension FencingToken {
 }
 
 extension TaskRecord {
-    /// The folders that no attempt starts from by itself, newest first.
+    /// The checkpoints that no attempt resumes from automatically, newest first.
     package var setAside: [SetAsideCheckpoint] { content.checkpointExtras?.content.setAside ?? [] }
 
     /// The latest remark, until a later attempt has recorded a checkpoint.

@@ -1,17 +1,17 @@
 package import Model
 
-/// A task's two highest checkpoints, and whether the last try to take one failed; both only grow.
+/// A task's two newest checkpoints, and whether the last try to take one failed; grow-only.
 ///
-/// It is a field of the record and not of an attempt's row, which is joined whole: there a checkpoint
-/// could lose to an older one, or go with the row of a lost node.
+/// Stored in the record because attempt rows are merged whole: in a row, a checkpoint could be
+/// replaced by an older one, or vanish with the row of a lost node.
 package struct CheckpointRegister: Hashable, Sendable {
     /// The result of a try that recorded no checkpoint.
     package struct Note: Hashable, Sendable {
         /// The attempt that the note is about.
         package var token: FencingToken
-        /// Drawn like a checkpoint's.
+        /// From the same counter as the sequence numbers of checkpoints.
         var sequence: UInt64
-        /// `nil` only from release 0.3.0, where an unchanged folder ends a warning.
+        /// `nil` only from release 0.3.0, where an unchanged folder clears a warning.
         var failure: CheckpointFailure?
 
         /// Makes a note.
@@ -79,7 +79,7 @@ extension CheckpointRegister: WireCodable {
         note.failure?.encode(into: &writer)
     }
 
-    /// Reads them, within their bounds.
+    /// Reads the checkpoints and the note, checking size limits.
     package init(from reader: inout ByteReader) throws(CodecError) {
         checkpoints = try reader.list(max: Self.countMax) { (reader) throws(CodecError) in
             try Checkpoint(from: &reader)
@@ -94,7 +94,7 @@ extension CheckpointRegister: WireCodable {
 }
 
 extension TaskRecord {
-    /// The record's field, with the checkpoints that the ends of attempts name: those may arrive first.
+    /// The stored checkpoints plus those named in attempts' results, which may arrive first.
     package var knownCheckpoints: CheckpointRegister {
         guard let settings = spec.checkpoint else { return CheckpointRegister() }
         var register = content.checkpoints?.content ?? CheckpointRegister()
@@ -119,7 +119,7 @@ extension TaskRecord {
         return spec
     }
 
-    /// What the folder of an earlier daemon's attempt was last known to hold.
+    /// The last known checkpoint of an attempt that an earlier daemon process started.
     package func lastCheckpoint(of row: AttemptRow) -> Checkpoint? {
         checkpoints.first { $0.token == row.token || $0.time == row.reason.start?.time }
     }

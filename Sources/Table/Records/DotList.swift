@@ -1,17 +1,17 @@
 import CRDT
 
-/// A few dots in order of their arrival; four of at most two origins need no memory of their own.
+/// A short list of dots in arrival order; four dots of up to two origins are stored inline.
 ///
-/// Mostly one node submits a task and another one runs it, so that its record has no more until it
-/// ends; a delta has mostly one.
+/// That usually covers an unfinished task, which one node submits and another runs. Most deltas
+/// have one dot.
 struct DotList: Sendable {
     private var origins = InlineArray<2, UInt64>(repeating: 0)
     private var sequences = InlineArray<4, UInt64>(repeating: 0)
-    /// The first one that does not fit above, and all after it.
+    /// The first dot that does not fit inline, and all later dots.
     private var others: [Dot] = []
     private var length: UInt8 = 0
     private var inlineCount: UInt8 = 0
-    /// Which of the sequences are of the second origin, by their bits.
+    /// Bit mask of the inline dots that have the second origin.
     private var seconds: UInt8 = 0
 
     /// The most dots in a list.
@@ -50,7 +50,7 @@ struct DotList: Sendable {
         return true
     }
 
-    /// Adds a dot; there are fewer than `countMax`.
+    /// Adds a dot; the list must have fewer than `countMax`.
     mutating func append(_ dot: Dot) {
         precondition(count < DotList.countMax, "a list has a bounded number of dots")
         if !appendInline(dot) { others.append(dot) }

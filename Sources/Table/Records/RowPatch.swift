@@ -1,37 +1,37 @@
 import CRDT
 import Model
 
-/// How a holder's row came to be from the one before, or from nothing: less than the row itself.
+/// A compact diff of an attempt's row against its previous version, or against no row.
 ///
-/// Who has the row before gets the whole row out of it, byte for byte; who has another one can't
-/// place it, and asks for the record.
+/// A receiver that has the previous version rebuilds the exact row. Any other receiver can't apply
+/// the patch, and requests the record.
 struct RowPatch: Hashable, Sendable {
     /// What the patch is applied to.
     enum Base: Hashable, Sendable {
-        /// The row of this mark.
+        /// The existing row with this `HeldRow.mark`.
         case row(UInt32)
-        /// A new attempt; without a node it is that of who sends the patch.
+        /// A new attempt; a `nil` node means the sender of the patch.
         case new(AttemptRow.Key, node: NodeID?, count: AttemptCount)
     }
 
     var base: Base
     var phase: AttemptRow.Phase
-    /// Whether it is applied to no row.
+    /// Whether the patch creates a row.
     var isNew: Bool {
         if case .new = base { true } else { false }
     }
-    /// What is new; what is absent is as it was.
+    /// The changed fields; `nil` means unchanged.
     var exit: ExitStatus?
     var reason: OutcomeReason?
-    /// Of a new attempt only, in milliseconds.
+    /// The claim time in milliseconds; set only for a new attempt.
     var claimed: Int64?
-    /// In milliseconds after the claim, or after no time at all.
+    /// Milliseconds since the claim, or since the epoch if there is no claim time.
     var started: Int64?
-    /// In milliseconds after the start, or after what is known before it.
+    /// Milliseconds since the start or, without one, since the claim or the epoch.
     var ended: Int64?
     var usage: ResourceUsage?
 
-    /// What makes `after` of the row before, if there is one; `nil` when a patch can't express it.
+    /// Makes the diff from `before`, if any, to `after`; `nil` if a patch can't express it.
     init?(from before: HeldRow?, to after: AttemptRow, sender: NodeID) {
         let known: AttemptRow
         if let before {
@@ -58,7 +58,7 @@ struct RowPatch: Hashable, Sendable {
         guard made == after else { return nil }
     }
 
-    /// One patch for two in a row, when together they make `row` of what came before `middle`.
+    /// Combines this patch, which yields `middle`, with `later`, which must yield `row`.
     func followed(by later: RowPatch, to row: AttemptRow, after middle: AttemptRow) -> RowPatch? {
         guard later.applied(to: middle) == row else { return nil }
         var both = self
@@ -68,18 +68,18 @@ struct RowPatch: Hashable, Sendable {
         both.started = later.started ?? started
         both.ended = later.ended ?? ended
         both.usage = later.usage ?? usage
-        // Its end was counted from another start.
+        // The end time would be relative to an outdated start time.
         guard later.started == nil || later.ended != nil || ended == nil else { return nil }
         return both
     }
 
-    /// Where a record with these rows has what the patch is applied to; `nil` when it lacks that.
+    /// The index in `rows` of the row that the patch applies to; `nil` if it is missing.
     func base(in rows: TaskRecord.Rows, isStrict: Bool) -> Int? {
         guard case .row(let mark) = base else { return nil }
         return rows.lastIndex { !isStrict || $0.mark == mark }
     }
 
-    /// The patch as another node says it that heard it from `sender`.
+    /// The patch for forwarding, with its original `sender` made explicit.
     func passedOn(from sender: NodeID) -> RowPatch {
         guard case .new(let key, nil, let count) = base else { return self }
         var patch = self
@@ -87,14 +87,14 @@ struct RowPatch: Hashable, Sendable {
         return patch
     }
 
-    /// The row that the patch makes of the one before.
+    /// A patched copy of a row.
     func applied(to before: AttemptRow) -> AttemptRow {
         var row = before
         apply(to: &row)
         return row
     }
 
-    /// Makes the row of the one before in its place.
+    /// Patches a row in place.
     func apply(to row: inout AttemptRow) {
         row.phase = phase
         if let exit { row.exit = exit }
@@ -106,7 +106,7 @@ struct RowPatch: Hashable, Sendable {
         if let usage { row.usage = usage }
     }
 
-    /// The row of a new attempt; `nil` when the patch is of one before.
+    /// The row of a new attempt; `nil` if the patch changes an existing row.
     func newRow(from sender: NodeID) -> AttemptRow? {
         guard case .new(let key, let node, let count) = base else { return nil }
         var row = AttemptRow(
@@ -126,12 +126,12 @@ struct RowPatch: Hashable, Sendable {
 extension RowPatch: WireCodable {
     private typealias Part = AttemptRow.Part
 
-    /// Among the parts, in place of a row's `count`.
+    /// Flags a new attempt; reuses the bit of `Part.count`.
     private static let newBit: UInt8 = 64
     private static let nodeBit: UInt8 = 128
-    /// Beside the phase: whether it is not the first attempt.
+    /// Set in the phase byte if this is not the first attempt.
     private static let countBit: UInt8 = 8
-    /// Beside the phase: whether it says what was used up.
+    /// Set in the phase byte if the patch has resource usage.
     private static let usageBit: UInt8 = 16
 
     private var parts: UInt8 {

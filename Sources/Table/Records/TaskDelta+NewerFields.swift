@@ -4,8 +4,7 @@ extension TaskDelta {
     /// The tag that stands for all fields of later versions in simulations of upgrades.
     private static let newerTag: UInt64 = 64
 
-    /// Adds what a later version would: a field that this one does not know, and bytes behind those
-    /// of the submission that it knows.
+    /// Simulates a later version: adds an unknown field, and trailing bytes to the submission.
     mutating func addNewerFields(_ content: [UInt8]) {
         guard !content.isEmpty else { return }
         var frames = ByteWriter()

@@ -1,21 +1,21 @@
 import CRDT
 package import Model
 
-/// A part of a record that travels: some of its fields, and the mutations that they stand for.
+/// Some fields of a record, with the dots of the changes that set them, as sent to peers.
 ///
-/// The whole record is a delta too. A delta without the submission means nothing to a node that
-/// lacks the task: it is ignored there, and its dots are not claimed.
+/// The whole record is a delta too. A node that lacks the task ignores a delta without the
+/// submission, and does not record its dots.
 struct TaskDelta: Hashable, Sendable {
     var id: TaskID
     var boxedSubmission: Box<TaskRecord.Submission>?
     var isCancelRequested = false
     var rows: [AttemptRow] = []
-    /// How rows came to be from those that peers have: sent in place of the rows with the same key.
+    /// Diffs against rows that peers have, sent in place of the rows with the same key.
     var patches: [AttemptRow.Key: RowPatch] = [:]
-    /// Patches that were received, until the rows that they belong to are found.
+    /// Received patches that are not yet matched to their rows.
     var unplaced: [RowPatch] = []
     var boxedClose: Box<TaskRecord.Close>?
-    /// Births besides that of the submission.
+    /// The dots of duplicate submissions of the task.
     var births: [BirthDot] = []
     var boxedFolded: Box<TaskRecord.Folded>?
     var boxedPause: Box<PauseRegister>?
@@ -68,10 +68,10 @@ struct TaskDelta: Hashable, Sendable {
         set { boxedFolded = newValue.isEmpty ? nil : Box(newValue) }
     }
 
-    /// Takes in a later delta of the same task, so that both travel as one.
+    /// Merges in a later delta of the same task, so that both are sent as one.
     ///
-    /// It may grow by one beyond what a message may say of a task (`isReadable`); what comes then is
-    /// in the record, which travels in its place.
+    /// Each list may grow to one above the message limit (`isReadable`). Further entries are
+    /// dropped, because the whole record is then sent instead.
     mutating func absorb(_ later: TaskDelta) {
         boxedSubmission = boxedSubmission ?? later.boxedSubmission
         isCancelRequested = isCancelRequested || later.isCancelRequested
@@ -111,7 +111,7 @@ struct TaskDelta: Hashable, Sendable {
         }
     }
 
-    /// A later row takes the place of an earlier one; its patch must then begin where that did.
+    /// Replaces a row with its later version, and combines the patches of the two.
     private mutating func absorb(_ row: AttemptRow, patch: RowPatch?) {
         guard let index = rows.firstIndex(where: { $0.key == row.key }) else {
             guard rows.count <= TaskRecord.attemptsMax else { return }
@@ -127,7 +127,7 @@ struct TaskDelta: Hashable, Sendable {
         rows[index] = row
     }
 
-    /// Whether a receiver takes the delta as it is: one that says more travels as the whole record.
+    /// Whether the delta is within a receiver's limits; if not, the whole record is sent.
     var isReadable: Bool {
         dots.count <= TaskRecord.dotsMax && rows.count <= TaskRecord.attemptsMax
             && births.count <= TaskRecord.birthsMax
@@ -135,7 +135,7 @@ struct TaskDelta: Hashable, Sendable {
 }
 
 extension TaskRecord.Submission: WireCodable {
-    /// Writes birth, time and spec.
+    /// Writes birth dot, time and spec.
     package func encode(into writer: inout ByteWriter) {
         birth.encode(into: &writer)
         submitted.encode(into: &writer)
@@ -143,7 +143,7 @@ extension TaskRecord.Submission: WireCodable {
         writer.raw(unknownTail)
     }
 
-    /// Reads birth, time and spec; the rest is kept.
+    /// Reads birth dot, time and spec, and preserves trailing bytes.
     package init(from reader: inout ByteReader) throws(CodecError) {
         let birth = try BirthDot(from: &reader)
         let submitted = try WallTime(from: &reader)
@@ -195,7 +195,7 @@ extension TaskDelta: WireCodable {
         writer.counted { encodeFields(into: &$0, withDots: true) }
     }
 
-    /// What the delta says, without the names of the mutations: equal content, equal bytes.
+    /// The encoding without the dots, so that equal content gives equal bytes.
     var contentBytes: [UInt8] {
         var writer = ByteWriter(reservingBytes: 256)
         id.encode(into: &writer)
@@ -251,7 +251,7 @@ extension TaskDelta: WireCodable {
         }
     }
 
-    /// Sorted and by origin, each named once; their order of arrival is a node's own affair.
+    /// Writes the dots sorted and grouped by origin; arrival order is local to a node.
     private func encodeDots(into writer: inout ByteWriter) {
         if dots.count == 1 {
             writer.fixed64(dots[0].origin)

@@ -2,30 +2,31 @@ package import Model
 
 /// What shared code needs to know about a kind of record.
 ///
-/// Each kind gives its answers in its own folder; the defaults are those of a plain task. Other code reads a
-/// kind's own fields only where features meet, as in a dependency on an array's members.
+/// Each kind sets these values in its own folder; the defaults are those of a plain task. Other
+/// code reads a kind's own fields only where features meet, as in a dependency on an array's
+/// members.
 package struct TaskKind: Sendable {
-    /// The task or array that it is a part of, under which users see it.
+    /// The task or array that the record is part of, and is listed under.
     package var owner: TaskID?
-    /// Whether it has a state, and so is not just a store or a template for other records.
+    /// Whether the record has a task state, unlike a store or template for other records.
     package var hasState = true
-    /// Whether a node claims it and runs a container for it.
+    /// Whether a node claims the record and runs a container for it.
     package var runs = true
-    /// Whether it waits its turn in the queue, and may have room kept; otherwise its owner's rules offer it.
+    /// Whether the task is queued and may get kept room; if not, its owner's rules schedule it.
     package var isQueued = true
     /// Whether it can start without waiting for other nodes.
     package var startsAlone = true
-    /// Whether its result is folded into its owner, after which its record goes, with no place in the history.
+    /// Whether the result is merged into the owner and the record dropped, bypassing the history.
     package var isFolded = false
-    /// Whether it counts against limits and records checkpoints; otherwise its owner does so for it.
+    /// Whether the task itself, not its owner, counts against limits and records checkpoints.
     package var standsForItself = true
 
-    /// The owner that stands for it, if it does not stand for itself.
+    /// The owner, if it handles limits and checkpoints for this record.
     package var principal: TaskID? { standsForItself ? nil : owner }
 }
 
 extension TaskSpec {
-    /// The answers of this spec's kind.
+    /// The properties of this spec's kind of task.
     package var kind: TaskKind {
         switch (arrayRole, scheduleRole) {
         case (let role?, _): TaskKind(role)
@@ -42,19 +43,19 @@ extension TaskSpec {
 }
 
 extension TaskRecord {
-    /// The answers of this record's kind.
+    /// The properties of this record's kind of task.
     package var kind: TaskKind { spec.kind }
 
-    /// The task or array under which users see it.
+    /// The task or array under which the record is listed.
     package var listedID: TaskID { kind.owner ?? id }
 
-    /// The task that stands for it.
+    /// The task that handles this record's limits and checkpoints: its owner or itself.
     package var principalID: TaskID { kind.principal ?? id }
 
-    /// The task or array that has its place in the queue, its dependencies and its start time.
+    /// The task or array whose queue position, dependencies and start time apply to this record.
     package var queueID: TaskID { kind.isFolded ? listedID : id }
 
-    /// Whether users see this among their tasks; the run that ends a schedule was never due.
+    /// Whether task lists show the record; a removed schedule's closing run is hidden.
     package var isListed: Bool {
         let kind = kind
         return kind.owner == nil && kind.hasState && skip?.cause != .removed

@@ -2,56 +2,56 @@ import CRDT
 import Model
 
 extension TaskRecord {
-    /// What a record made of a delta.
+    /// The result of merging a delta into a record.
     struct Taken {
-        /// Whether the delta builds upon a row that is not here; nothing of it was taken in.
+        /// Whether the delta patches a missing row, and so was not merged at all.
         var isUnplaced = false
         /// Whether the content has grown.
         var hasGrown = false
-        /// Mutations that the record did not name before.
+        /// Dots added to the record.
         var newDots = DotList()
-        /// Mutations that it names no longer.
+        /// Dots dropped from the record.
         var oldDots = DotList()
-        /// Births that it did not know before.
+        /// Submission dots added to the record.
         var newBirths: [BirthDot] = []
-        /// Births that it knows no longer.
+        /// Submission dots dropped from the record.
         var oldBirths: [BirthDot] = []
         /// Whether the record is new to the table.
         var isRecordNew = false
         /// The submission that the record had before, if it has another one now.
         var replacedSubmission: Box<Submission>?
-        /// Whether its summary, its page, its marks or its kept folders have grown.
+        /// Whether the record's summary, result page, result marks or kept folders have grown.
         var hasFolded = false
-        /// Whether the task is closed with this.
+        /// Whether this delta closed the task.
         var isCloseNew = false
         /// The close time that the record had before, if it has another one now.
         var replacedCloseTime: WallTime?
         /// The revision that the record had before.
         var revisionBefore: UInt64 = 0
 
-        /// Whether there is anything to write down.
+        /// Whether the record changed and must be persisted.
         var isNews: Bool { hasGrown || !newDots.isEmpty }
     }
 
     /// How a delta fits a record.
     enum Fit {
-        /// It has been taken in before.
+        /// The delta was already merged.
         case repeated
-        /// It builds upon a row that is not here.
+        /// The delta patches a row that the record lacks.
         case baseless
-        /// It can be joined.
+        /// The delta can be merged.
         case open
     }
 
-    /// Where a delta comes from, and what becomes of it.
+    /// A delta's sender, and the options for merging it.
     struct Source {
-        /// Who sent it.
+        /// The node that sent the delta.
         var sender: NodeID
-        /// Whether the delta is passed on, and so is said again in short.
+        /// Whether to keep the delta's patches, so that it can be forwarded compactly.
         var keepsPatches = false
-        /// Whether patches fit their own row only; false for a mutation alone.
+        /// Whether a patch applies only to its exact base row; false only in mutation tests.
         var isStrict = true
-        /// Whether this node made the delta, so that a full table takes it too.
+        /// Whether this node made the delta; if so, even a full table accepts it.
         var isOwn = false
     }
 
@@ -68,7 +68,7 @@ extension TaskRecord.Content {
     @inline(__always)
     func fit(of delta: TaskDelta, isStrict: Bool) -> TaskRecord.Fit {
         guard !delta.unplaced.isEmpty else { return .open }
-        // The row that it builds upon has been replaced by what it makes of it.
+        // Already applied: the patched row has replaced the base row.
         if delta.dots.isSubset(of: dots) { return .repeated }
         for index in delta.unplaced.indices
         where !delta.unplaced[index].isNew
@@ -79,11 +79,11 @@ extension TaskRecord.Content {
         return .open
     }
 
-    /// Joins a delta of this task, and takes note of its dots.
+    /// Merges a delta of this task, and records its dots.
     ///
-    /// With news, the record gets the revision. Rows that patches stand for are put into the delta
-    /// when it is passed on. What was made of it is put into `taken`, which is empty before: returned,
-    /// it would be copied on its way.
+    /// A changed record gets `revision`. A delta that will be forwarded gets the rows rebuilt from
+    /// its patches. The result goes into `taken`, which must be empty; returning it would cost a
+    /// copy.
     mutating func take(
         _ delta: inout TaskDelta, from source: TaskRecord.Source, revision: UInt64,
         fit: TaskRecord.Fit? = nil, _ taken: inout TaskRecord.Taken
@@ -113,7 +113,7 @@ extension TaskRecord.Content {
         if taken.isNews { self.revision = revision }
     }
 
-    /// Joins what patches make of the rows that they build upon.
+    /// Applies the delta's patches to their base rows, and merges the results.
     private mutating func place(
         _ delta: inout TaskDelta, from source: TaskRecord.Source, _ taken: inout TaskRecord.Taken
     ) {
@@ -149,7 +149,7 @@ extension TaskRecord.Content {
         return rows.grow(at: index) { $0.join(patch) }
     }
 
-    /// Joins all that a delta says, apart from patches.
+    /// Merges all fields of a delta except its patches.
     mutating func join(_ delta: TaskDelta, _ taken: inout TaskRecord.Taken) {
         var isRestNew = false
         if let theirs = delta.boxedSubmission, join(theirs, &taken) { isRestNew = true }
@@ -177,8 +177,8 @@ extension TaskRecord.Content {
         updatePrints(isRestNew: isRestNew)
     }
 
-    /// Write-once: of two that differ, everybody keeps the one that precedes the other, and the
-    /// births of both.
+    /// Merges the write-once submission: in a conflict, keeps the one that sorts first, and the
+    /// birth dots of both.
     private mutating func join(
         _ theirs: Box<TaskRecord.Submission>, _ taken: inout TaskRecord.Taken
     ) -> Bool {
@@ -235,7 +235,7 @@ extension TaskRecord.Content {
         return true
     }
 
-    /// There is one close; should two ever meet, everybody keeps the one whose bytes are smaller.
+    /// A task closes once; if two closes ever conflict, the smaller encoding wins.
     private mutating func join(close theirs: Box<TaskRecord.Close>) -> Bool {
         if let close {
             guard close != theirs,
@@ -246,7 +246,7 @@ extension TaskRecord.Content {
         return true
     }
 
-    /// Takes in a birth; beyond the bound, the smallest are kept.
+    /// Adds a birth dot; only the `birthsMax` smallest are kept.
     private mutating func join(birth: BirthDot, _ taken: inout TaskRecord.Taken) -> Bool {
         let isKnown =
             manyBirths.isEmpty
@@ -264,8 +264,7 @@ extension TaskRecord.Content {
 
     // MARK: Fingerprint
 
-    /// Brings the fingerprint up to date: a sum over the parts, so that a change of a row costs no
-    /// more than that row.
+    /// Updates the fingerprint, a sum over the parts, so that a change rehashes only its row.
     mutating func updatePrints(isRestNew: Bool) {
         if isRestNew { restPrint = printOfRest() }
         var sum = restPrint

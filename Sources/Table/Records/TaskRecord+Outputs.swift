@@ -1,12 +1,11 @@
 package import Model
 
 extension TaskRecord {
-    /// The committed outcome; if it is canceled or lost, with the outputs of the last attempt that ran.
+    /// The committed outcome; if canceled or lost, with the outputs of the last attempt that ran.
     ///
-    /// Any node may close a canceled task that nobody holds, and that close names no outputs: the
-    /// task waited for a restart, or its holder's lease was over. The holder's row may even arrive
-    /// after the close, so no rule for the closing node could keep them. The lock closes a lost task
-    /// in the same way.
+    /// Any node may close a canceled task without a holder (it awaited a restart, or the lease
+    /// expired), and that close lists no outputs. The closing node can't add them, since the
+    /// holder's row may arrive after the close. The lock closes a lost task in the same way.
     package var outcomeWithOutputs: TaskOutcome? {
         guard var outcome, outcome.isCancel || outcome.kind == .lost,
             outcome.reason.outputs.isEmpty,
@@ -14,7 +13,7 @@ extension TaskRecord {
         else { return outcome }
         var outputs = row.outputs
         outputs.checkpoint = nil
-        // A chunk's result gives its log as that of the newest attempt.
+        // A chunk's result attributes its log to the newest attempt.
         if row.token != latestAttempt?.token { outputs.log = nil }
         guard !outputs.isEmpty else { return outcome }
         outputs.isFromRow = true
@@ -24,7 +23,7 @@ extension TaskRecord {
 }
 
 extension TaskOutcome {
-    /// Whether a task was canceled, or a member alone, which counts as a failure.
+    /// Whether the task was canceled, or one array member was, which counts as a failure.
     fileprivate var isCancel: Bool {
         if kind == .failed, case .memberCanceled = reason.cause { true } else { kind == .canceled }
     }

@@ -1,20 +1,19 @@
 import CRDT
 package import Model
 
-/// All that the table knows about a task: a lattice of lattices.
+/// A task's replicated state: a lattice whose fields are lattices.
 ///
-/// One reference, whose content is copied when it is changed and another copy of the record is in
-/// use: the table's own records are changed in place.
+/// A single reference with copy-on-write content, so the table changes its own records in place.
 package struct TaskRecord: Sendable {
     /// What was fixed at submission.
     package struct Submission: Hashable, Sendable {
-        /// Which node's life took it in, as how manieth.
+        /// The accepting daemon's boot ID, and the submission's sequence number.
         var birth: BirthDot
-        /// What was asked for.
+        /// The task as submitted.
         package var spec: TaskSpec
-        /// When, by the accepting node's clock.
+        /// The submission time, by the accepting node's clock.
         var submitted: WallTime
-        /// What a newer version wrote behind all this.
+        /// Trailing bytes written by a newer version.
         var unknownTail: [UInt8] = []
 
         /// Describes a submission.
@@ -26,7 +25,7 @@ package struct TaskRecord: Sendable {
         }
     }
 
-    /// The end that the lock committed.
+    /// The task's final result, as committed by the lock.
     package struct Close: Hashable, Sendable {
         /// How the task ended.
         package var outcome: TaskOutcome
@@ -42,7 +41,7 @@ package struct TaskRecord: Sendable {
     /// The attempts that a record shows.
     typealias Rows = TopMap<16, HeldRow>
 
-    /// What few records have: one word in those that have not.
+    /// Rarely set fields, boxed so that they cost other records only one word.
     struct Rarities: Hashable, Sendable {
         var manyBirths: [BirthDot] = []
         var unknown = UnknownFields()
@@ -55,8 +54,7 @@ package struct TaskRecord: Sendable {
         var keptFolders: Box<KeptFolders>?
     }
 
-    /// What a record holds; what every change touches stands together, so that few lines of memory
-    /// are waited for.
+    /// A record's fields; those that every change touches are adjacent, to reduce cache misses.
     struct Content: Sendable {
         var rows = Rows()
         var revision: UInt64 = 0
@@ -65,9 +63,9 @@ package struct TaskRecord: Sendable {
         var print: UInt64 = 0
         var dots = DotList()
         var cancel = RaisedFlag()
-        /// In which state the table has counted the task.
+        /// The state under which the table's `stateCounts` includes the task.
         var countedState: TaskState?
-        /// Three bytes that would lie idle otherwise: no record takes up more memory by them.
+        /// `endSeenMinutes` is split to fit three bytes of padding, so it costs no memory.
         private var endSeenHigh: UInt8 = 0
         private var endSeenLow: UInt16 = 0
 
@@ -90,13 +88,13 @@ package struct TaskRecord: Sendable {
             }
         }
 
-        /// All births, sorted; none while the submission's is the only one.
+        /// All submission dots, sorted; empty if the task has only one.
         var manyBirths: [BirthDot] {
             get { rarities?.content.manyBirths ?? [] }
             set { change { $0.manyBirths = newValue } }
         }
 
-        /// What newer versions wrote beside what is known.
+        /// Unknown fields written by newer versions.
         var unknown: UnknownFields {
             get { rarities?.content.unknown ?? UnknownFields() }
             set { change { $0.unknown = newValue } }
@@ -120,25 +118,25 @@ package struct TaskRecord: Sendable {
             set { change { $0.checkpoints = newValue } }
         }
 
-        /// A task's folders that are set aside, and its remark; `nil` until it has either.
+        /// The task's set-aside checkpoints and checkpoint remark; `nil` until it has either.
         var checkpointExtras: Box<CheckpointExtras>? {
             get { rarities?.content.checkpointExtras }
             set { change { $0.checkpointExtras = newValue } }
         }
 
-        /// What rank 0 has last told the other ranks.
+        /// The latest roster that rank 0 wrote for the other ranks.
         var roster: Box<Roster>? {
             get { rarities?.content.roster }
             set { change { $0.roster = newValue } }
         }
 
-        /// What has become of its results; `nil` while all are unfetched.
+        /// The status of the task's results; `nil` while all are unfetched.
         var marks: Box<ResultMarks>? {
             get { rarities?.content.marks }
             set { change { $0.marks = newValue } }
         }
 
-        /// The folders that nodes keep of its attempts; `nil` until there is one.
+        /// The attempts' folders that nodes keep on disk; `nil` until there is one.
         var keptFolders: Box<KeptFolders>? {
             get { rarities?.content.keptFolders }
             set { change { $0.keptFolders = newValue } }
@@ -150,18 +148,18 @@ package struct TaskRecord: Sendable {
             rarities = content == Rarities() ? nil : Box(content)
         }
 
-        /// All births of the task, sorted; all are collected with it.
+        /// All submission dots of the task, sorted; all are collected with it.
         ///
-        /// There is more than one when nodes that could not hear each other took in the same
-        /// submission; the `birthsMax` smallest are kept.
+        /// There are several if partitioned nodes accepted the same submission; the `birthsMax`
+        /// smallest are kept.
         var births: [BirthDot] {
             manyBirths.isEmpty ? [submission.content.birth] : manyBirths
         }
     }
 
-    /// Where the content is; changed only while one record alone refers to it.
+    /// Copy-on-write storage: mutated only while uniquely referenced.
     private final class Storage: @unchecked Sendable {
-        // The record that refers to it is itself accessed by one at a time.
+        // Access to the owning record is already exclusive.
         @exclusivity(unchecked) var content: Content
 
         init(_ content: Content) {
@@ -173,12 +171,12 @@ package struct TaskRecord: Sendable {
 
     /// How many attempts a record shows: those with the highest tokens.
     static let attemptsMax = Rows.capacity
-    /// How many dots a record names.
+    /// The most dots that a record keeps.
     ///
-    /// A peer that lacks an older one is told that it stands for nothing, and gets the record by a
-    /// newer one, or when fingerprints are compared.
+    /// A peer that lacks an older dot is told that the dot is obsolete. It gets the record through
+    /// a newer dot, or when fingerprints are compared.
     static let dotsMax = 64
-    /// How many births a record knows.
+    /// The most submission dots that a record keeps.
     static let birthsMax = 8
 
     init(id: TaskID, submission: Box<Submission>) {
@@ -201,36 +199,36 @@ package struct TaskRecord: Sendable {
     /// The task.
     package var id: TaskID { content.id }
     var submission: Submission { content.submission.content }
-    /// Which node's life took it in, as how manieth.
+    /// The accepting daemon's boot ID, and the submission's sequence number.
     package var birth: BirthDot { submission.birth }
-    /// What was asked for; lent, since a copy would retain each of its parts.
+    /// The spec, borrowed because a copy would retain each of its fields.
     package var spec: TaskSpec { _read { yield content.submission.content.spec } }
     /// When it was submitted, by the accepting node's clock.
     package var submitted: WallTime { submission.submitted }
-    /// Whether a user wishes it to end.
+    /// Whether a user has asked to cancel the task.
     package var isCancelRequested: Bool { content.cancel.isRaised }
-    /// The end that the lock committed, if any.
+    /// The final result that the lock committed, if any.
     package var outcome: TaskOutcome? { close?.outcome }
-    /// When the lock's end was written down.
+    /// When the task's close was recorded.
     package var closed: WallTime? { close?.time }
     /// The attempts, in rising order of their tokens.
     package var attempts: [AttemptRow] { content.rows.values.map(\.row) }
     /// The attempt with the highest token.
     package var latestAttempt: AttemptRow? { content.rows.values.last?.row }
-    /// The end that the lock committed, with its token.
+    /// The final result that the lock committed, with its token.
     package var close: Close? { content.close?.content }
     var births: [BirthDot] { content.births }
-    /// What a newer version knows of the task.
+    /// Unknown fields written by newer versions.
     var unknown: UnknownFields { content.unknown }
-    /// The mutations that this record has taken in, in order of arrival; the newest `dotsMax`.
+    /// The newest `dotsMax` dots merged into this record, in arrival order.
     var dots: DotList { content.dots }
-    /// The count of this node's changes at which the record last took something in.
+    /// This node's table revision when the record last changed.
     var revision: UInt64 { content.revision }
-    /// In which state the table has counted the task.
+    /// The state under which the table's `stateCounts` includes the task.
     var countedState: TaskState? { content.countedState }
     /// The node's `RunningTime` when it saw the task's end.
     var endSeenMinutes: UInt32 { content.endSeenMinutes }
-    /// Of the content, without the dots: equal on nodes that know the same of the task.
+    /// A hash of the content without the dots; equal on nodes that agree about the task.
     var fingerprint: UInt64 { content.print }
 
     /// The visible state, derived: outcome first, then the newest attempt.
@@ -240,7 +238,7 @@ package struct TaskRecord: Sendable {
         return attempt.phase.isTerminal && runsAgain ? .queued : attempt.phase.state
     }
 
-    /// Whether the newest attempt has ended so that another one follows.
+    /// Whether the newest attempt has ended and another will follow.
     package var runsAgain: Bool {
         guard let attempt = latestAttempt else { return false }
         guard let end = attempt.end else {
@@ -252,7 +250,7 @@ package struct TaskRecord: Sendable {
 
 extension TaskRecord: Fingerprinted {}
 
-/// A row as a record holds it: with its fingerprint.
+/// An attempt's row with its cached fingerprint.
 struct HeldRow: KeyedLattice, Hashable, Sendable {
     private(set) var print: UInt64
     private(set) var row: AttemptRow
@@ -264,7 +262,7 @@ struct HeldRow: KeyedLattice, Hashable, Sendable {
 
     var key: AttemptRow.Key { row.key }
 
-    /// What names the row among those of its task in patches.
+    /// A short fingerprint by which a patch identifies its base row.
     var mark: UInt32 { UInt32(truncatingIfNeeded: print) }
 
     @discardableResult
@@ -274,9 +272,9 @@ struct HeldRow: KeyedLattice, Hashable, Sendable {
         return true
     }
 
-    /// Joins the row that a patch makes of this one.
+    /// Merges in the result of applying a patch to this row.
     mutating func join(_ patch: RowPatch) -> Bool {
-        // A later phase wins whatever else is said: no copy is needed.
+        // A later phase always wins, so patch in place without a copy.
         guard patch.phase > row.phase else { return join(HeldRow(patch.applied(to: row))) }
         patch.apply(to: &row)
         print = row.print

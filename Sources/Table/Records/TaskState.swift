@@ -8,7 +8,7 @@ package enum TaskState: String, Hashable, Sendable, CaseIterable {
     case running
     /// It ended with exit code zero.
     case complete
-    /// It ended otherwise.
+    /// The task ended with an error or a nonzero exit code.
     case failed
     /// A user ended it.
     case canceled

@@ -1,11 +1,11 @@
 import CRDT
 import Model
 
-/// Fields of a record that a newer version wrote: kept and passed on, though not understood.
+/// A record's fields from a newer version, which this version preserves and forwards.
 ///
-/// While nodes of two versions run side by side, a record goes through both. What the older ones
-/// do not know must come out of them as it went in, or the newer ones would never agree. Of one
-/// field, everybody keeps the larger content; a newer version's join of it must agree with that.
+/// In a mixed cluster, older nodes must pass them on unchanged, or newer nodes would never
+/// converge. A merge keeps the larger content of each field; a newer version's join must agree with
+/// that.
 struct UnknownFields: Lattice, Hashable, Sendable {
     struct Field: Hashable, Sendable {
         var tag: UInt64

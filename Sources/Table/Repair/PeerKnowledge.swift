@@ -1,13 +1,13 @@
 import CRDT
 import Model
 
-/// Up to which of this node's changes a peer is known to have all.
+/// The local revision up to which a peer is known to have all changes.
 ///
-/// A context that fits a page tells it at once. Of a larger one, each bucket is learned by itself:
-/// while changes keep coming, the contexts of two replicas are never equal, and nothing would be
-/// collected if only equal ones counted.
+/// A causal context that fits one page gives the revision at once. Larger ones are tracked per
+/// bucket: under constant change two contexts are never equal, so waiting for equality would block
+/// collection.
 struct PeerKnowledge: Sendable {
-    /// A bucket of which the beginning has been compared.
+    /// A bucket of dots whose first part has been compared.
     private struct Beginning {
         var next: Dot
         var revision: UInt64
@@ -15,11 +15,11 @@ struct PeerKnowledge: Sendable {
 
     /// The peer has all changes of this node up to this one.
     private(set) var revision: UInt64 = 0
-    /// The same per bucket of dots; none until a part is learned by itself.
+    /// The peer's revision for each bucket of dots; empty until a partial comparison.
     private var buckets: [UInt64] = []
     private var beginnings: [Int: Beginning] = [:]
 
-    /// What the disk of a peer holds that lacks something, as it says.
+    /// The context that a lagging peer reports for its disk, and since when.
     private struct Lag {
         var context: UInt64
         var since: Instant
@@ -28,7 +28,7 @@ struct PeerKnowledge: Sendable {
 
     private var lag: Lag?
 
-    /// Whether the peer lives, and takes nothing in any more.
+    /// Whether the peer is alive but no longer persists changes.
     var isStalled: Bool { lag?.isStall == true }
 
     /// The peer's disk holds the same changes as this node's, up to a revision.
@@ -37,10 +37,10 @@ struct PeerKnowledge: Sendable {
         lag = nil
     }
 
-    /// The peer's disk holds other changes than this node's, which are its own up to a revision.
+    /// Notes that the peer's persisted context differs from this node's at `durableRevision`.
     ///
-    /// Who lacks something is sent it whenever that is found out: only a disk that takes nothing in
-    /// holds the same for `TableConfiguration.stallWait`, however seldom two nodes compare.
+    /// Every comparison sends a peer what it lacks. So however rarely nodes compare, only a stalled
+    /// disk keeps one context for `TableConfiguration.stallWait`.
     ///
     /// - Returns: Whether the peer has stalled just now.
     mutating func differ(
@@ -50,7 +50,7 @@ struct PeerKnowledge: Sendable {
             lag = Lag(context: context, since: now)
             return false
         }
-        // When it is this node that takes nothing in, the peer lacks nothing.
+        // If this node's own disk is the stalled one, the peer lacks nothing.
         guard !known.isStall, revision < durableRevision,
             now - known.since >= TableConfiguration.stallWait
         else { return false }
@@ -58,15 +58,14 @@ struct PeerKnowledge: Sendable {
         return true
     }
 
-    /// The peer has all that changed up to a revision.
+    /// Notes that the peer has all changes up to a revision.
     mutating func learn(upTo revision: UInt64) {
         self.revision = revision
         buckets = []
         beginnings = [:]
     }
 
-    /// The peer has what changed up to a revision, as far as dots between two stand for it, both
-    /// included.
+    /// Notes that the peer has the changes up to a revision whose dots are in `lower...upper`.
     mutating func learn(from lower: Dot, through upper: Dot, upTo revision: UInt64) {
         if buckets.isEmpty {
             buckets = Array(repeating: self.revision, count: DotSet.bucketCount)

@@ -1,9 +1,9 @@
 import CRDT
 import Model
 
-/// Anti-entropy by fingerprints: finds records that differ, whatever the contexts claim.
+/// Anti-entropy by fingerprints: finds differing records, regardless of causal contexts.
 ///
-/// It mends what a damaged or restored disk lost, and what a wrong claim kept from a replica.
+/// Repairs losses from a damaged or restored disk, or from a context that wrongly has a dot.
 struct RangeComparison {
     let tasks: TaskTable.Tasks
 
@@ -14,8 +14,8 @@ struct RangeComparison {
         io.send(.ranges(ranges), to: peer)
     }
 
-    /// Compares a peer's ranges with the own: divides those that differ, or lists them when they
-    /// are short, and sends the records that a list lacks.
+    /// Compares a peer's ranges with the local ones: splits those that differ, or lists them if
+    /// short, and sends the records that the peer's lists lack.
     ///
     /// - Returns: The tasks that `TableMutation.readsAbsenceAsRemoval` loses; otherwise none.
     func compare(_ ranges: [TableRange], with peer: NodeID, _ io: inout TableIO) -> [TaskID] {
@@ -48,7 +48,7 @@ struct RangeComparison {
         return lost ?? []
     }
 
-    /// Gathers what a list lacks; returns the prints in it that no record here has.
+    /// Adds the records that the peer lacks to `supply`; returns the fingerprints missing here.
     private func compare(
         _ theirs: [UInt32], in range: TableRange, supply: inout TableSupply, lost: inout [TaskID]?
     ) -> [UInt32] {
@@ -63,11 +63,11 @@ struct RangeComparison {
             }
             return listed.contains(print) || supply.add(record)
         }
-        // A cut comparison has not looked at all records: what it misses is found next time.
+        // A truncated comparison has not seen all records; the next one finds the rest.
         return supply.isCut ? [] : theirs.filter(unknown.contains)
     }
 
-    /// A range as its list when it is short, else as the fingerprints of its parts.
+    /// Lists a short range's records, or splits a long range into fingerprinted parts.
     private func divide(from lower: TaskID, to upper: TaskID?) -> [TableRange] {
         guard tasks.summary(from: lower, to: upper).count > TableRange.listedMax else {
             var prints: [UInt32] = []

@@ -1,6 +1,6 @@
 package import Model
 
-/// A part of the table and what a node has in it, to find records that differ.
+/// A range of task IDs with a summary of a node's records in it, to find differences.
 ///
 /// Source: Meyer, "Range-Based Set Reconciliation" (2023): ranges whose fingerprints differ are
 /// divided until they are short, then listed.
@@ -11,13 +11,13 @@ package struct TableRange: Hashable, Sendable {
         case sum(UInt64)
         /// All its records, by the first half of their fingerprints.
         case prints([UInt32])
-        /// Send me these.
+        /// Requests the records with these fingerprints.
         case wanted([UInt32])
     }
 
-    /// The first ID in it.
+    /// The first ID in the range.
     var lower: TaskID
-    /// The first ID behind it; `nil` for the end of the table.
+    /// The exclusive upper bound; `nil` for the end of the table.
     var upper: TaskID?
     var content: Content
 
@@ -33,7 +33,7 @@ package struct TableRange: Hashable, Sendable {
     /// Every ID there is.
     package static let whole = (lower: TaskID(Wide128(high: 0, low: 0)), upper: TaskID?.none)
 
-    /// The shortest ID, zeros behind it, that lies above `below` and not above `above`.
+    /// The shortest zero-padded ID that is greater than `below` and at most `above`.
     static func boundary(below: TaskID, above: TaskID) -> TaskID {
         let low = below.value.bytes
         var high = above.value.bytes
@@ -50,7 +50,7 @@ extension TableRange {
     private static let continues: UInt8 = 4
     private static let isOpen: UInt8 = 8
 
-    /// Writes ranges; where one begins at the end of the last, that is not said again.
+    /// Writes ranges, omitting a lower bound that equals the previous upper bound.
     static func encode(_ ranges: [TableRange], into writer: inout ByteWriter) {
         var last = whole.lower
         writer.list(ranges) { writer, range in
@@ -113,7 +113,7 @@ extension TableRange {
         }
     }
 
-    /// Writes an ID as what it shares with the one before, and the rest without its last zeros.
+    /// Writes an ID without the prefix that it shares with `last`, and without trailing zeros.
     private static func encode(_ id: TaskID, after last: TaskID, into writer: inout ByteWriter) {
         let bytes = id.value.bytes
         let shared = zip(last.value.bytes, bytes).prefix { $0 == $1 }.count

@@ -1,21 +1,21 @@
 import CRDT
 import Model
 
-/// Anti-entropy by contexts: what eager push lost.
+/// Anti-entropy by causal contexts: resends changes that eager push lost.
 ///
 /// It reads the table, and never changes it.
 struct TableRepair: Sendable {
     /// Which of this node's changes each peer is known to have.
     private var knowledge: [NodeID: PeerKnowledge] = [:]
-    /// What may still be under way to peers.
+    /// Large replies that may still be in flight, by peer.
     private var supplies: [NodeID: SupplyUnderWay] = [:]
     /// When the next round begins.
     private(set) var due: Instant
-    /// When a peer's digest was last heard without being asked for.
+    /// When a probe last carried a peer's digest.
     private var lastHeard: Instant?
-    /// Who was asked last whether it knows the same, and when.
+    /// The peer that was last sent a digest to compare, and when.
     private var asked: (peer: NodeID, at: Instant)?
-    /// When ranges are compared, whatever the contexts say.
+    /// When the next range comparison is due, even if the contexts match.
     private var rangesDue: Instant
 
     init(_ configuration: TableConfiguration, at now: Instant) {
@@ -25,28 +25,28 @@ struct TableRepair: Sendable {
 
     // MARK: What peers have
 
-    /// Forgets all other peers.
+    /// Drops the state of all peers except `peers`.
     mutating func keep(_ peers: Set<NodeID>) {
         knowledge = knowledge.filter { peers.contains($0.key) }
         supplies = supplies.filter { peers.contains($0.key) }
     }
 
-    /// Forgets what peers had, and asks them at once: their disks may have been lost or gone back.
+    /// Forgets what peers had and asks again at once: their disks may be lost or rolled back.
     mutating func startOver(at now: Instant) {
         knowledge = [:]
         due = now
     }
 
-    /// Up to which change one of these peers has all.
+    /// The highest revision that any of these peers has in full.
     func bestRevision(among peers: [NodeID]) -> UInt64 {
         peers.reduce(0) { max($0, knowledge[$1]?.revision ?? 0) }
     }
 
-    /// All changes up to this one are on the disks of this node and of every peer in reach.
+    /// The revision up to which this node and every reachable peer have persisted all changes.
     ///
-    /// A peer whose disk takes nothing in counts as little as a dead one: else it would hold up the
-    /// collection everywhere, until the lock has no room for another task. It hears of what was
-    /// collected when it is back, as those do.
+    /// A peer with a stalled disk is ignored like a dead one; otherwise it would block collection
+    /// everywhere until the lock is full. Like a dead peer, it learns what was collected when it
+    /// recovers.
     func stableRevision(among peers: [NodeID], _ table: TaskTable) -> UInt64 {
         peers.reduce(table.writes.durableRevision) { stable, peer in
             let known = knowledge[peer] ?? PeerKnowledge()
@@ -56,7 +56,7 @@ struct TableRepair: Sendable {
 
     // MARK: Asking
 
-    /// Asks a peer whether it knows the same, unless probes tell; more often during a handover.
+    /// Sends a peer the digest, unless probes already carry it; more often during a handover.
     mutating func beginRound(
         _ table: TaskTable, _ handover: inout TableHandover?, _ io: inout TableIO
     ) {
@@ -80,10 +80,10 @@ struct TableRepair: Sendable {
         RangeComparison(tasks: table.tasks).begin(with: peer, &io)
     }
 
-    /// A probe has brought a peer's digest.
+    /// Handles a peer's digest that arrived on a probe or its reply.
     ///
-    /// The one that was probed acts when they differ; the other one learns from the answer alone. So
-    /// equal replicas say nothing to each other.
+    /// If the digests differ, only the probed node starts a repair. Equal replicas exchange no
+    /// further messages.
     mutating func compared(
         _ bytes: [UInt8], with peer: NodeID, isAnswer: Bool, _ table: TaskTable, _ io: inout TableIO
     ) {
@@ -97,7 +97,7 @@ struct TableRepair: Sendable {
         beginRangesIfDue(with: peer, table, &io)
     }
 
-    /// A peer asks whether this node knows the same.
+    /// Handles a peer's request to compare digests.
     mutating func asked(
         by peer: NodeID, _ theirs: TableDigest, _ table: TaskTable, _ io: inout TableIO
     ) {
@@ -105,7 +105,7 @@ struct TableRepair: Sendable {
         if !isAsking(peer, io) { compare(theirs, with: peer, isAsked: true, table, &io) }
     }
 
-    /// A peer says which changes its disk holds.
+    /// Handles the fingerprint of a peer's persisted context.
     mutating func heard(
         _ theirs: UInt64, from peer: NodeID, _ table: TaskTable, _ io: inout TableIO
     ) {
@@ -118,10 +118,10 @@ struct TableRepair: Sendable {
         }
     }
 
-    /// Whether this node has asked the peer just now, and is to answer for both.
+    /// Whether this node's recent request to the peer overrides the peer's own request.
     ///
-    /// When two ask each other at the same time, one question is enough: else all that either lacks
-    /// would travel twice.
+    /// If two nodes ask each other at once, one request is enough; otherwise all missing records
+    /// would be sent twice.
     private func isAsking(_ peer: NodeID, _ io: TableIO) -> Bool {
         guard let asked, asked.peer == peer else { return false }
         return io.now - asked.at < io.configuration.repairInterval * 0.25 && io.node < peer
@@ -137,7 +137,7 @@ struct TableRepair: Sendable {
         if theirs.collected != own.collected { offer(.collected, to: sender, table, &io) }
         guard theirs.context == own.context else { return offer(.context, to: sender, table, &io) }
         if isAsked { io.send(.same(context: theirs.context), to: sender) }
-        // The contexts agree and the records don't: one of them claims what it does not have.
+        // Equal contexts but different records: one context has a dot without its change.
         if theirs.collected == own.collected, theirs.records != own.records {
             RangeComparison(tasks: table.tasks).begin(with: sender, &io)
         }
@@ -167,7 +167,7 @@ struct TableRepair: Sendable {
                     from: bucket.lower, through: bucket.upper, upTo: table.writes.durableRevision)
             }
         }
-        // A few at a time, beginning anywhere, so that all get their turn.
+        // Send a few buckets at a time, from a random start, so that none starves.
         let first = differing.isEmpty ? 0 : Int(io.random.next() % UInt64(differing.count))
         for number in (differing[first...] + differing[..<first])
             .prefix(TableConfiguration.bucketsAtOnceMax)
@@ -179,7 +179,7 @@ struct TableRepair: Sendable {
         }
     }
 
-    /// Sends a stretch of a set on as many pages as it takes, to be sent what it lacks.
+    /// Sends a range of a dot set in pages, so that the peer replies with what is missing.
     func sendPages(
         of set: TableSet, from lower: Dot = .first, through upper: Dot = .last, wantsReply: Bool,
         to peer: NodeID, _ table: TaskTable, _ io: inout TableIO
@@ -199,7 +199,7 @@ struct TableRepair: Sendable {
         }
     }
 
-    /// Sends the collected births that a page lacks.
+    /// Replies with the dots of collected tasks that the peer's page lacks.
     func answerCollected(
         _ page: DotPage, to sender: NodeID, _ table: TaskTable, _ io: inout TableIO
     ) {
@@ -222,8 +222,8 @@ struct TableRepair: Sendable {
         for message in supply.messages() { io.send(message, to: peer) }
     }
 
-    /// Sends a peer what it lacks of the dots on a page, in portions; what does not fit follows
-    /// when it asks again.
+    /// Sends a peer the records for the dots that its page lacks, up to a size limit; the rest
+    /// follows on its next request.
     mutating func supply(
         _ peer: NodeID, lacking page: DotPage, _ table: TaskTable, _ io: inout TableIO
     ) {
@@ -235,8 +235,7 @@ struct TableRepair: Sendable {
         for (origin, interval) in own.subtracting(page.set, limit: TableMessage.voidsMax) {
             var lower = interval.lowerBound
             var isDone = false
-            // An interval may be absurdly long when a peer made it up: the work is bounded by what
-            // is known.
+            // A peer may have forged a huge interval, so iterate only over known dots.
             table.index.forEach(in: interval, of: origin) { sequence, id in
                 guard let record = table.tasks[id] else { return true }
                 guard supply.add(record) else { return false }
@@ -252,7 +251,7 @@ struct TableRepair: Sendable {
             guard !supply.isCut else { break }
             if !isDone { supply.void(lower...interval.upperBound, of: origin) }
         }
-        // A void may be a fold so old that its record names it no longer.
+        // An obsolete dot may belong to an old fold of results that its record has dropped.
         if supply.hasVoids, !table.parts.isEmpty { oldest = FoldRevisions.earliest }
         if !supply.isCut {
             let known = min(table.writes.durableRevision, oldest == .max ? .max : oldest &- 1)

@@ -1,17 +1,17 @@
 import CRDT
 import Model
 
-/// What a peer lacks, gathered into messages up to a bound.
+/// The records that a peer lacks, packed into a limited number of messages.
 struct TableSupply: Sendable {
     private let sizeBytesMax = TableConfiguration.messageSizeBytesMax
     private var parts: [TablePart] = []
     private var part = TablePart()
     private var ids: Set<TaskID> = []
     private var voids: [TableMessage.VoidDots] = []
-    /// Whether there is more than was gathered.
+    /// Whether the reply was truncated at its size limit.
     private(set) var isCut = false
 
-    /// Whether the peer lacks dots that stand for nothing here.
+    /// Whether the peer lacks dots that no local record has.
     var hasVoids: Bool { !voids.isEmpty }
 
     /// Adds a record once; returns whether there was room.
@@ -31,7 +31,7 @@ struct TableSupply: Sendable {
         return true
     }
 
-    /// Adds dots that stand for nothing any more.
+    /// Adds obsolete dots, which no record has any more.
     mutating func void(_ interval: ClosedRange<UInt64>, of origin: UInt64) {
         guard voids.count < TableMessage.voidsMax else {
             isCut = true
@@ -40,7 +40,7 @@ struct TableSupply: Sendable {
         voids.append((origin, interval))
     }
 
-    /// The messages; voids come with the last records, not before them.
+    /// The encoded messages; obsolete dots go in the last one, so never before the records.
     func messages() -> [[UInt8]] {
         guard part.count > 0 || !voids.isEmpty else { return [] }
         let head = TableMessage.recordsHead(voids: [], isMore: false)
@@ -49,24 +49,23 @@ struct TableSupply: Sendable {
     }
 }
 
-/// A large answer to a peer that may still be under way.
+/// A large reply to a peer that may still be in flight.
 ///
-/// Over a link that carries less than is asked for, the same records would be sent with each
-/// question, wait for each other, and for all else that goes there: who has not shown the last one
-/// yet is sent no more for a while.
+/// On a slow link, each request would resend the same records and delay all other traffic. So a
+/// peer that has not confirmed the last reply gets no more until a timeout.
 struct SupplyUnderWay: Sendable {
     private var last: Dot?
     private var until = Instant.zero
     private var wait = SupplyUnderWay.waitMin
 
-    /// Answers up to so many bytes may be repeated.
+    /// Replies up to this size are resent without backoff.
     static let sizeBytesMin = 64 << 10
-    /// How long the first answer has time to arrive; twice as long after each that did not.
+    /// The initial timeout for a reply to arrive; it doubles after each loss.
     static let waitMin: Duration = .seconds(2)
-    /// The longest time.
+    /// The longest timeout for a reply to arrive.
     static let waitMax: Duration = .seconds(64)
 
-    /// Whether more may be sent, now that the peer has told what it has.
+    /// Whether another reply may be sent, given the peer's latest page of dots.
     mutating func allowsAnother(after page: DotPage, at now: Instant) -> Bool {
         guard let last else { return true }
         if page.set.contains(last) {
@@ -75,14 +74,14 @@ struct SupplyUnderWay: Sendable {
             return true
         }
         guard now >= until else { return false }
-        // A page about other dots does not tell that the last one is lost.
+        // Only a page that covers `last` shows that the reply was lost.
         if page.lower <= last, last <= page.upper {
             wait = min(wait * 2, SupplyUnderWay.waitMax)
         }
         return true
     }
 
-    /// An answer was sent; `last` is the last dot that it carries.
+    /// Notes that a reply was sent; `last` is the last dot in it.
     mutating func begin(_ last: Dot, at now: Instant) {
         self.last = last
         until = now + wait

@@ -1,16 +1,16 @@
 package import Model
 
-/// What the nodes of a task's attempts keep of their files without storing them; it only grows.
+/// The folders of a task's attempts that nodes keep outside the blob store; grow-only.
 ///
-/// A node of an earlier release keeps the larger of two encodings of a field that it does not know. So
-/// the entries are ordered by their bytes, which makes a join at least as large as its parts.
+/// Earlier releases merge an unknown field by keeping the larger encoding. So the entries are
+/// ordered by their bytes, which makes a join at least as large as its inputs.
 package struct KeptFolders: Hashable, Sendable {
     /// Whether a folder is still there, or why not.
     package enum State: UInt8, Sendable {
         case kept = 0
         /// Its node's disk needed the room.
         case removed = 1
-        /// Its owner gave it up, or newer runs of its schedule have taken its place.
+        /// The owner discarded the folder, or newer runs of its schedule replaced it.
         case discarded = 2
     }
 
@@ -20,9 +20,9 @@ package struct KeptFolders: Hashable, Sendable {
         package let token: FencingToken
         /// Whether the folder is still there.
         package let state: State
-        /// The size of the new and changed files, without their holes.
+        /// The size of the new and changed files, excluding sparse holes.
         package let sizeBytes: UInt64
-        /// How many files and links those are; 0 if the attempt has changed nothing.
+        /// The number of new and changed files and links; 0 if the attempt changed nothing.
         package let entryCount: UInt64
 
         /// Describes a folder.
@@ -32,7 +32,7 @@ package struct KeptFolders: Hashable, Sendable {
         }
     }
 
-    /// How many folders a task has: those of the attempts that its record shows.
+    /// The most folders per task: one for each attempt that its record keeps.
     package static let countMax = TaskRecord.attemptsMax
 
     /// Newest first.
@@ -43,7 +43,7 @@ package struct KeptFolders: Hashable, Sendable {
     /// The folder of an attempt.
     package subscript(token: FencingToken) -> Entry? { entries.first { $0.token == token } }
 
-    /// Whether newer attempts leave no place for an attempt's folder.
+    /// Whether `countMax` newer folders have displaced this attempt's folder.
     package func hasOutlived(_ token: FencingToken) -> Bool {
         entries.count { $0.token > token } >= Self.countMax
     }
@@ -64,7 +64,7 @@ extension KeptFolders: WireCodable {
     /// Writes the entries without their count.
     package func encode(into writer: inout ByteWriter) { writer.raw(entries.flatMap(\.bytes)) }
 
-    /// Reads them, within their bound.
+    /// Reads at most `countMax` entries.
     package init(from reader: inout ByteReader) throws(CodecError) {
         while reader.remaining > 0 {
             guard entries.count < Self.countMax else { throw .outOfBounds }

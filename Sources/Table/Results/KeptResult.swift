@@ -1,30 +1,30 @@
 package import Model
 
-/// What a task's owner may come for: its outputs, a kept folder, or its last checkpoint unless it completed.
+/// A result to fetch: a task's outputs, a kept folder, or an incomplete task's last checkpoint.
 package struct KeptResult: Hashable, Sendable {
     /// The files.
     package let tree: FileTree
-    /// Whether they are a checkpoint.
+    /// Whether the result is a checkpoint.
     package let isCheckpoint: Bool
-    /// What has become of them.
+    /// Whether the result was fetched, discarded or removed.
     package let fate: ResultFate
     let place: ResultMarks.Place
 }
 
-/// How many results have which fate, and how large they are.
+/// The count and size of results, for each `ResultFate`.
 package struct ResultTally: Hashable, Sendable {
-    /// By the raw values of the fates; empty while all are zero.
+    /// Totals indexed by the raw value of `ResultFate`; empty while all are zero.
     private var parts: [SIMD4<UInt64>] = []
 
-    /// Some results together.
+    /// Totals over a set of results.
     package struct Sum: Hashable, Sendable {
-        /// How many there are.
+        /// The number of results.
         package let count: Int
-        /// How many of them are checkpoints.
+        /// How many of the results are checkpoints.
         package let checkpointCount: Int
-        /// The size of their files.
+        /// The total size of the results' files.
         package let sizeBytes: UInt64
-        /// How many files, folders and links they have.
+        /// The number of files, folders and links in the results.
         package let entryCount: UInt64
     }
 
@@ -42,7 +42,7 @@ package struct ResultTally: Hashable, Sendable {
 
     private static let zeros = ResultFate.allCases.map { _ in SIMD4<UInt64>() }
 
-    /// The results that have one of some fates.
+    /// The totals of the results whose fate satisfies `isWanted`.
     package func sum(where isWanted: (ResultFate) -> Bool = { _ in true }) -> Sum {
         let sum = zip(ResultFate.allCases, parts).filter { isWanted($0.0) }
             .reduce(SIMD4<UInt64>()) { $0 &+ $1.1 }
@@ -51,10 +51,10 @@ package struct ResultTally: Hashable, Sendable {
             entryCount: sum[3])
     }
 
-    /// The fate of the results that have come least far; `nil` if there are none.
+    /// The lowest `ResultFate` among the results; `nil` if there are none.
     package var fate: ResultFate? { zip(ResultFate.allCases, parts).first { $1[0] > 0 }?.0 }
 
-    /// Whether the owner may still come for any of them.
+    /// Whether the owner may still want to fetch any of the results.
     package var isAwaited: Bool { fate?.isAwaited == true }
 
     static func += (left: inout ResultTally, right: ResultTally) { left.combine(right, &+) }
@@ -73,13 +73,14 @@ package struct ResultTally: Hashable, Sendable {
 extension TaskRecord {
     var marks: ResultMarks { content.marks?.content ?? ResultMarks() }
 
-    /// Whether its containers have a `/work`; a rank's dependencies are in its task's record.
+    /// Whether the task's containers have a `/work`; assumed for a rank, whose dependencies are in
+    /// its task's record.
     var mayLeaveFiles: Bool {
         spec.files != nil || spec.dependencies.contains { $0.upload != nil }
             || !kind.standsForItself
     }
 
-    /// The results of a task or rank, whose end need not be confirmed yet.
+    /// The results of a task or rank, even before its close is committed.
     var ownResults: [KeptResult] {
         guard mayLeaveFiles, spec.arrayRole == nil else { return [] }
         let row = attempts.last { $0.started != nil }
@@ -90,7 +91,7 @@ extension TaskRecord {
         }
     }
 
-    /// The results of one chunk, with their fates by this result page.
+    /// The results of one chunk, with the fates that this result page records.
     package func keptResults(of chunk: ChunkResult, at position: Int) -> [KeptResult] {
         guard chunk.hasResults else { return [] }
         let outputs = chunk.outputs

@@ -1,19 +1,19 @@
 package import Model
 
-/// What has become of a result; of several marks, the last case counts.
+/// The status of a result; if it has several marks, the highest case wins.
 package enum ResultFate: UInt8, Comparable, CaseIterable, Sendable {
     /// Nobody has fetched it.
     case unfetched
-    /// Nobody has, and a node has removed the last copy that it could find.
+    /// Unfetched, and a node has removed the last copy that it could find.
     case removed
-    /// Newer runs of its schedule have taken its place.
+    /// Newer runs of the schedule have replaced the result.
     case outdated
-    /// Its owner has given it up.
+    /// The owner has discarded the result.
     case discarded
-    /// All of it is on a disk of its owner's.
+    /// The owner has downloaded the whole result.
     case fetched
 
-    /// Whether its owner may still come for it.
+    /// Whether the owner may still want to fetch the result.
     package var isAwaited: Bool { self <= .removed }
 
     /// Orders by precedence.
@@ -24,17 +24,17 @@ package enum ResultFate: UInt8, Comparable, CaseIterable, Sendable {
 
 /// When, where and why an unfetched result was removed.
 package struct ResultRemoval: Hashable, Sendable {
-    /// What there was no room in.
+    /// The storage limit that forced the removal.
     package enum Cause: UInt8, Sendable {
         case fullDisk = 1
         case filesMax = 2
     }
 
-    /// By that node's clock.
+    /// When the result was removed, by the removing node's clock.
     package let time: WallTime
     /// The node that had the last copy.
     package let node: NodeID
-    /// Why it could not keep it.
+    /// Why the node could not keep the result.
     package let cause: Cause
 
     fileprivate var bytes: [UInt8] {
@@ -46,10 +46,10 @@ package struct ResultRemoval: Hashable, Sendable {
     }
 }
 
-/// The fates of a record's results; they only grow.
+/// The `ResultFate` of each of a record's results; grow-only.
 ///
-/// A node of an earlier release keeps the larger of two encodings of a field that it does not know. So
-/// every part is ordered by its bytes, which makes a join at least as large as its parts.
+/// Earlier releases merge an unknown field by keeping the larger encoding. So every part is ordered
+/// by its bytes, which makes a join at least as large as its inputs.
 struct ResultMarks: Hashable, Sendable {
     /// Names one result: a task's by its digest, and a chunk's by its position on the page.
     struct Place: Hashable, Sendable {
@@ -71,7 +71,7 @@ struct ResultMarks: Hashable, Sendable {
     /// How many entries are kept; a page needs 18 at most, and a task far fewer.
     private static let entriesMax = 32
 
-    /// When the owner last fetched or gave up something, in milliseconds; 0 for never.
+    /// When the owner last fetched or discarded a result, in milliseconds; 0 for never.
     private var releasedMilliseconds: UInt64 = 0
     /// The latest removal.
     private(set) var removal: ResultRemoval?
@@ -80,14 +80,14 @@ struct ResultMarks: Hashable, Sendable {
 
     init() {}
 
-    /// Gives some results a fate.
+    /// Marks the results at `places` with `fate`.
     init(_ fate: ResultFate, of places: [Place], at time: WallTime, removal: ResultRemoval? = nil) {
         if !fate.isAwaited { releasedMilliseconds = UInt64(clamping: time.milliseconds) }
         self.removal = removal
         add(places.map { Entry(fate: fate, word: $0.word, bits: $0.bit) })
     }
 
-    /// When a result last ceased to be awaited.
+    /// When a result was last fetched, discarded or outdated.
     var released: WallTime? {
         releasedMilliseconds == 0 ? nil : WallTime(milliseconds: Int64(releasedMilliseconds))
     }
@@ -148,7 +148,7 @@ extension ResultMarks: WireCodable {
     }
 
     init(from reader: inout ByteReader) throws(CodecError) {
-        // Far beyond any clock, and low enough for sums of times.
+        // The limit is far above any real time, yet sums of times can't overflow.
         func milliseconds() throws(CodecError) -> UInt64 {
             let value = try reader.fixed64()
             guard value < 1 << 62 else { throw .outOfBounds }

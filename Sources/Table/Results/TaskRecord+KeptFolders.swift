@@ -1,11 +1,11 @@
 package import Model
 
-/// Which of a task's results are not, or not only, those of its outcome (decision 115).
+/// A task's results other than those in its committed outcome (decision 115).
 extension TaskRecord {
-    /// The folders that nodes keep of its attempts.
+    /// The folders of the task's attempts that nodes keep on disk.
     package var keptFolders: KeptFolders { content.keptFolders?.content ?? KeptFolders() }
 
-    /// The folder that stands in for outputs: the newest, unless that or a later attempt has left better.
+    /// The newest kept folder, used as the result unless outputs or a later success supersede it.
     package var resultFolder: KeptFolders.Entry? {
         guard let entry = keptFolders.entries.first(where: { $0.entryCount > 0 }),
             row(entry.token)?.started != nil, completeAttempt == nil,
@@ -18,7 +18,7 @@ extension TaskRecord {
         return isSuperseded ? nil : entry
     }
 
-    /// An earlier attempt that completed although its task did not, since the cluster did not hear of it.
+    /// An earlier attempt that succeeded unnoticed, in a task that did not end as complete.
     package var completeAttempt: AttemptRow? {
         guard let outcome, outcome.kind != .complete, kind.startsAlone, kind.owner == nil
         else { return nil }
@@ -29,7 +29,7 @@ extension TaskRecord {
         }
     }
 
-    /// The last attempt of an ended task, if its node has yet to say what it has left.
+    /// The last attempt of an ended task, if its node has not yet reported its files.
     package var unreportedAttempt: AttemptRow? {
         guard let outcome, outcome.reason.outputs.isEmpty, spec.files != nil,
             outcome.kind == .lost || outcome.kind == .canceled,
@@ -39,10 +39,10 @@ extension TaskRecord {
         return row
     }
 
-    /// What stands for an attempt's folder where a stored result has its digest.
+    /// A synthetic digest that identifies an attempt's kept folder as a result.
     package func name(ofFolder token: FencingToken) -> BlobDigest {
         var writer = ByteWriter()
-        // Marks go by the first eight bytes.
+        // `ResultMarks` uses only the first eight bytes.
         writer.fixed64(token.index &+ UInt64(token.generation) << 48)
         writer.fixed64(UInt64(token.generation))
         writer.raw(id.value.bytes)
@@ -50,9 +50,9 @@ extension TaskRecord {
         return name
     }
 
-    /// The results beside `ownResults`: the complete attempt's files, or else the result folder.
+    /// The results besides `ownResults`: the files of `completeAttempt`, or else `resultFolder`.
     ///
-    /// An empty folder holds the place of an unreported attempt's.
+    /// An unreported attempt gets an empty folder as a placeholder.
     var otherResults: [KeptResult] {
         guard content.keptFolders != nil || outcome?.kind ?? .complete != .complete else {
             return []
@@ -70,7 +70,7 @@ extension TaskRecord {
         ]
     }
 
-    /// Whether a node keeps a folder of one of its attempts, or may yet say so.
+    /// Whether a node keeps the folder of one of the task's attempts, or may yet report one.
     var mayHaveKeptFolders: Bool {
         spec.files != nil
             && (content.keptFolders != nil || outcome?.reason.outputs.failure != nil

@@ -1,17 +1,17 @@
 import CRDT
 package import Model
 
-/// A change of what has become of some results.
+/// A request to change the `ResultFate` of some results.
 package struct ResultMarking: Sendable {
     /// The task or array.
     package var task: TaskID
-    /// Their new fate.
+    /// The results' new status.
     package var fate: ResultFate
-    /// Which of its results; `nil` for all, also those that a single task has yet to leave.
+    /// The results to mark; `nil` for all, including a single task's future results.
     package var trees: Set<BlobDigest>?
-    /// On which of an array's result pages they are; `nil` for any.
+    /// The array's result pages to search; `nil` for all.
     package var pages: Set<Int>?
-    /// Why this node removes them, if it does.
+    /// Why this node removes the results, if it does.
     package var cause: ResultRemoval.Cause?
 
     /// Describes a change.
@@ -24,13 +24,13 @@ package struct ResultMarking: Sendable {
     }
 }
 
-/// What has become of all results of an ended task, array or chunk.
+/// The status of all results of an ended task, array or chunk.
 package struct ResultSummary: Hashable, Sendable {
-    /// Their fates and sizes.
+    /// The results' counts and sizes, by status.
     package var tally = ResultTally()
-    /// When one of them last ceased to be awaited.
+    /// When a result was last fetched, discarded or outdated.
     package var released: WallTime?
-    /// The latest removal of one of them.
+    /// The latest removal of a result.
     package var removal: ResultRemoval?
 
     /// Describes a task without results.
@@ -42,11 +42,11 @@ package struct ResultSummary: Hashable, Sendable {
     }
 }
 
-/// Finds and marks results, and has the history keep the tasks whose results are awaited.
+/// Finds and marks results, and keeps tasks with unfetched results in the history.
 extension TaskTable {
     // MARK: Queries
 
-    /// The results that a record itself names, once it has ended; a chunk's are marked on its page.
+    /// The results listed in an ended record itself; a chunk's marks are on its result page.
     package func keptResults(of record: TaskRecord) -> [KeptResult] {
         guard record.mayLeaveFiles, record.close != nil else { return [] }
         guard let chunk = record.spec.chunk else { return record.ownResults + record.otherResults }
@@ -56,7 +56,7 @@ extension TaskTable {
             + record.otherResults
     }
 
-    /// Whether all that a task, rank or chunk leaves is given up, by its owner or for newer runs.
+    /// Whether all results of a task, rank or chunk are discarded, or outdated by newer runs.
     package func isGivenUp(_ record: TaskRecord) -> Bool {
         [record, record.spec.chunk.flatMap(page)].contains {
             $0.map { !$0.marks.fate(of: .all).isAwaited } == true
@@ -73,7 +73,7 @@ extension TaskTable {
         }
     }
 
-    /// What has become of the results of a task with its ranks, of an array, or of a chunk.
+    /// The status of the results of a task and its ranks, of an array, or of a chunk.
     package func resultSummary(of record: TaskRecord) -> ResultSummary {
         var summary = ResultSummary()
         summary.tally = resultTally(of: record)
@@ -99,10 +99,10 @@ extension TaskTable {
         return max(end, summary.released ?? end) + closed.retention(of: record)
     }
 
-    /// The ended tasks whose owners may still come for a result.
+    /// The ended tasks with results that their owners may still fetch.
     package var awaitedTasks: Set<TaskID> { closed.awaited }
 
-    /// The nodes that keep an awaited result of a task or array unstored, or have yet to say so.
+    /// The nodes that have an unfetched result outside the blob store, or may yet report one.
     package func keepers(ofResultsOf task: TaskID) -> [(node: NodeID, hasReported: Bool)] {
         (tasks[task].map { markedRecords(of: $0) } ?? []).compactMap { record in
             guard record.otherResults.contains(where: \.fate.isAwaited) else { return nil }
@@ -113,18 +113,18 @@ extension TaskTable {
         }
     }
 
-    /// The tasks whose awaited results will soon go with them, oldest first.
+    /// The tasks that will soon be collected with unfetched results, oldest first.
     package func expiringResults(atMost count: Int, at now: Instant) -> [TaskID] {
         closed.expiring(atMost: count, at: now).filter { tasks[$0]?.spec.owningSchedule == nil }
     }
 
-    /// Whether tasks with awaited results have nearly filled what the history has room for.
+    /// Whether tasks with unfetched results have nearly filled the history.
     package var isCrowdedWithResults: Bool { closed.isCrowded(tasksMax: configuration.tasksMax) }
 
     /// The count of this node's changes so far.
     package var changeCount: UInt64 { revision }
 
-    /// Whether so many changes are on disk, or the disk takes none.
+    /// Whether the first `changeCount` changes are on disk, or disk writes are failing.
     package func hasWritten(_ changeCount: UInt64) -> Bool {
         writes.durableRevision >= changeCount || writes.refused != nil
     }
@@ -153,20 +153,20 @@ extension TaskTable {
 
     // MARK: Changes
 
-    /// Gives results a fate, unless they have come further already.
+    /// Sets the fate of results, unless they already have a higher one.
     mutating func mark(_ marking: ResultMarking, wall: WallTime, at now: Instant) {
         guard let task = tasks[marking.task], task.mayLeaveFiles else { return }
-        // A chunk is marked on its page, so that must have it.
+        // A chunk's marks are on its result page, so fold the chunk into the page first.
         if task.spec.array != nil { fold(task.id, at: now) }
         let removal = marking.cause.map { ResultRemoval(time: wall, node: node, cause: $0) }
         for record in markedRecords(of: task, pages: marking.pages) {
             var places = record.marks.fate(of: .all) < marking.fate ? [ResultMarks.Place.all] : []
             if let trees = marking.trees {
-                // Without patterns, the outputs have all that is in the checkpoint.
+                // Without download patterns, the outputs include the checkpoint's files.
                 let isCovering =
                     marking.fate == .fetched && task.spec.files?.downloads.isEmpty != false
                 var groups = record.pagedResults + [record.ownResults, record.otherResults]
-                // What a needless rerun has left goes with the complete attempt's files.
+                // Fetching the successful attempt's files also releases a needless rerun's.
                 if marking.fate == .fetched,
                     record.completeAttempt?.outputs.files.map({ trees.contains($0.digest) }) == true
                 {
@@ -187,7 +187,7 @@ extension TaskTable {
         }
     }
 
-    /// Tells the history whether the results of a record's task are awaited.
+    /// Updates in the history whether the record's task has unfetched results.
     mutating func reviewResults(after record: TaskRecord, at now: Instant) {
         if record.close != nil, let chunk = record.spec.chunk, record.spec.files != nil {
             parts.setResults(ResultTally(record.otherResults), of: chunk)
@@ -200,7 +200,7 @@ extension TaskTable {
         restartRetention(of: task.id, at: now)
     }
 
-    /// Whether the owner of an ended task may still come for a result.
+    /// Whether the owner of an ended task may still fetch a result.
     func isAwaited(_ task: TaskRecord) -> Bool {
         task.kind.standsForItself && resultTally(of: task).isAwaited
             && !configuration.mutation.isOn(.collectsUnfetchedTasks)

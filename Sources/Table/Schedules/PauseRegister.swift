@@ -1,9 +1,8 @@
 package import Model
 
-/// Whether a schedule is paused, and when it was last resumed; both only grow.
+/// Whether a schedule is paused, and when it was last resumed; grow-only.
 ///
-/// Of two changes that did not see each other, the one with more changes behind it wins. With equally
-/// many, the pause wins.
+/// Of two concurrent changes, the one with more predecessors wins. In a tie, the pause wins.
 package struct PauseRegister: Hashable, Sendable {
     /// Odd while paused.
     private var version: UInt32 = 0

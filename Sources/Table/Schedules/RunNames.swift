@@ -1,18 +1,19 @@
 package import Model
 
-/// The IDs and births of a schedule's runs, which all nodes derive alike.
+/// The IDs and birth dots of a schedule's runs, which all nodes derive identically.
 ///
-/// Neither depends on time zone data, or on `ScheduleSpec.start`: a client that repeats a submission
-/// may get another start from each node. A birth's sequence counts the expression's matches since
-/// 1970, so the births of consecutive runs form one interval.
+/// Neither depends on time zone data, or on `ScheduleSpec.start`: a client that repeats a
+/// submission may get another start from each node. A dot's sequence counts the cron expression's
+/// matches since 1970, so the dots of consecutive runs form one interval.
 ///
-/// The second runs of a repeated hour have names of their own, so they shift no other run's.
+/// Second runs in an hour that daylight saving repeats have separate IDs and dots, so they shift no
+/// other run's.
 package struct RunNames: Hashable, Sendable {
     /// The schedule.
     package let schedule: TaskID
-    /// Whether these are the names of the second runs.
+    /// Whether this names the second runs in an hour that daylight saving repeats.
     package let areRepeats: Bool
-    /// The origin of its runs' births.
+    /// The origin of the runs' submission dots.
     package let origin: UInt64
 
     /// A sequence above that of every run; it is collected with the run that ends the schedule.
@@ -25,9 +26,10 @@ package struct RunNames: Hashable, Sendable {
         origin = RunNames.hash(schedule, areRepeats ? -2 : -1).high
     }
 
-    /// The ID of the run that is due at a local time: a UUID of version 8 with that time, read as UTC.
+    /// The ID of the run that is due at a local time: a version 8 UUID with that time, read as UTC.
     ///
-    /// A second run has a time in the last second of its hour, so that it sorts after the first runs.
+    /// A second run in a repeated hour gets a time in the hour's last second, to sort after the
+    /// first runs.
     package func id(due: LocalMinute) -> TaskID {
         let bits = RunNames.hash(schedule, areRepeats ? -3 - due.value : due.value)
         let (hour, minute) = UInt64(clamping: due.value).quotientAndRemainder(dividingBy: 60)
@@ -36,12 +38,12 @@ package struct RunNames: Hashable, Sendable {
         return TaskID(Wide128(high: high, low: 1 << 63 | bits.low >> 2))
     }
 
-    /// The birth of the run with this sequence.
+    /// The submission dot of the run with this sequence number.
     package func birth(_ sequence: UInt64) -> BirthDot {
         BirthDot(origin: BootID(origin), sequence: sequence)
     }
 
-    /// Whether a submission may stand under an ID: a run must have its derived ID and origin.
+    /// Whether a submission is valid for an ID: a run must have its derived ID and origin.
     static func fits(_ submission: TaskRecord.Submission, _ id: TaskID) -> Bool {
         guard let due = submission.spec.due, let schedule = submission.spec.owningSchedule else {
             return true

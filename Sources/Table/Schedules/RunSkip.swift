@@ -1,18 +1,18 @@
 package import Model
 
-/// The close of a run that does not start, which also covers the runs that directly follow it.
+/// The close of a skipped run, which also covers the runs that directly follow it.
 ///
-/// No node gives a run a record before it has seen the earlier ones closed or started, so nobody
-/// can claim a covered run. That makes one close enough for a year of missed minutes.
+/// No node creates a run's record before it has seen the earlier runs closed or started, so nobody
+/// can claim a covered run. One close is thus enough for a year of missed minutes.
 ///
-/// It travels as the outcome's reason, the only part that table, lock and recovery all carry.
+/// It is stored in the outcome's reason, the only field that table, lock and recovery all carry.
 package struct RunSkip: Hashable, Sendable {
     /// Why the runs are skipped.
     package let cause: OutcomeReason.Skip
     /// How many runs are skipped, this one included; 1 for `removed`.
     package let count: UInt64
 
-    /// Makes a skip of so many runs.
+    /// Makes a skip of `count` runs.
     package init(_ cause: OutcomeReason.Skip, count: UInt64 = 1) {
         self.cause = cause
         self.count = count
@@ -32,7 +32,7 @@ package struct RunSkip: Hashable, Sendable {
             kind: .canceled, reason: OutcomeReason(.skipped(cause, laterRuns: max(count, 1) - 1)))
     }
 
-    /// The sequences of the skipped runs' births, given the first.
+    /// The sequence numbers of the skipped runs, given the first.
     package func sequences(from first: UInt64) -> ClosedRange<UInt64> {
         let end = RunNames.endSequence
         return first...(cause == .removed ? end : min(first + count - 1, end))

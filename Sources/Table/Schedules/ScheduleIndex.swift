@@ -15,7 +15,7 @@ package struct ScheduleIndex: Sendable {
     /// The schedules of which a run has ended since `takeGrown`.
     private var grown: Set<TaskID> = []
 
-    /// Enters a record that is new, or has got its close.
+    /// Indexes a record that is new or newly closed.
     mutating func update(_ record: TaskRecord) {
         guard let role = record.spec.scheduleRole else { return }
         switch role {
@@ -48,7 +48,7 @@ package struct ScheduleIndex: Sendable {
     /// A schedule's runs in rising order.
     func runs(of schedule: TaskID) -> [TaskID] { runs[schedule]?.all.sorted() ?? [] }
 
-    /// Those of them without a close.
+    /// A schedule's unclosed runs in rising order.
     package func openRuns(of schedule: TaskID) -> [TaskID] { runs[schedule]?.open.sorted() ?? [] }
 
     /// How many ended runs each schedule keeps, so that all fill about a quarter of the history at most.

@@ -3,7 +3,7 @@ package import Model
 
 /// A change that a node makes to a schedule's records.
 package struct ScheduleWrite: Sendable {
-    /// The two changes.
+    /// The kind of change.
     package enum Kind: Sendable {
         /// Give a run its record, unless it has one or was collected.
         case run(TaskID, TaskRecord.Submission)
@@ -17,7 +17,7 @@ package struct ScheduleWrite: Sendable {
     package init(kind: Kind) { self.kind = kind }
 }
 
-/// What only schedules and their runs have.
+/// Properties of schedules and their runs.
 extension TaskRecord {
     /// Whether this is a schedule, which never runs.
     package var isSchedule: Bool { spec.schedule != nil }
@@ -31,7 +31,7 @@ extension TaskRecord {
     /// Whether some attempt's program has started.
     package var hasStarted: Bool { content.rows.values.contains { $0.row.started != nil } }
 
-    /// Whether a schedule is paused, and since when.
+    /// Whether a schedule is paused, and when it was last resumed.
     package var pause: PauseRegister { content.pause?.content ?? PauseRegister() }
 
     /// Whether this is a run that its schedule may still hold back or skip.
@@ -68,12 +68,12 @@ extension TaskTable {
         schedules.runs(of: schedule).compactMap { tasks[$0] }
     }
 
-    /// Those of them without a close.
+    /// A schedule's unclosed runs in rising order.
     package func openRuns(of schedule: TaskID) -> [TaskRecord] {
         schedules.openRuns(of: schedule).compactMap { tasks[$0] }
     }
 
-    /// The end of the stretch of collected births that has this one; `nil` if it is not collected.
+    /// The last sequence in the collected interval that contains `birth`; `nil` if not collected.
     package func lastCollected(from birth: BirthDot) -> UInt64? {
         guard isCollected(birth) else { return nil }
         return collected.interval(joining: birth.sequence...birth.sequence, of: birth.origin.value)
@@ -82,9 +82,9 @@ extension TaskTable {
 
     // MARK: Collection
 
-    /// Collects the runs that a skip covers in the same step as the run that has the skip.
+    /// Collects the runs that a skip covers together with the run that records the skip.
     ///
-    /// A node that learned only of the first would take the second for the next one to start.
+    /// Otherwise a node could learn of only the first run's collection, and start the second.
     mutating func collectSkippedRuns(of record: TaskRecord) {
         guard let skip = record.skip, !configuration.mutation.isOn(.forgetsSkippedRuns) else {
             return
@@ -92,10 +92,10 @@ extension TaskTable {
         collect(skip.sequences(from: record.birth.sequence), of: record.birth.origin.value)
     }
 
-    /// Whether a run that the lock has collected stays until a peer's table says so too.
+    /// Whether a run that the lock has collected must stay until a peer's table collects it too.
     ///
-    /// Only that tells which later runs its close covered. A removed schedule does not wait: it starts
-    /// nothing, and must be able to end even if those tables are lost.
+    /// Only a table knows which later runs the close covered. A removed schedule does not wait: it
+    /// starts nothing, and must be able to end even if those tables are lost.
     func awaitsSkippedRuns(_ record: TaskRecord) -> Bool {
         guard record.due != nil, let schedule = record.spec.owningSchedule else { return false }
         return tasks[schedule]?.isCancelRequested == false
@@ -109,7 +109,7 @@ extension TaskTable {
                 run.closed.map { TaskHistory.Rank(closed: $0, id: run.id) }
             }
             let kept = schedules.keptRunCount(historyCount: historyCount)
-            // Runs that have left nothing to fetch do not displace those that have.
+            // Runs with nothing to fetch do not displace runs with unfetched results.
             let awaited = ended.filter { closed.awaited.contains($0.id) }.sorted().suffix(kept)
             for rank in ended.sorted().dropLast(kept) where !awaited.contains(rank) {
                 closed.evict(rank, at: now)
@@ -119,6 +119,6 @@ extension TaskTable {
 }
 
 extension TaskKind {
-    /// A schedule only stands for its runs, which are tasks like any other.
+    /// A schedule is only a template for its runs, which are plain tasks.
     static var schedule: TaskKind { TaskKind(hasState: false, runs: false, isQueued: false) }
 }

@@ -1,12 +1,12 @@
 import Model
 
-/// Which tasks without a close depend on each parent, and which parents are kept only for them.
+/// Indexes unclosed tasks by the parents they depend on, so that those are not collected.
 ///
-/// A retry needs the arrays that it continues for as long as it is in the table itself.
+/// A retry also keeps the arrays that it continues, for as long as the retry is in the table.
 struct DependentIndex: Sendable {
     private var dependents: [TaskID: Set<TaskID>] = [:]
     private var retries: [TaskID: Set<TaskID>] = [:]
-    /// Parents that are due for collection; they have no timer meanwhile.
+    /// Parents that are due for collection but still needed; they have no timer meanwhile.
     private var held: Set<TaskID> = []
 
     /// Adds an open task.
@@ -43,7 +43,7 @@ struct DependentIndex: Sendable {
         }
     }
 
-    /// Holds a parent that is due if a task needs it; returns whether one does.
+    /// Defers a parent's collection if a task needs it; returns whether it was deferred.
     mutating func hold(_ parent: TaskID) -> Bool {
         guard isNeeded(parent) || retries[parent] != nil else { return false }
         held.insert(parent)

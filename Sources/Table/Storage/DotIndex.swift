@@ -1,10 +1,10 @@
 import CRDT
 import Model
 
-/// Which task a dot belongs to, one ordered map per origin.
+/// Maps dots to tasks, with one ordered map per origin.
 ///
-/// Sequences of one origin rise, and so fill their chunks; in one map for all, those of an origin
-/// would go between those of others and leave half of each chunk empty.
+/// An origin's sequences rise, so appends fill the map's chunks. In one shared map, inserts would
+/// land in the middle and leave each chunk half empty.
 struct DotIndex: Sendable {
     /// A task in the index: searched by range, but never compared.
     struct Entry: Fingerprinted, Sendable {
@@ -12,7 +12,7 @@ struct DotIndex: Sendable {
         var fingerprint: UInt64 { 0 }
     }
 
-    /// Sorted; none without a dot.
+    /// The origins that have at least one dot, sorted.
     private(set) var origins: [UInt64] = []
     private(set) var maps: [RangedMap<UInt64, Entry>] = []
     private(set) var count = 0

@@ -1,9 +1,9 @@
 package import CRDT
 import Model
 
-/// Names this node's changes and submissions.
+/// Issues the dots for this node's changes and submissions.
 struct DotIssuer: Sendable {
-    /// Under which name this life draws dots, and counts births.
+    /// The origin of the dots that this process instance issues.
     private(set) var origin: UInt64
     private var lastSequence: UInt64 = 0
     private var lastBirth: UInt64 = 0
@@ -20,14 +20,14 @@ struct DotIssuer: Sendable {
         return BirthDot(origin: BootID(origin), sequence: lastBirth)
     }
 
-    /// Draws a new origin when somebody has dots or births of this one that were never issued.
+    /// Switches to a new origin if a peer has a dot of this origin that was never issued here.
     ///
-    /// A clone of this process draws them too, or a peer made them up. What is issued from now on
-    /// is neither the clone's nor already said to be known or collected.
+    /// A duplicate of this process issued the dot, or a peer forged it. New dots then can't collide
+    /// with the duplicate's, or with dots already marked as known or collected.
     mutating func heed(_ sequence: UInt64, of origin: UInt64, isBirth: Bool, _ io: inout TableIO) {
         guard origin == self.origin, sequence > (isBirth ? lastBirth : lastSequence) else { return }
         guard !io.configuration.mutation.isOn(.reusesOrigin) else { return }
-        // A clone has the same generator: the time at which it notices is its own.
+        // Mix in the time, because a duplicate process has the same random generator.
         self.origin = io.random.next() ^ Fingerprint.mix(UInt64(bitPattern: io.now.nanoseconds))
         lastSequence = 0
         lastBirth = 0
@@ -36,6 +36,6 @@ struct DotIssuer: Sendable {
 }
 
 extension BirthDot {
-    /// The birth as a plain dot, for sets of them.
+    /// The birth dot as a plain `Dot`, for use in a `DotSet`.
     package var dot: Dot { Dot(origin: origin.value, sequence: sequence) }
 }

@@ -3,9 +3,9 @@ package struct HistoryLimits: Hashable, Sendable {
     /// How long an ended task is kept unless the task or the operator says otherwise.
     package static let defaultRetention: Duration = .seconds(7 * 86_400)
 
-    /// How long an ended task is kept while its results are awaited; `nil` for as long as others.
+    /// How long an ended task with unfetched results is kept; `nil` for the normal retention.
     ///
-    /// Once they are fetched, its ordinary retention begins. A task's own retention outranks both.
+    /// The normal retention starts once they are fetched. A task's own retention overrides both.
     package var awaitedRetention: Duration? = .seconds(90 * 86_400)
     /// How many of the newest ended tasks are kept; `nil` for any number.
     ///

@@ -1,22 +1,22 @@
 import Model
 
-/// For how long this node has run in all its lives, in whole minutes: the clock of retentions.
+/// This node's total running time across restarts, in minutes: the clock for retention.
 ///
-/// A wall clock may be wrong, and a monotonic one begins anew with its machine. The disk keeps the
-/// count in the row of each ended task, and by itself: ever more rarely, so that it stays quiet. What
-/// a stop takes from the count makes ended tasks stay longer, never shorter.
+/// A wall clock may be wrong, and a monotonic one resets on reboot. The count is saved in each
+/// ended task's row, and in its own row at growing intervals to keep the disk idle. Time lost in a
+/// stop only makes ended tasks stay longer.
 struct RunningTime: Sendable {
     private let start: Instant
-    /// Of earlier lives, as far as the disk tells.
+    /// The running time of earlier process instances, as saved on disk.
     private var earlierMinutes: UInt32 = 0
-    /// When the count is to be written by itself again.
+    /// When the count's own row is next due to be written.
     private(set) var writeDue: Instant
 
-    /// Where the count ends, after 31 years: a record has three bytes for it.
+    /// The largest count, 31 years: a record has three bytes for it.
     static let minutesMax: UInt32 = 1 << 24 - 1
-    /// How often the count is written by itself in a life that has just begun.
+    /// The shortest interval between writes of the count's own row.
     static let writeInterval: Duration = .seconds(300)
-    /// Later, so much of a life is waited for: a stop takes a fifth of it at most.
+    /// The write interval as a share of uptime, so a stop loses at most a fifth of the uptime.
     static let runningTimeShareWaited = 0.25
 
     init(startingAt now: Instant) {
@@ -24,25 +24,25 @@ struct RunningTime: Sendable {
         writeDue = now + RunningTime.writeInterval
     }
 
-    /// The count at a time of this life.
+    /// The total running time at `now`.
     func minutes(at now: Instant) -> UInt32 {
         let minutes = Int64(earlierMinutes) + (now - start).nanoseconds / 60_000_000_000
         return min(UInt32(clamping: minutes), RunningTime.minutesMax)
     }
 
-    /// The disk says that the count has been as high: it goes on from there, or from higher.
+    /// Continues from a count read from disk, unless a higher one is known.
     mutating func resume(from minutes: UInt32) {
         earlierMinutes = max(earlierMinutes, minutes)
     }
 
-    /// For how long the node had run, when this life began, since an earlier one's count.
+    /// The running time between a saved count and this process's start.
     ///
-    /// Whatever was counted then may have come at the end of its minute.
+    /// Subtracts a minute, since the count may have been taken at the end of its minute.
     func ran(since minutes: UInt32) -> Duration {
         .seconds(60 * max(Int64(earlierMinutes) - Int64(minutes) - 1, 0))
     }
 
-    /// The count is written now.
+    /// Notes that the count was written, and schedules the next write.
     mutating func written(at now: Instant) {
         writeDue =
             now + max(RunningTime.writeInterval, (now - start) * RunningTime.runningTimeShareWaited)
@@ -52,7 +52,7 @@ struct RunningTime: Sendable {
 
     private static let key: [UInt8] = [1]
 
-    /// The count's own row.
+    /// The write that saves the count in its own row.
     static func row(_ minutes: UInt32) -> DurableWrite {
         var value = ByteWriter()
         value.varint(UInt64(minutes))
@@ -64,7 +64,7 @@ struct RunningTime: Sendable {
         UInt32(truncatingIfNeeded: try reader.varint(max: UInt64(minutesMax)))
     }
 
-    /// Goes on from the count's own row; without one, ended tasks tell.
+    /// Restores the count from its own row; without one, ended tasks' rows supply it.
     mutating func restore(_ image: DurableImage) {
         guard let value = image.value(of: RunningTime.key, in: .runningTime) else { return }
         var reader = ByteReader(value)

@@ -1,13 +1,13 @@
 import CRDT
 import Model
 
-/// The rows on disk of the two sets of dots: one for each interval, so that a change of a large
-/// set writes little.
+/// The database rows of the two dot sets: one per interval, so that a change to a large set writes
+/// little.
 ///
-/// Each row tells the truth by itself: it is made from what is on disk already and from what the
-/// same write brings, so that no failed write makes a later one claim too much.
+/// Each row covers only dots that are already on disk or in the same write, so a failed write never
+/// makes a later row overstate the set.
 enum TableRow {
-    /// Whole sets of an origin in one row each, as the first version wrote them; still read.
+    /// The first version's format, with an origin's whole set in one row; still read.
     private static let legacyContext: UInt8 = 1
     private static let legacyCollected: UInt8 = 2
     private static let context: UInt8 = 3
@@ -22,7 +22,7 @@ enum TableRow {
                 let whole = known.interval(joining: interval, of: origin)
                 let key = key(of: set, origin: origin, lower: whole.lowerBound)
                 if whole.lowerBound < whole.upperBound {
-                    // Rows of parts, which writes under way at the same time may have left.
+                    // Delete the rows of subintervals, which concurrent writes may have left.
                     let last = self.key(of: set, origin: origin, lower: whole.upperBound)
                     writes.append(.deleteRange(.context, from: key + [0], to: last + [0]))
                 }
@@ -41,7 +41,7 @@ enum TableRow {
         return key.bytes
     }
 
-    /// Reads a row of either kind.
+    /// Reads a row in the current or the legacy format.
     static func read(_ row: DurableImage.Row) throws(CodecError) -> (set: TableSet, dots: DotSet) {
         var key = ByteReader(row.key)
         var value = ByteReader(row.value)

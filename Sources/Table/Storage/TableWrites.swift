@@ -1,33 +1,32 @@
 import CRDT
 import Model
 
-/// What changes on disk, and what hangs on it.
+/// The table's pending disk writes, and the acknowledgements that wait for them.
 ///
-/// Events gather in `next`, which is written at once unless many writes are under way: on a slow
-/// disk, changes wait here, each task once, instead of in a queue that grows.
+/// Changes accumulate in `next`, which is written at once unless many writes are in flight. On a
+/// slow disk they thus coalesce per task, instead of growing a queue.
 package struct TableWrites: Sendable {
     /// What one write, or several that were joined, puts on disk.
     package struct Batch: Sendable {
-        /// Records to write, or to remove if they are gone by then; without order, and a few of them
-        /// twice.
+        /// Records to write, or to delete if gone by then; unordered, with a few duplicates.
         var changed: [TaskID] = []
-        /// How many there were when they were last sorted.
+        /// The size of `changed` when it was last sorted.
         private var sortedCount = 0
-        /// Mutations whose effects are written with the records, or that stand for nothing.
+        /// The dots of the changes in this batch, and obsolete dots.
         var dots = DotSet()
-        /// Births that were collected.
+        /// The submission dots of collected tasks.
         var births = DotSet()
         /// Tasks that this node itself has changed.
         var own: Set<TaskID> = []
-        /// Whom to tell once it is on disk.
+        /// The acknowledgements to send once the batch is on disk.
         var acks: [(peer: NodeID, ack: UInt64)] = []
-        /// Who has more to send once this is on disk.
+        /// The peers to ask for more records once the batch is on disk.
         var followUps: Set<NodeID> = []
-        /// All changes up to this one are on disk once it is, and all before it; 0 for none.
+        /// The revision that is durable once this and all earlier batches are; 0 for none.
         var revision: UInt64 = 0
         /// For how long the node has run (`RunningTime`); 0 when that is not to be written.
         var runningMinutes: UInt32 = 0
-        /// Whether some of it was refused before.
+        /// Whether the batch retries part of a failed write.
         var isRetry = false
 
         var isEmpty: Bool {
@@ -36,7 +35,7 @@ package struct TableWrites: Sendable {
 
         mutating func absorb(_ other: Batch) {
             changed += other.changed
-            // Not each time: a disk may refuse many writes, and much may be held back already.
+            // Deduplicate only on doubling: many writes may fail, and the list may be long.
             if changed.count > 2 * sortedCount {
                 changed = TableWrites.sorted(changed)
                 sortedCount = changed.count
@@ -48,10 +47,11 @@ package struct TableWrites: Sendable {
             absorbAcks(of: other)
         }
 
-        /// Takes out as many records as are tried again at once; `nil` when there are no more than that.
+        /// Splits off `retriedAtOnceMax` records to retry; `nil` if the batch has no more than
+        /// that.
         ///
-        /// Births come before the removals that they explain. Dots, and whoever waits, stay until the
-        /// last record is written.
+        /// Collected dots are written before the deletions that they explain. Other dots, and
+        /// acknowledgements, stay until the last record is written.
         mutating func takePart() -> Batch? {
             guard changed.count > TableWrites.retriedAtOnceMax else { return nil }
             var part = Batch()
@@ -61,7 +61,7 @@ package struct TableWrites: Sendable {
             return part
         }
 
-        /// Takes over who is to be told; beyond the bound, peers push again.
+        /// Takes over another batch's acknowledgements; beyond `acksMax`, peers must push again.
         mutating func absorbAcks(of other: Batch) {
             let room = TableWrites.acksMax - acks.count
             acks += other.acks.prefix(max(room, 0))
@@ -75,31 +75,31 @@ package struct TableWrites: Sendable {
     }
 
     private let intervalsMax: Int
-    /// The mutations whose effects are on this disk.
+    /// The dots of the changes that are on this node's disk.
     private(set) var context = DotSet()
     /// All changes up to this one are on disk.
     private(set) var durableRevision: UInt64 = 0
     /// What is to be written next; the table adds to it.
     var next = Batch()
-    /// What was given to the disk, in order.
+    /// The writes in flight, in order.
     private(set) var outstanding: [(ticket: TableTicket, batch: Batch)] = []
-    /// What the disk refused; part of it is tried again with the next repair, and the rest in parts
-    /// once the disk has taken that.
+    /// Failed writes: one part is retried with the next repair round, and the other parts once that
+    /// succeeds.
     package private(set) var refused: Batch?
     private var lastTicket = TableTicket(0)
-    /// The count of changes at which `next` began to gather.
+    /// The table's revision when `next` began to accumulate.
     private(set) var gatheredFrom: UInt64 = 0
 
-    /// How many writes are under way before changes gather.
+    /// The most writes in flight; further changes accumulate in `next`.
     static let underWayMax = 64
-    /// How many acknowledgements wait for the disk; a push beyond is not vouched for, and repeated.
+    /// The most acknowledgements that wait for the disk; further pushes get none and are resent.
     static let acksMax = 16_384
-    /// How many records that a disk refused it is asked to take at once.
+    /// The most records of failed writes that are retried at once.
     static let retriedAtOnceMax = 256
 
     init(intervalsMax: Int) { self.intervalsMax = intervalsMax }
 
-    /// Whether something holds for any of what is not on disk yet.
+    /// Whether any batch that is not yet on disk satisfies `isIn`.
     func contains(where isIn: (Batch) -> Bool) -> Bool {
         isIn(next) || outstanding.contains { isIn($0.batch) } || refused.map(isIn) == true
     }
@@ -110,7 +110,7 @@ package struct TableWrites: Sendable {
         return all.indices.filter { $0 == 0 || all[$0] != all[$0 - 1] }.map { all[$0] }
     }
 
-    /// Takes some dots, and all changes up to a revision, for written.
+    /// Marks the dots, and all changes up to a revision, as written.
     mutating func settle(_ dots: DotSet, revision: UInt64) {
         context.join(dots)
         next = Batch()
@@ -118,27 +118,27 @@ package struct TableWrites: Sendable {
         durableRevision = revision
     }
 
-    /// Claims the dots of a delta that was not taken in.
+    /// Marks the dots of a discarded delta as seen.
     mutating func void(_ dots: DotList) {
         guard next.dots.intervalCount < intervalsMax else { return }
         for dot in dots { next.dots.insert(dot) }
     }
 
-    /// Claims dots that stand for nothing; returns whether any is new.
+    /// Marks obsolete dots as seen; returns whether any is new.
     ///
-    /// They may take half of the room for intervals: the rest is for what is there.
+    /// They may use half of `intervalsMax`; the rest is reserved for the dots of existing records.
     mutating func void(_ interval: ClosedRange<UInt64>, of origin: UInt64) -> Bool {
         let hasRoom = context.intervalCount + next.dots.intervalCount < intervalsMax / 2
         return (hasRoom || context.touches(interval, of: origin))
             && next.dots.insert(interval, of: origin)
     }
 
-    /// Gives the disk what has gathered.
+    /// Starts a disk write of the accumulated changes.
     mutating func commit(
         _ tasks: TaskTable.Tasks, collected: DotSet, revision: UInt64, _ io: inout TableIO
     ) {
         if refused != nil {
-            // What is asked for may be among what the disk refused: it is vouched for with that.
+            // The pushed changes may be in a failed write, so acknowledge them after its retry.
             refused?.absorbAcks(of: next)
             next.removeAcks()
         }
@@ -162,7 +162,7 @@ package struct TableWrites: Sendable {
         io.emit(.persist(rows, lastTicket))
     }
 
-    /// Nothing new was said: all of it is on disk, or on its way there under earlier tickets.
+    /// Acknowledges pushes that brought nothing new, once earlier writes are on disk.
     private mutating func acknowledgeKnown(_ io: inout TableIO) {
         guard !next.acks.isEmpty || !next.followUps.isEmpty else { return }
         let batch = next
@@ -170,12 +170,12 @@ package struct TableWrites: Sendable {
         if let last = outstanding.indices.last {
             outstanding[last].batch.absorbAcks(of: batch)
         } else {
-            // Who has more to send, but sent nothing new, is asked with the next repair.
+            // A peer that has more to send, but sent nothing new, waits for the next repair.
             for (peer, ack) in batch.acks { io.send(.stored(ack: ack), to: peer) }
         }
     }
 
-    /// A write is on disk, and its dots are claimed; returns what it held.
+    /// Adds a completed write's dots to the context; returns the write's batch.
     mutating func persisted(_ ticket: TableTicket, _ mutation: TableMutation?) -> Batch? {
         guard let index = outstanding.firstIndex(where: { $0.ticket == ticket }) else { return nil }
         let done = outstanding.remove(at: index).batch
@@ -189,7 +189,7 @@ package struct TableWrites: Sendable {
         return done
     }
 
-    /// Of these dots, those for whose intervals there is room: in memory, and on disk.
+    /// The subset of `dots` that fits within the interval limit, in memory and on disk.
     private func claimable(_ dots: DotSet) -> DotSet {
         let underWay =
             outstanding.reduce(0) { $0 + $1.batch.dots.intervalCount }
@@ -207,19 +207,19 @@ package struct TableWrites: Sendable {
         return claimed
     }
 
-    /// The write is lost: all of it is held in memory and written again later; returns what it held.
+    /// Keeps a failed write's batch in memory for a retry, and returns it.
     mutating func persistFailed(_ ticket: TableTicket) -> Batch? {
         guard let index = outstanding.firstIndex(where: { $0.ticket == ticket }) else { return nil }
         let lost = outstanding.remove(at: index).batch
         if refused == nil { refused = Batch() }
         refused?.absorb(lost)
-        // Whatever the disk takes after this, it lacks something that is older.
+        // Later writes can't advance the durable revision: an older change is missing.
         for later in outstanding.indices { outstanding[later].batch.revision = 0 }
         return lost
     }
 
-    /// Puts what the disk refused into the next write, or a part of it: the disk may refuse for hours,
-    /// and all that has gathered is not encoded each time.
+    /// Moves failed writes, or a part of them, into the next write: the disk may fail for hours,
+    /// and encoding the whole backlog each time would be costly.
     mutating func retryRefused() {
         let isRetrying = next.isRetry || outstanding.contains { $0.batch.isRetry }
         guard !isRetrying else { return }

@@ -4,9 +4,9 @@ import Model
 /// Decides when each ended task may be collected: when its retention is over, or earlier to keep
 /// within `HistoryLimits`.
 ///
-/// Ages are measured on this node's monotonic clock. The recorded close time only ranks the tasks.
-/// It is the same on all nodes, so all remove the same ones: collection spreads, and with an order
-/// of each node's own the cluster would keep only what every node happens to keep.
+/// Ages use this node's monotonic clock. The recorded close time only orders the tasks, so that all
+/// nodes remove the same ones. Collection is replicated: with different orders, a task would
+/// survive only if every node kept it.
 struct TaskHistory: Sendable {
     /// A task's place in the order from oldest to newest.
     struct Rank: Comparable, Sendable {
@@ -22,7 +22,7 @@ struct TaskHistory: Sendable {
     }
 
     private struct Entry: Fingerprinted, Sendable {
-        /// Since when its retention counts.
+        /// When the task's retention period started.
         var start: Instant
         /// Until when no limit removes the task; not after `expires`.
         var safeUntil: Instant
@@ -36,17 +36,17 @@ struct TaskHistory: Sendable {
         func nextCheck(after now: Instant) -> Instant { safeUntil > now ? safeUntil : expires }
     }
 
-    /// The kinds of ended tasks, in the order in which they make room.
+    /// The classes of ended tasks, in the order in which limits remove them.
     private enum Tier: Int, CaseIterable, Sendable {
         case ordinary
-        /// With a retention of their own, or going with their owner.
+        /// Tasks with their own retention, or that are collected with their owner.
         case retained
-        /// With results that their owner may still come for.
+        /// Tasks with results that their owner may still fetch.
         case awaited
         case awaitedAndRetained
     }
 
-    /// An array's place in the order in which pages make room.
+    /// An array's position in the order of removal when result pages exceed their limit.
     private struct PagedRank: Comparable, Sendable {
         var tier: Tier
         var rank: Rank
@@ -57,33 +57,33 @@ struct TaskHistory: Sendable {
         }
     }
 
-    /// Tasks with awaited results make no room while they take less than one part in so many.
+    /// Tasks with unfetched results are safe while they use under 1/`awaitedShare` of a limit.
     ///
-    /// Open tasks can fill the rest, and no result should go for the little that it would help.
+    /// Open tasks can fill the rest, and freeing so little is not worth losing a result.
     private static let awaitedShare = 10
 
     private let retention: Duration
     private let limits: HistoryLimits
-    /// The tasks within the limits, by their tiers' raw values.
+    /// The tasks within the limits, indexed by the raw value of their `Tier`.
     ///
-    /// An ended task that is in none is over a limit, and goes when its timer fires.
+    /// An ended task in no tier is over a limit, and is collected when its timer fires.
     private var tiers = Tier.allCases.map { _ in RangedMap<Rank, Entry>() }
-    /// The arrays among them that have result pages.
+    /// The arrays in `tiers` that have result pages.
     private var paged = RangedMap<PagedRank, Entry>()
     /// The ended tasks with awaited results, also those that are over a limit.
     private(set) var awaited: Set<TaskID> = []
-    /// What the tasks of all tiers take in the lock's table, and all that their parts take.
+    /// The lock space used by the tasks in `tiers`, plus the full cost of their parts.
     private var used = PartCost()
-    /// The same for the two last tiers.
+    /// The share of `used` that belongs to tasks with unfetched results.
     private var usedByAwaited = PartCost()
-    /// What the kept parts of each ended array take.
+    /// The storage cost of each ended array's kept chunks and pages.
     private var charges: [TaskID: PartCost] = [:]
     private var timers = TimerHeap<TaskID>()
     /// How many tasks of the table have ended.
     private(set) var endedCount = 0
-    /// About how many bytes they take in the lock's table, without their parts.
+    /// About how many bytes ended tasks take in the lock's table, without their parts.
     private(set) var endedLockSizeBytes = 0
-    /// What their kept parts take.
+    /// The storage cost of all ended arrays' kept chunks and pages.
     private(set) var endedParts = PartCost()
 
     init(retention: Duration, limits: HistoryLimits) {
@@ -111,12 +111,12 @@ struct TaskHistory: Sendable {
         }
         let old = take(Rank(closed: closed, id: record.id))
         if isAwaited { awaited.insert(record.id) } else { awaited.remove(record.id) }
-        // A task that was over a limit returns if its results are learned late, as an array's may be.
+        // Readmit a task that was over a limit if its results arrive late, as an array's may.
         guard old != nil || isAwaited && record.spec.owningSchedule == nil else { return false }
         let isNewlyAwaited = !isAwaited && awaitedRetention(of: record) != nil
         let entry = entry(for: record, since: isNewlyAwaited ? now : old?.start ?? now, at: now)
         insert(entry, for: record)
-        // Otherwise its timer is early enough.
+        // In the other cases, the existing timer fires early enough.
         if old.map({ isNewlyAwaited && $0.safeUntil <= now }) ?? true {
             timers.insert(record.id, due: entry.nextCheck(after: now))
         }
@@ -128,7 +128,7 @@ struct TaskHistory: Sendable {
         if let entry = take(Rank(closed: closed, id: record.id)) { insert(entry, for: record) }
     }
 
-    /// Sets what the kept parts of an array take; nothing happens unless it has ended.
+    /// Sets the storage cost of an ended array's kept parts; ignores an unfinished array.
     mutating func charge(_ parts: PartCost, to array: TaskRecord) {
         let before = charges[array.id] ?? PartCost()
         guard parts != before, let closed = array.closed, !array.kind.isFolded else { return }
@@ -181,11 +181,11 @@ struct TaskHistory: Sendable {
 
     /// Marks a task for collection, unless it is marked already.
     mutating func evict(_ rank: Rank, at now: Instant) {
-        // Otherwise its timer is already set for the time when it stops being safe.
+        // If the task is still protected, its timer is already set for `safeUntil`.
         if let entry = take(rank), entry.safeUntil <= now { timers.insert(rank.id, due: now) }
     }
 
-    /// Takes the next timer that has fired; ask `isDue` what it means.
+    /// Pops the next expired timer; `isDue` then decides whether to collect its task.
     mutating func popTimer(at now: Instant) -> TaskID? { timers.popDue(at: now) }
 
     /// Whether a task whose timer has fired may be collected; if not, sets its next timer.
@@ -207,19 +207,19 @@ struct TaskHistory: Sendable {
     /// How long a task is kept whose results are not awaited.
     func retention(of record: TaskRecord) -> Duration { record.spec.retention ?? retention }
 
-    /// How long a task is kept while they are; `nil` if that makes no difference.
+    /// The retention of a task with unfetched results; `nil` if the normal one applies.
     func awaitedRetention(of record: TaskRecord) -> Duration? {
         record.spec.retention == nil ? limits.awaitedRetention : nil
     }
 
-    /// Why a task goes that is due; `nil` unless its results are awaited.
+    /// Why a task is collected despite unfetched results; `nil` if it has none.
     func lapse(of record: TaskRecord) -> ResultLapse? {
         guard awaited.contains(record.id) else { return nil }
         if entry(of: record) != nil { return .expired }
         return record.spec.owningSchedule == nil ? .fullHistory : .newerRuns
     }
 
-    /// The oldest tasks with awaited results that are in the last tenth of their time.
+    /// The oldest tasks with unfetched results that are in the last tenth of their retention.
     ///
     /// Tasks with their own retention are left out: their submitter chose the time.
     func expiring(atMost count: Int, at now: Instant) -> [TaskID] {
@@ -247,7 +247,7 @@ struct TaskHistory: Sendable {
         self[.awaited].count + self[.awaitedAndRetained].count + usedByAwaited.rows
     }
 
-    /// The next task to mark; `open` is what the kept parts of arrays take that have not ended.
+    /// The next task to mark for collection; `open` is the cost of unfinished arrays' parts.
     private func nextOverLimit(room: Int, tasksMax: Int, open: PartCost) -> Rank? {
         let share = TaskHistory.awaitedShare
         if used.pageSizeBytes + open.pageSizeBytes > limits.pageSizeBytesMax,
@@ -300,7 +300,7 @@ struct TaskHistory: Sendable {
         guard let closed = record.closed else { return }
         let rank = Rank(closed: closed, id: record.id)
         _ = take(rank)
-        // What goes with its owner displaces no other task.
+        // A part that is collected with its owner must not displace other tasks.
         let isRetained = record.spec.retention != nil || !record.kind.standsForItself
         let tier: Tier =
             if awaited.contains(record.id) {

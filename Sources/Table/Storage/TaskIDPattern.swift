@@ -1,17 +1,17 @@
 package import Model
 
-/// The beginning or the end of a task's ID, as people shorten it, compared by bits: a table has many
-/// IDs, and text of each would take long.
+/// A prefix or suffix of a task ID, matched on bits because formatting every ID in a large table
+/// would be slow.
 package struct TaskIDPattern {
-    /// The IDs that begin so; `nil` when none can.
+    /// The IDs with the fragment as a prefix; `nil` if it is not a valid prefix.
     package let beginnings: ClosedRange<TaskID>?
-    /// The bits of IDs that end so, and which bits these are; `nil` when none can.
+    /// The fragment as a suffix, with its bit mask; `nil` if it is not a valid suffix.
     private let end: (bits: Wide128, mask: Wide128)?
 
     private static let lowest = "00000000-0000-0000-0000-000000000000"
     private static let highest = "ffffffff-ffff-ffff-ffff-ffffffffffff"
 
-    /// Reads part of an ID, in either case; `nil` when no ID has it at an end.
+    /// Parses part of an ID, ignoring case; `nil` if it is neither a valid prefix nor suffix.
     package init?(_ fragment: String) {
         let count = fragment.count
         guard (1...TaskIDPattern.lowest.count).contains(count) else { return nil }
@@ -32,7 +32,7 @@ package struct TaskIDPattern {
         if beginnings == nil, end == nil { return nil }
     }
 
-    /// Whether the ID ends so.
+    /// Whether the ID ends with the fragment.
     package func isEnd(of id: TaskID) -> Bool {
         guard let end else { return false }
         return id.value.low & end.mask.low == end.bits.low

@@ -1,12 +1,11 @@
 import Model
 
-/// What the disk keeps of a task: its record, and when this node saw its end, which is nobody
-/// else's affair.
+/// A task's database row: its record, and the local, unreplicated time when its end was seen.
 struct TaskRow: Hashable, Sendable {
     var delta: TaskDelta
-    /// The node's `RunningTime` when it saw the end.
+    /// The node's `RunningTime` when it saw the task's end.
     ///
-    /// Rows of ended tasks without it were written before there was a count: it began later.
+    /// An ended task's row without this value predates the counter, so zero is correct.
     var endSeenMinutes: UInt32 = 0
 
     init(_ record: TaskRecord) {

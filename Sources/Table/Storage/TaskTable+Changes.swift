@@ -1,9 +1,9 @@
 import CRDT
 import Model
 
-/// Changes of the table: this node's own, and what other replicas say.
+/// Local changes to the table, and changes received from peers.
 extension TaskTable {
-    /// Takes in a new task; returns why not, if it does not.
+    /// Accepts a new task, or returns the reason for refusing it.
     mutating func submit(_ spec: TaskSpec, id: TaskID, wall: WallTime, at now: Instant) -> String? {
         precondition(tasks[id] == nil, "a submission is new to the node that takes it in")
         guard tasks.count < heldMax else { return "the task table is full" }
@@ -31,7 +31,7 @@ extension TaskTable {
         mutate(id, at: now) { $0.close = close }
     }
 
-    /// Changes one task by a delta of this node's own; nothing happens when it says nothing new.
+    /// Applies a local change to one task; does nothing if the record would not change.
     mutating func mutate(_ id: TaskID, at now: Instant, _ change: (inout TaskDelta) -> Void) {
         guard var record = tasks[id] else { return }
         var delta = TaskDelta(id: id, dots: [])
@@ -52,19 +52,19 @@ extension TaskTable {
 
     // MARK: From peers
 
-    /// What became of the deltas of a message.
+    /// The result of merging a message's deltas.
     struct TakenDeltas {
-        /// Whether any of it was news.
+        /// Whether any delta changed the table.
         var isAnyNews = false
-        /// Whether all of it found a place.
+        /// Whether every delta could be decoded and merged.
         var isComplete = true
-        /// The tasks of which this node lacks what a delta builds upon.
+        /// The tasks whose deltas need a record or row that this node lacks.
         var unplaced: [TaskID] = []
-        /// How many deltas were news.
+        /// How many deltas changed the table.
         var newsCount = 0
     }
 
-    /// Takes in what a peer sent; news are passed on to somebody by chance, when `hops` says how far.
+    /// Merges a peer's deltas; if `hops` is set, new ones are forwarded to a random peer.
     mutating func take(
         _ deltas: consuming TableDeltas, from sender: NodeID, hops: UInt8?, _ io: inout TableIO
     ) -> TakenDeltas {
@@ -72,7 +72,7 @@ extension TaskTable {
         let source = TaskRecord.Source(
             sender: sender, keepsPatches: hops != nil,
             isStrict: !configuration.mutation.isOn(.mergesWithGaps))
-        // They are changed in their places: nobody else has this message any more.
+        // Mutate the deltas in place: this is the only reference to the message.
         let count = deltas.readable.count
         for first in stride(from: 0, to: count, by: TaskTable.soughtTogetherMax) {
             let group = first..<min(first + TaskTable.soughtTogetherMax, count)
@@ -122,8 +122,8 @@ extension TaskTable {
         }
     }
 
-    /// A task that was collected comes once more: nothing of it is taken in, and what this node has
-    /// of it under another birth goes too.
+    /// Discards a delta of a collected task, and drops any local record of the same task from a
+    /// duplicate submission.
     private mutating func discard(_ delta: TaskDelta, births: [BirthDot], _ io: inout TableIO) {
         writes.void(delta.dots)
         for birth in births { collect(birth) }
@@ -131,7 +131,7 @@ extension TaskTable {
         if let record = tasks[delta.id] { drop([record], &io) }
     }
 
-    /// Dots of which a peer says that they stand for nothing any more; returns whether any is new.
+    /// Marks as seen the dots that a peer reports as obsolete; returns whether any is new.
     mutating func learnVoids(_ voids: [TableMessage.VoidDots], _ io: inout TableIO) -> Bool {
         var isNews = false
         for (origin, interval) in voids where !writes.context.contains(interval, of: origin) {
@@ -146,7 +146,7 @@ extension TaskDelta {
     /// Whether it has the submission of an array.
     fileprivate var isArray: Bool { boxedSubmission?.content.spec.array != nil }
 
-    /// The submission's birth and all others.
+    /// The submission's dot, and those of duplicate submissions.
     fileprivate var allBirths: [BirthDot] {
         guard let submission = boxedSubmission?.content else { return births }
         return [submission.birth] + births

@@ -1,23 +1,23 @@
 import CRDT
 import Model
 
-/// Collection: what everybody may forget.
+/// Garbage collection of ended tasks.
 extension TaskTable {
-    /// How many tasks one look collects at most, so that none takes long.
+    /// The most tasks that one pass collects, so that no pass takes long.
     static let collectedAtOnceMax = 8_192
 
-    /// So many timers of tasks that are gone are not worth a clean-up.
+    /// Stale timers of removed tasks are purged only above this count.
     static let closedSlack = 4_096
 
-    /// Writes down for how long the node has run, now and then while ended tasks wait.
+    /// Periodically persists the node's running time, while the table has ended tasks.
     mutating func keepRunningTime(at now: Instant) {
         guard runningTime.writeDue <= now, closed.endedCount > 0 else { return }
         writes.next.runningMinutes = runningTime.minutes(at: now)
         runningTime.written(at: now)
     }
 
-    /// Drops the closed tasks that are due and that every member in reach is known to have, or takes
-    /// in nothing: those whose revision is not after `stable`.
+    /// Drops the closed tasks that are due and whose revision is at most `stable`, which means that
+    /// every reachable member has them or is stalled.
     mutating func collectDue(stable: UInt64, _ io: inout TableIO) {
         limitRunHistory(at: io.now)
         // History leaves a tenth of the table free, so that submissions find room.
@@ -44,7 +44,7 @@ extension TaskTable {
         }
     }
 
-    /// A set of births with too many gaps is not made worse: tasks are kept instead.
+    /// Whether `collected` can take these dots within its interval limit; if not, the task stays.
     func hasRoom(forCollected births: [BirthDot]) -> Bool {
         births.allSatisfy {
             hasRoom(forCollected: $0.sequence...$0.sequence, of: $0.origin.value)
@@ -56,8 +56,7 @@ extension TaskTable {
             || collected.touches(interval, of: origin)
     }
 
-    /// A task was collected under a birth that this node never heard of: what it has of it is another
-    /// submission of the same.
+    /// Drops the local duplicate of a task that was collected under a submission dot unknown here.
     mutating func collectedElsewhere(_ id: TaskID, _ io: inout TableIO) {
         guard let record = tasks[id], hasRoom(forCollected: record.births) else { return }
         guard !awaitsSkippedRuns(record) else { return }

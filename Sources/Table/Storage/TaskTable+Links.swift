@@ -1,14 +1,14 @@
 import CRDT
 import Model
 
-/// Keeps up the links between records: from arrays to their parts, from schedules to their runs, and
-/// from parents to dependents.
+/// Maintains the links between records: from arrays to their parts, from schedules to their runs,
+/// and from parents to dependents.
 extension TaskTable {
-    /// Enters a record that is new, has another submission, or has got its close.
+    /// Indexes a record that is new, newly closed, or has a replaced submission.
     mutating func link(_ record: TaskRecord, at now: Instant) {
         let submission = record.content.submission
         if submission.content.spec.array != nil {
-            // So the array goes too when only the births of its parts are said to be collected.
+            // The array must also be dropped if a peer reports only its parts as collected.
             birthIndex.set(record.id, for: PartNames(array: record.id).collectionMark.dot)
             dependents.insert(record.id, continuing: submission.content.spec.retried)
         }
@@ -22,14 +22,14 @@ extension TaskTable {
         refreshParts(after: record, at: now)
     }
 
-    /// Takes note of a change of an array or a part other than an attempt.
+    /// Updates the part index after an array or part changes, other than in an attempt.
     mutating func refreshParts(after record: TaskRecord, at now: Instant) {
         guard record.spec.arrayRole != nil else { return }
         let id = record.spec.owningArray ?? record.id
         parts.update(record)
         guard let array = tasks[id] else { return parts.awaitArray(id, from: now) }
         closed.charge(parts.kept(by: id), to: array)
-        // Most closes come before their fold, and need no search through the unfolded chunks.
+        // A chunk usually closes before its result is folded; that needs no scan of the chunks.
         if record.spec.chunk.map({ array.summary[$0.number] != nil }) ?? true { parts.check(id) }
     }
 

@@ -1,7 +1,7 @@
 import CRDT
 package import Model
 
-/// What the table knows about tasks.
+/// Read-only queries about tasks.
 extension TaskTable {
     /// All that is known about a task.
     package func record(_ id: TaskID) -> TaskRecord? { tasks[id] }
@@ -9,10 +9,10 @@ extension TaskTable {
     /// All records, in order of their IDs.
     package var records: [TaskRecord] { tasks.values }
 
-    /// Whether the task with this birth was collected.
+    /// Whether the task with this submission dot was collected.
     package func isCollected(_ birth: BirthDot) -> Bool { collected.contains(birth.dot) }
 
-    /// The tasks and arrays among some records in order of their IDs, and the ID of the next record.
+    /// Scans up to `count` records in ID order; returns the listed ones, and the next record's ID.
     package func records(from first: TaskID?, atMost count: Int) -> (
         records: [TaskRecord], next: TaskID?
     ) {
@@ -41,9 +41,9 @@ extension TaskTable {
         return found
     }
 
-    /// Those of some images that tasks need which have not ended.
+    /// The subset of `images` that unfinished tasks need.
     ///
-    /// Looks at no more records than it takes to find a task for each image.
+    /// Stops scanning once it has found a task for each image.
     package func imagesOfOpenTasks(among images: Set<ImageDigest>) -> Set<ImageDigest> {
         var found: Set<ImageDigest> = []
         guard !images.isEmpty else { return found }
@@ -63,18 +63,17 @@ extension TaskTable {
         !ids { $0.content.close == nil && $0.spec.onPartition != .rerun }.isEmpty
     }
 
-    /// Whether a change that this node has made to the task is not on its disk yet: `storedLocally`
-    /// will tell.
+    /// Whether a local change to the task is not yet on disk; `storedLocally` reports when it is.
     package func isStoring(_ id: TaskID) -> Bool { writes.contains { $0.own.contains(id) } }
 
     /// Whether the disk has refused a change that this node has made to the task.
     package func isRefused(_ id: TaskID) -> Bool { writes.refused?.own.contains(id) == true }
 
-    /// Others' tasks are still taken in when this node has stopped to take submissions: what its
-    /// peers have accepted meanwhile must find room.
+    /// The limit for tasks from peers: above the submission limit, so that tasks which peers
+    /// accepted meanwhile still fit.
     var heldMax: Int { configuration.tasksMax + configuration.tasksMax / 4 }
 
-    /// Whether no more submissions are taken in.
+    /// Whether the table refuses new submissions.
     package var isFull: Bool { tasks.count >= configuration.tasksMax }
 
     /// How many matches `ids(matching:)` gives at most.
@@ -102,7 +101,7 @@ extension TaskTable {
         return Array(found.sorted().prefix(TaskTable.matchesMax))
     }
 
-    /// What replicas tell each other to find out whether they know the same.
+    /// The fingerprints that replicas exchange to check whether they are in sync.
     package var digest: TableDigest {
         TableDigest(
             context: writes.context.fingerprint, collected: collected.fingerprint,

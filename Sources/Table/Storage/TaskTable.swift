@@ -1,14 +1,14 @@
 package import CRDT
 package import Model
 
-/// The storage of a `TableReplica`: its records, what is derived from them, and their way to disk.
+/// The storage of a `TableReplica`: its records, their indexes, and pending disk writes.
 ///
-/// Existence and content of tasks are joins only. This file has the only ways in which records and
-/// collected births change; the extensions decide when. Other components read it and never change it.
+/// Tasks are created and changed only by joins. This file has the only code that mutates records
+/// and collected dots; the extensions decide when. Other components only read the table.
 package struct TaskTable: Sendable {
     /// This node.
     package let node: NodeID
-    /// Its bounds and intervals.
+    /// The table's limits and intervals.
     package let configuration: TableConfiguration
 
     /// All tasks that are known and were not collected.
@@ -17,17 +17,17 @@ package struct TaskTable: Sendable {
     package private(set) var tasks = Tasks()
     /// How many tasks are in which state, as of the last event.
     package private(set) var stateCounts: [TaskState: Int] = [:]
-    /// Where tasks were found last.
+    /// Cached positions of recent task lookups.
     private var guesses = Tasks.Guesses()
-    /// Which task a mutation belongs to.
+    /// Maps each change's dot to its task.
     private(set) var index = DotIndex()
-    /// The births of the tasks that were collected.
+    /// The submission dots of collected tasks.
     package private(set) var collected = DotSet()
-    /// What was collected here last; others may bring it back under a birth that nobody here knows.
+    /// Recently collected task IDs; a peer may resend such a task under an unknown submission dot.
     private(set) var collectedTasks = CollectedTasks()
     /// Counts the changes of this replica.
     private(set) var revision: UInt64 = 0
-    /// Tasks whose records have grown by this event, in the order in which they did.
+    /// Tasks whose records changed during this event, in order of change.
     private var grown: [TaskID] = []
     /// How many rows could not be read at the start; peers send those tasks again.
     package private(set) var damagedRows = 0
@@ -36,7 +36,7 @@ package struct TaskTable: Sendable {
 
     // Components, which guard their own state.
     var issuer: DotIssuer
-    /// Which task a birth belongs to.
+    /// Maps each submission dot to its task.
     var birthIndex = DotIndex()
     var parts = PartIndex()
     /// The schedules and their runs.
@@ -45,9 +45,9 @@ package struct TaskTable: Sendable {
     var foldRevisions = FoldRevisions()
     /// When each closed task may be collected.
     var closed: TaskHistory
-    /// By what their retention is counted from one life to the next.
+    /// The clock that measures retention across restarts.
     var runningTime: RunningTime
-    /// What waits for the disk.
+    /// Pending disk writes.
     package var writes: TableWrites
     var outbox = TableOutbox()
 
@@ -67,28 +67,28 @@ package struct TaskTable: Sendable {
 
     // MARK: Joining
 
-    /// What became of a delta.
+    /// The result of merging a delta.
     enum Joined: Hashable {
         /// The table has grown.
         case grown
-        /// The table knows one more mutation of what it has.
+        /// The content is unchanged, but the record has a new dot.
         case named
-        /// It says nothing new.
+        /// The delta has nothing new.
         case known
-        /// It can't be placed: the task is not known here, or there is no room for one more.
+        /// The delta was rejected: its task is unknown here, or the table is full.
         case refused
-        /// It builds upon what is not here.
+        /// The delta patches a row that this node lacks.
         case unplaced
 
-        /// Whether there is anything to write down.
+        /// Whether the table changed and must be persisted.
         var isNews: Bool { self == .grown || self == .named }
     }
 
-    /// Joins a delta, own or another's.
+    /// Merges a local or a peer's delta.
     ///
-    /// The dots of a delta are taken in with it, or not at all: a delta that can't be placed
-    /// leaves no trace, and comes again by anti-entropy. What a first look has found is believed as
-    /// far as it still holds; a repetition stays one.
+    /// Dots are recorded only with their content: a delta that can't be merged leaves no trace, and
+    /// anti-entropy resends it. The lookup cached in `sight` is reused where still valid; a delta
+    /// that was a repeat then is still one.
     mutating func join(
         _ delta: inout TaskDelta, from source: TaskRecord.Source, at now: Instant,
         seen sight: Sight? = nil
@@ -99,7 +99,7 @@ package struct TaskTable: Sendable {
         return joined
     }
 
-    /// Joins a delta into its record, and keeps up what is indexed by dots and births.
+    /// Merges a delta into its record, and updates the indexes of dots.
     @inline(__always)
     private mutating func joinRecord(
         _ delta: inout TaskDelta, from source: TaskRecord.Source, seen sight: Sight?,
@@ -148,7 +148,7 @@ package struct TaskTable: Sendable {
     private mutating func note(_ taken: TaskRecord.Taken, of id: TaskID) {
         for number in taken.newDots.indices {
             index.set(id, for: taken.newDots[number])
-            // On a disk that does not answer, dots gather: what is not claimed comes again.
+            // Dots pile up while the disk hangs; peers resend those that are dropped here.
             guard writes.next.dots.intervalCount < configuration.intervalsMax else { continue }
             writes.next.dots.insert(taken.newDots[number])
         }
@@ -159,14 +159,14 @@ package struct TaskTable: Sendable {
         }
     }
 
-    /// Keeps up the next write, the history and the links after a record has changed.
+    /// Updates the next write, the history and the links after a record has changed.
     private mutating func noteChange(_ taken: TaskRecord.Taken, of id: TaskID, at now: Instant) {
-        // What has changed since the last write is already named in the next one.
+        // A record that changed since the last write is already in the next one.
         if taken.revisionBefore <= writes.gatheredFrom { writes.next.changed.append(id) }
         if taken.hasGrown { grown.append(id) }
         let isLinkNew = taken.isRecordNew || taken.isCloseNew || taken.replacedSubmission != nil
         let isIndexed = isLinkNew || taken.hasFolded || taken.replacedCloseTime != nil
-        // Two nodes may make the same fold: the second one brings only a dot.
+        // Two nodes may fold the same results: the second delta adds only a dot.
         guard isIndexed || !taken.hasGrown && !parts.isEmpty, let position = tasks.position(of: id)
         else { return }
         if taken.isCloseNew {
@@ -185,13 +185,13 @@ package struct TaskTable: Sendable {
         if isLinkNew { link(record, at: now) } else { refreshParts(after: record, at: now) }
     }
 
-    /// History has the ended tasks and arrays; parts go by rules of their own.
+    /// Keeps ended tasks and arrays in the history; parts are collected by separate rules.
     private mutating func updateHistory(
         of record: TaskRecord, after taken: TaskRecord.Taken, at now: Instant
     ) {
         guard record.content.close != nil else { return }
         if let time = taken.replacedCloseTime { closed.rerank(record, from: time) }
-        // The two differ only if somebody has submitted a task under the ID of a part.
+        // The old and new kinds differ only if a task was submitted under the ID of a part.
         let wasPart = taken.replacedSubmission.map { $0.content.spec.kind.isFolded }
         let wasInHistory = !taken.isCloseNew && !(wasPart ?? record.kind.isFolded)
         if record.kind.isFolded {
@@ -202,7 +202,7 @@ package struct TaskTable: Sendable {
         }
     }
 
-    /// Has a task's retention count from now, also after a restart.
+    /// Restarts a task's retention period now, and persists that.
     mutating func restartRetention(of id: TaskID, at now: Instant) {
         let minutes = runningTime.minutes(at: now)
         guard let position = tasks.position(of: id), tasks[position].endSeenMinutes != minutes
@@ -211,35 +211,35 @@ package struct TaskTable: Sendable {
         writes.next.changed.append(id)
     }
 
-    /// Forgets which task a mutation belongs to, unless it is another's.
+    /// Removes a dot from the index, unless it belongs to another task.
     private mutating func forget(_ dot: Dot, of id: TaskID) {
         guard index[dot] == id else { return }
         index.remove(dot)
         foldRevisions.remove(dot)
     }
 
-    /// What a first look at a delta finds, before it or its neighbours are joined.
+    /// The result of looking up a delta's task before its batch is merged.
     struct Sight {
-        /// Where its task is.
+        /// The position of the task's record.
         var place: Tasks.Position
-        /// How it fits the record of this revision.
+        /// How the delta fits the record as of `revision`.
         var fit: TaskRecord.Fit
         var revision: UInt64
     }
 
-    /// So many deltas are looked at before the first of them is joined.
+    /// The most deltas whose tasks are looked up in one batch before merging.
     static let soughtTogetherMax = 128
-    /// Fewer are not worth a first look.
+    /// The fewest deltas for which a batched lookup pays off.
     static let soughtTogetherMin = 8
 
-    /// Looks up the tasks of some deltas; `nil` for those that are not here.
+    /// Looks up the tasks of a batch of deltas; `nil` for unknown tasks.
     ///
-    /// Tasks that change together are anywhere in memory. Each by itself would wait for it several
-    /// times; looked at together, one step of all after the other, they wait at the same time.
+    /// The records are scattered in memory, so each lookup has several cache misses. Doing each
+    /// step for the whole batch lets the misses overlap.
     mutating func sights(of deltas: ArraySlice<TaskDelta>, isStrict: Bool) -> [Sight?] {
         guard deltas.count >= TaskTable.soughtTogetherMin else { return deltas.map { _ in nil } }
         let places = tasks.positions(of: deltas.map(\.id), guesses: &guesses) {
-            // Above the last 62 bits, which are drawn at random, are two that never change.
+            // Shift out the UUID's two constant bits, which precede 62 random bits.
             $0.value.low << 2
         }
         let revisions = places.map { $0.map { tasks[$0].revision } }
@@ -253,7 +253,7 @@ package struct TaskTable: Sendable {
 
     // MARK: Removing
 
-    /// Joins births that another node says were collected; their records go.
+    /// Merges the submission dots that a peer has collected, and drops their records.
     mutating func learnCollected(_ births: DotSet, _ io: inout TableIO) {
         var ids: [TaskID] = []
         for (origin, interval) in births.subtracting(collected)
@@ -269,7 +269,7 @@ package struct TaskTable: Sendable {
         drop(ids.compactMap { tasks[$0] }, &io)
     }
 
-    /// Puts a birth into the set of those that are done with.
+    /// Adds a submission dot to the collected set.
     mutating func collect(_ birth: BirthDot) {
         collect(birth.sequence...birth.sequence, of: birth.origin.value)
     }
@@ -280,12 +280,12 @@ package struct TaskTable: Sendable {
         writes.next.births.insert(births, of: origin)
     }
 
-    /// Takes one record out of the table, unless it is gone; all its births are collected with it.
+    /// Removes a record if present, and marks all its submission dots as collected.
     mutating func remove(_ record: TaskRecord, _ io: inout TableIO) {
         guard let record = tasks.remove(record.id) else { return }
         if let state = record.countedState { stateCounts[state, default: 0] -= 1 }
         unlink(record.id, record.spec, at: io.now)
-        // A part has only one birth, and that is enough to know it by.
+        // A part has only one submission dot, so its ID need not be remembered.
         if !record.kind.isFolded {
             closed.remove(record)
             if !configuration.mutation.isOn(.forgetsCollected) { collectedTasks.insert(record.id) }
@@ -299,7 +299,7 @@ package struct TaskTable: Sendable {
         expireRanks(of: record, at: io.now)
         outbox.remove(record.id)
         writes.next.changed.append(record.id)
-        // The lock has no entry for a page, and need not remember its birth.
+        // The lock has no entry for a result page, and need not remember its dot.
         let births = record.isResultPage ? [] : record.births
         io.emit(.collected(record.id, births: births, attempts: record.attempts.map(\.token)))
     }
@@ -316,13 +316,13 @@ package struct TaskTable: Sendable {
         collectedAtStart = []
     }
 
-    /// Tells what has grown, and gives the disk what has gathered.
+    /// Reports the changed records, and starts writing the accumulated changes.
     mutating func commit(_ io: inout TableIO) {
         tellGrown(&io)
         writes.commit(tasks, collected: collected, revision: revision, &io)
     }
 
-    /// Takes all changes for written and told, for benchmarks.
+    /// Marks all changes as written and reported, for benchmarks.
     mutating func settle() {
         grown = []
         writes.settle(writes.next.dots, revision: revision)
@@ -342,7 +342,7 @@ package struct TaskTable: Sendable {
         grown = []
     }
 
-    /// Counts a task in the state that it is in now, and no longer in the one before.
+    /// Moves a task from its previous state to its current one in `stateCounts`.
     private mutating func countState(at position: Tasks.Position) {
         let state = tasks[position].isListed ? tasks[position].state : nil
         let before = tasks[position].countedState
@@ -382,16 +382,16 @@ package struct TaskTable: Sendable {
             runningTime.resume(from: row.endSeenMinutes)
         }
         if damagedRows > 0 {
-            // With a record missing, the context would claim what is not there.
+            // A record is missing, so the saved context may list dots whose changes are lost.
             context = readable
         } else {
-            // A row holds the effects of all its dots, whatever became of the context's own row.
+            // A task's row has the changes of all its dots, even if the context's row was lost.
             context.join(readable)
         }
         for id in tasks.keys {
             if let position = tasks.position(of: id) { countState(at: position) }
         }
-        // Only now it is known how much of their retention has passed.
+        // The tasks' ages are known only now that the running time is restored.
         let records = tasks.values
         for record in records where record.content.close != nil && !record.kind.isFolded {
             closed.add(record, age: runningTime.ran(since: record.endSeenMinutes), at: now)
@@ -409,7 +409,7 @@ package struct TaskTable: Sendable {
             if isAwaited(record) { closed.set(record, isAwaited: true, at: now) }
         }
         noteFolds()
-        // All of it is on disk.
+        // Everything that was restored is already on disk.
         writes.settle(context, revision: revision)
     }
 }

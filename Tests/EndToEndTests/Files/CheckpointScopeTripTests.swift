@@ -24,7 +24,7 @@ struct CheckpointScopeTripTests {
             """#)
     }
 
-    @Test func `a program that saves beside its inputs continues, and no mark comes home`()
+    @Test func `a program that saves beside its inputs resumes, and no marker is downloaded`()
         async throws
     {
         try await run(

@@ -25,7 +25,7 @@ struct CheckpointTripTests {
 
         """#
 
-    @Test func `a job is drained, loses its node, is canceled and retried, and loses no word`()
+    @Test func `a job survives a drain, node loss, cancel and retry without losing progress`()
         async throws
     {
         try await TestCluster.run(of: 3, options: TestCluster.shortLease) { cluster in

@@ -52,7 +52,7 @@ struct EnvironmentTests {
         logged "$id" 'c ACGT'
         """#
 
-    /// `same COMMAND…` wants a task to print what the command prints here.
+    /// `same COMMAND…` checks that a task prints what the command prints locally.
     private static let shell = #"""
         same() { expected=$("$@"); [ "$(client run --here ${with:-} "$@")" = "$expected" ]; }
         unset LANGUAGE $(env | grep -Eo '^(PYTHON|LC_)[A-Z_]+')
