@@ -4,12 +4,12 @@ package import Model
 @testable import Scheduling
 @testable import Table
 
-/// What the simulator checks a node's limits against; it recounts the table, past the ledger.
+/// Checks a node's limits by recounting its table, independently of its ledger.
 package struct LimitAudit {
     fileprivate let limits: LimitTable
     fileprivate let ledger: LimitLedger
     fileprivate let table: TaskTable
-    /// The queued tasks that the lock is being asked for, by submitter.
+    /// The resources of the queued tasks with a pending claim request, by submitter.
     package let asked: [String: Resources]
 
     /// The limits as bytes: equal on nodes that know the same.
@@ -17,7 +17,7 @@ package struct LimitAudit {
     /// Whether anybody has a limit.
     package var isInForce: Bool { limits.isInForce }
 
-    /// Who has a setting, in rising order; `nil` stands for the default.
+    /// The submitters with a setting, sorted; `nil` stands for the default.
     package var owners: [String?] {
         Set(limits.rows.filter { $0.setting != .unset }.map(\.key.submitter)).sorted()
             .map { $0.isEmpty ? nil : $0 }
@@ -32,7 +32,7 @@ package struct LimitAudit {
             uniquingKeysWith: +)
     }
 
-    /// The same, as the node has kept it.
+    /// What each submitter's tasks reserve, by the node's ledger.
     package var counted: [String: Resources] { ledger.reserved }
 
     /// A submitter's limit; `nil` when there is none.

@@ -27,7 +27,7 @@ extension Node {
         lock.committedEntries(after: index)
     }
 
-    /// Every set of voters of which this node knows that a majority is needed.
+    /// The voter sets that each need a majority, as far as this node knows.
     package var lockVoterSets: [[NodeID]] { lock.voterSets }
 
     /// The table as bytes: equal on nodes that know the same.
@@ -61,7 +61,7 @@ extension Node {
 }
 
 extension TaskTable {
-    /// Records and collected births as bytes: equal on replicas that know the same.
+    /// Records and collected submission dots as bytes: equal on replicas that know the same.
     package func canonicalBytes() -> [UInt8] {
         var writer = ByteWriter()
         for record in records { writer.blob(TaskDelta(record).contentBytes) }

@@ -6,9 +6,9 @@ package import Model
 @testable import Table
 
 extension Node {
-    /// A task that the lock is being asked for, although too few nodes have room for its ranks.
+    /// A task with a pending claim request, although too few nodes have room for its ranks.
     ///
-    /// It recounts the table, past the plan, and takes all preemptible tasks to give way.
+    /// It recounts the table independently of the plan, and counts preemptible tasks' room as free.
     package var askedWithoutRoom: TaskID? {
         let (scheduler, table) = (dispatcher.scheduler, replica.table)
         return scheduler.stealer.askedTasks.compactMap(table.record).first { task in

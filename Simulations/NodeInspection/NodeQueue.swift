@@ -6,13 +6,13 @@
 @testable package import Scheduling
 @testable package import Table
 
-/// Something that waits in a node, and how much of it may.
+/// A queue in a node, with its length and its bound.
 package struct NodeQueue: Hashable, Sendable {
-    /// What waits.
+    /// What the queue holds.
     package var name: String
-    /// How many there are.
+    /// The queue's length.
     package var count: Int
-    /// How many there may be.
+    /// The queue's bound.
     package var countMax: Int
 
     init(_ name: String, _ count: Int, max countMax: Int) {
@@ -46,7 +46,7 @@ extension Node {
 }
 
 extension TreeService {
-    /// What waits for file trees, beside its bound.
+    /// The file tree queues, each with its bound.
     package var queues: [NodeQueue] {
         [
             NodeQueue("fetches of trees", fetches.count, max: FetchQueue.countMax),
@@ -60,7 +60,7 @@ extension TreeService {
 }
 
 extension TableReplica {
-    /// What waits in the table, beside its bound.
+    /// The task table's queues, each with its bound.
     package var queues: [NodeQueue] {
         [
             NodeQueue(

@@ -9,9 +9,9 @@ package import Model
 @testable import Messaging
 @testable import Table
 
-/// Reads packets between nodes for people: traces and debugging; nothing is decided by it.
+/// Decodes packets between nodes into text, only for traces and debugging.
 package enum PacketInspection {
-    /// What a packet says, as far as it can be read; signatures are not checked.
+    /// Describes a packet as far as it can be decoded; signatures are not checked.
     package static func describe(_ bytes: [UInt8], via channel: Channel) -> String {
         let (text, payload) = GossipInspection.describe(bytes, via: channel)
         guard let payload else { return text }

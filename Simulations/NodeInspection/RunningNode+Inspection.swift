@@ -10,7 +10,7 @@ package import ProtocolInspection
 @testable import Scheduling
 @testable import Table
 
-/// What the simulator reads from a node's components, past the views that the node builds on them.
+/// What the simulator reads directly from a node's components.
 extension RunningNode {
     /// The node's replica of the lock.
     package var lockReplica: LockAudit { ask { LockAudit($0.lock) } }
@@ -19,7 +19,7 @@ extension RunningNode {
     package var reservationsBySubmitter: (kept: [String: Resources], recounted: [String: Resources])
     {
         ask { node in
-            // A node reads its table when it has started.
+            // A node loads its table only once it has started.
             guard node.lifecycle.phase != .starting else { return ([:], [:]) }
             let held = node.table.records.filter { $0.state == .claimed || $0.state == .running }
             let recounted = held.map { (QueueKey($0.spec).submitter, $0.spec.resources) }
@@ -30,7 +30,7 @@ extension RunningNode {
         }
     }
 
-    /// Whether the node tells its peers that its disk fails; `nil` while it tells them nothing.
+    /// Whether the node advertises a failing disk; `nil` while it advertises nothing.
     package var advertisesFailingDisk: Bool? {
         ask { node in
             guard node.lifecycle.phase == .active, !node.membership.isProving,
@@ -43,7 +43,7 @@ extension RunningNode {
     /// How many collected tasks the task table remembers by their IDs; the lock remembers as many.
     package var recentlyCollectedCount: Int { ask { $0.table.collectedTasks.count } }
 
-    /// The births of one origin that the task table has collected.
+    /// The sequence numbers of one origin's submissions that the task table has collected.
     package func collectedBirths(of origin: BootID) -> [ClosedRange<UInt64>] {
         ask { $0.table.collected.intervals(of: origin.value) }
     }

@@ -4,14 +4,14 @@ package import Model
 @testable package import Table
 
 extension TableReplica {
-    /// Whether a message of a table pushes changes; for those who count messages.
+    /// Whether a table message is a push, for counting messages.
     package static func isPush(_ message: [UInt8]) -> Bool {
         message.first == TableMessage.pushTag
     }
 
-    /// Joins what a message carries: nothing is told or written until they `settle`.
+    /// Merges a message's deltas, without sending or writing anything before `settle`.
     ///
-    /// - Returns: How many deltas were news.
+    /// - Returns: How many deltas were new.
     package mutating func merge(
         _ deltas: consuming DecodedDeltas, from sender: NodeID, at now: Instant
     ) -> Int {
@@ -19,17 +19,17 @@ extension TableReplica {
         return table.take(deltas.deltas, from: sender, hops: nil, &io).newsCount
     }
 
-    /// Takes all that was merged for written and told.
+    /// Marks everything merged as written and sent.
     package mutating func settle() {
         table.settle()
         io.effects = []
     }
 }
 
-/// The deltas of a message, read and not yet joined, for benchmarks.
+/// A message's deltas, decoded but not yet merged, for benchmarks.
 package struct DecodedDeltas: Sendable {
     let deltas: TableDeltas
-    /// How many there are.
+    /// The number of readable deltas.
     package var count: Int { deltas.readable.count }
 
     /// Reads a push or a message of records; empty for others.
@@ -42,7 +42,7 @@ package struct DecodedDeltas: Sendable {
 }
 
 extension TaskTable {
-    /// Equal on replicas that know the same, and hardly ever on others; cheap.
+    /// A cheap hash: equal on replicas with equal contents, and almost never otherwise.
     package var contentFingerprint: UInt64 {
         Fingerprint.mix(tasks.fingerprint) ^ collected.fingerprint
     }

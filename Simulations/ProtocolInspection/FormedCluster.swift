@@ -4,21 +4,21 @@ package import Model
 
 /// A cluster whose members all know each other from the beginning.
 ///
-/// For simulations of more nodes than could join one after another: all begin with one and the same
-/// view, and share it until it changes.
+/// For simulations of more nodes than could join one after another: all start with the same member
+/// list, and share its storage until it changes.
 package struct FormedCluster: Sendable {
-    /// One member's place in it.
+    /// One member's identity, address and metadata.
     package struct Seat: Sendable {
         /// The member's key.
         package var key: NodeKey
-        /// The life with which it begins.
+        /// The member's initial boot ID.
         package var boot: BootID
-        /// Where it listens.
+        /// The member's listening address.
         package var address: PeerAddress
-        /// What it tells about itself.
+        /// The metadata that the member advertises.
         package var metadata: NodeMetadata
 
-        /// Makes a place.
+        /// Makes a seat.
         package init(key: NodeKey, boot: BootID, address: PeerAddress, metadata: NodeMetadata) {
             self.key = key
             self.boot = boot
@@ -31,7 +31,7 @@ package struct FormedCluster: Sendable {
     let ring: KeyRing
     let table: MemberTable
 
-    /// Seats everybody; the first is the founder, who has let all others in.
+    /// Forms the cluster; the first seat is the bootstrap node and sponsors all others.
     ///
     /// - Throws: `outOfBounds` when there are more than `KeyRing.membersMax`, or none.
     package init(
@@ -72,9 +72,9 @@ package struct FormedCluster: Sendable {
 }
 
 extension Membership {
-    /// Begins as a member of a formed cluster; its periodic work is due at any time of its intervals.
+    /// Starts as a member of a formed cluster, with randomly staggered timers.
     ///
-    /// - Throws: `outOfBounds` when the metadata is not within its bounds, or nobody has this seat.
+    /// - Throws: `outOfBounds` when the metadata is too large, or the seat is not in the cluster.
     package init(
         _ seat: FormedCluster.Seat, of cluster: FormedCluster, configuration: GossipConfiguration,
         seed: UInt64, wallTime: WallTime, at now: Instant

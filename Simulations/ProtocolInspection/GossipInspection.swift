@@ -2,11 +2,11 @@ package import Model
 
 @testable import Gossip
 
-/// Reads packets for people: nothing is verified, and nothing is decided by it.
+/// Decodes gossip packets for debugging, without verifying them.
 package enum GossipInspection {
-    /// What a packet says, and the payload when it is for another part of the node.
+    /// Describes a packet, and returns its payload if that is for another part of the node.
     ///
-    /// Of datagrams those of simulated nodes alone can be read, whose veil hides nothing.
+    /// Only simulated nodes' datagrams can be read, since their encryption is a stand-in.
     package static func describe(
         _ bytes: [UInt8], via channel: Channel
     ) -> (text: String, payload: [UInt8]?) {
@@ -19,9 +19,9 @@ package enum GossipInspection {
         return (text(of: message), nil)
     }
 
-    /// The first byte of what a packet says: its kind.
+    /// A packet's message kind: the first byte of its payload.
     ///
-    /// Of simulated nodes; other ones' datagrams are veiled.
+    /// Only for simulated nodes; real datagrams are encrypted.
     package static func kind(of bytes: [UInt8]) -> UInt8? { Envelope.payload(of: bytes)?.first }
 
     /// The number in a simulated node's ping datagram; `nil` for any other packet.
@@ -33,7 +33,7 @@ package enum GossipInspection {
         return number
     }
 
-    /// The kind of a probe, and of what a newcomer's first packets are answered with.
+    /// The message kinds of a probe, and of the challenge that answers a joiner's first packets.
     package static let (pingKind, challengeKind) = (
         GossipMessage.Kind.ping.rawValue, GossipMessage.Kind.challenge.rawValue
     )

@@ -11,7 +11,7 @@ package struct CommittedClose: Hashable, Sendable {
     package var outcome: TaskOutcome
     /// The claim that closed it; `nil` when nobody held it.
     package var token: FencingToken?
-    /// Its birth, if the lock was told.
+    /// The dot of the task's submission, if the lock knows it.
     package var birth: BirthDot?
 }
 
@@ -24,9 +24,9 @@ package struct LockAudit {
         log = lock.log
     }
 
-    /// The closes that the applied entries after `index` have made, and perhaps earlier ones.
+    /// The closes made by applied entries after `index`, and perhaps earlier ones.
     ///
-    /// They are in order of their tasks.
+    /// They are sorted by task ID.
     package func closes(after index: UInt64) -> [CommittedClose] {
         let tasks = tasksClosed(after: index) ?? Array(log.table.entries.keys)
         return tasks.sorted().compactMap { task in
@@ -36,17 +36,17 @@ package struct LockAudit {
         }
     }
 
-    /// The births of all tasks that have an entry, in no order.
+    /// The submission dots of all tasks that have an entry, unordered.
     package var births: [BirthDot] {
         log.table.entries.values.compactMap { entry in
             if case .held(let claim) = entry { claim.birth } else { entry.birthUnlessHeld }
         }
     }
 
-    /// How many intervals the collected births of all origins take.
+    /// How many intervals the collected submission dots of all origins take.
     package var collectedIntervalCount: Int { log.table.collected.count }
 
-    /// The tasks that later entries have asked to close; `nil` when they may have closed any task.
+    /// The tasks that entries after `index` may have closed; `nil` if that could be any task.
     private func tasksClosed(after index: UInt64) -> [TaskID]? {
         var tasks: [TaskID] = []
         for place in stride(from: index + 1, through: log.engine.appliedIndex, by: 1) {

@@ -2,9 +2,9 @@
 @testable import Model
 @testable import Raft
 
-/// Reads the lock's messages for people: nothing is verified, and nothing is decided by it.
+/// Decodes the lock's messages for debugging, without verifying them.
 package enum LockInspection {
-    /// What a message says.
+    /// Describes a message.
     package static func describe(_ bytes: [UInt8]) -> String {
         guard let message = try? LockMessage(decoding: bytes) else { return "unreadable" }
         switch message {

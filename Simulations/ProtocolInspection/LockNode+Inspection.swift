@@ -22,7 +22,7 @@ extension LockNode {
 }
 
 extension RaftEngine {
-    /// One committed entry, told apart from others by a short number for its content.
+    /// One committed entry, with a fingerprint of its content.
     package struct CommittedEntry: Hashable, Sendable {
         /// Its place in the log.
         package var index: UInt64
@@ -32,8 +32,8 @@ extension RaftEngine {
         package var print: UInt64
     }
 
-    /// The committed entries behind `index` that are still in the log, in order; no-ops and changes
-    /// of members are among them.
+    /// The committed entries after `index` that are still in the log, in order, including no-ops
+    /// and membership changes.
     package func committedEntries(after index: UInt64) -> [CommittedEntry] {
         let first = max(index, firstIndex - 1) + 1
         guard first <= commitIndex else { return [] }

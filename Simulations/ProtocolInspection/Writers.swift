@@ -1,7 +1,7 @@
 @testable import Cron
 @testable package import Model
 
-/// Writes what only others write, for tests of its readers.
+/// Encoders for formats that production code only parses, for testing the parsers.
 extension LocalMinute {
     /// The date and time, such as `2026-03-29 02:30`.
     package var text: String {

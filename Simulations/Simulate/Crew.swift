@@ -2,9 +2,9 @@
 enum Crew {
     /// Performs `work` on every item; hands each result to `take` as it comes, one at a time.
     ///
-    /// `jobs` pieces are worked on at a time; never more than there are cores.
+    /// At most `jobs` items run at a time, and never more than there are cores.
     ///
-    /// - Throws: What `take` throws; what has not begun by then is left undone.
+    /// - Throws: What `take` throws; items not yet started are skipped.
     static func perform<Item: Sendable, Output: Sendable, Failure: Error>(
         _ items: [Item], jobs: Int = .max, _ work: @escaping @Sendable (Item) -> Output,
         _ take: (Output) throws(Failure) -> Void

@@ -3,7 +3,7 @@ import Foundation
 import Model
 import SimulationHarness
 
-/// `simulate fairness`: how evenly, how soon and at what price policies spread tasks.
+/// `simulate fairness`: compares policies by load balance, wait times and cost.
 struct FairnessCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "fairness",

@@ -60,7 +60,7 @@ struct RunCommand: AsyncParsableCommand {
         print(Summary.violation(report, options))
     }
 
-    /// Runs the seed again, and prints the last of what led to the violation.
+    /// Replays the seed, and prints the last trace lines before the violation.
     private func printTrail(_ report: RunReport) throws {
         var trail = Trail()
         let replayed = World.run(try options.scenario(seed), sink: { trail.append($0) })

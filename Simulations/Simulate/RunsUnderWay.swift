@@ -1,10 +1,9 @@
 import Glibc
 import Synchronization
 
-/// Tells which runs are under way when the process is ended: by a trap in the core, or by somebody who
-/// has waited for a run long enough.
+/// Prints the runs in progress when a trap or a signal ends the process.
 enum RunsUnderWay {
-    /// A line of text that a signal's handler can write: it stays where it is, and is never freed.
+    /// A line of text for the signal handler to write; it is never moved or freed.
     private struct Slot: ~Copyable {
         /// How long the text is; 0 while the slot is free, and -1 while its text is being changed.
         let count = Atomic(0)
@@ -23,9 +22,9 @@ enum RunsUnderWay {
         return slots
     }()
 
-    /// Has the process write the lines of all runs under way to standard error before a signal ends it.
+    /// Installs signal handlers that write the runs in progress to standard error.
     static func tellAtEnd() {
-        // What a handler touches must be there before.
+        // Initialise the slots now: a signal handler must not allocate.
         _ = slots
         for number in signals {
             signal(number) { number in
@@ -51,7 +50,7 @@ enum RunsUnderWay {
         return run()
     }
 
-    /// For a signal's handler: no memory is taken, and no lock.
+    /// Writes the runs in progress; signal-safe, as it neither allocates nor locks.
     private static func tell() {
         write("terminated during these runs; one of them may be the cause:\n")
         for index in 0..<slotsMax {

@@ -2,7 +2,7 @@ import ArgumentParser
 import Model
 import SimulationHarness
 
-/// The options that say what a run consists of.
+/// The command-line options that define a run's scenario.
 struct ScenarioOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
@@ -108,7 +108,7 @@ struct ScenarioOptions: ParsableArguments {
         return scenario
     }
 
-    /// The options as they were given, to be typed again; ends with a space.
+    /// The options as text for a replay command; ends with a space.
     var text: String {
         var words = ["--nodes \(nodes)", "--tasks \(tasks)", "--faults \(faults)"]
         if let span { words.append("--span \(span)") }
@@ -172,7 +172,7 @@ struct NodeCounts: ExpressibleByArgument, CustomStringConvertible {
     }
 }
 
-/// The words that options know.
+/// The lists of valid option values, for help and error messages.
 enum Names {
     static let faults = list(FaultKind.self)
     static let mutations = Mutation.all.map(\.name).joined(separator: ", ")

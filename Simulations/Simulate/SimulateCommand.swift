@@ -1,7 +1,7 @@
 import ArgumentParser
 import SimulationHarness
 
-/// Runs the program `simulate` with this process's arguments; returns when it has done what they ask for.
+/// Runs the program `simulate` with this process's arguments.
 package func runSimulate() async { await SimulateCommand.main() }
 
 /// The simulator's command line.

@@ -2,20 +2,20 @@ import Foundation
 import Glibc
 import SimulationHarness
 
-/// Many seeds on all cores, in order of their numbers.
+/// Runs consecutive seeds on all cores.
 struct Soak {
     var options: ScenarioOptions
     var first: UInt64
     var count: Int
-    /// Whether the first failing seed ends it.
+    /// Whether to stop after the first failing seed.
     var stopsAtFailure = false
-    /// Told now and then how far it is.
+    /// Called with the tally after each batch.
     var progress: ((Tally) -> Void)?
 
-    /// How many seeds are handed out at a time: after each lot it may stop, and all below are done.
+    /// Seeds per batch; the soak stops only between batches, when all lower seeds are done.
     private static let lotSize = 64
 
-    /// Runs them all; prints each seed that fails, and how to play it again.
+    /// Runs all seeds; prints each one that fails, with its replay command.
     func run() async throws -> Tally {
         var tally = Tally(firstSeed: first)
         let begin = ContinuousClock.now
@@ -40,7 +40,7 @@ struct Soak {
                 guard report.violation != nil else { return }
                 print(Summary.line(report))
                 print(Summary.violation(report, options))
-                // A run that traps later takes with it what is not written yet.
+                // Flush now, since a later trap would lose buffered output.
                 fflush(nil)
             }
             next = end

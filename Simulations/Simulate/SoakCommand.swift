@@ -2,7 +2,7 @@ import ArgumentParser
 import Foundation
 import SimulationHarness
 
-/// `simulate soak`: thousands of seeds, for a night.
+/// `simulate soak`: runs thousands of seeds.
 struct SoakCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "soak",

@@ -1,7 +1,7 @@
 import Cluster
 import SimulationHarness
 
-/// Reports in words.
+/// Formats run reports as text.
 enum Summary {
     /// One run in one line.
     static func line(_ report: RunReport) -> String {
@@ -23,7 +23,7 @@ enum Summary {
             + "trace \(String(report.traceHash, radix: 16))"
     }
 
-    /// What broke in a run, and the command that plays it again.
+    /// A run's violation, and the command that replays it.
     static func violation(_ report: RunReport, _ options: ScenarioOptions) -> String {
         guard let violation = report.violation else { return "" }
         let program = CommandLine.arguments.first ?? "simulate"

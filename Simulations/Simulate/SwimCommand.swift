@@ -74,7 +74,7 @@ struct SwimCommand: AsyncParsableCommand {
     }
 }
 
-/// How a study is shown.
+/// The output format.
 enum SwimFormat: String, ExpressibleByArgument, CaseIterable {
     case table, json
 }

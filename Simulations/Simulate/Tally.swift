@@ -1,9 +1,9 @@
 import Foundation
 import SimulationHarness
 
-/// What many seeds came to.
+/// The totals over many seeds.
 struct Tally: Encodable {
-    /// A seed that broke a promise.
+    /// A seed that violated an invariant.
     struct Failure: Encodable {
         var seed: UInt64
         var message: String
@@ -18,28 +18,28 @@ struct Tally: Encodable {
     var lapses = 0
     /// Committed entries of the lock that were compared with those of other voters.
     var entriesCompared = 0
-    /// Runs in which a minority stayed away while the rest had to go on.
+    /// Runs in which a minority stayed down while the rest had to make progress.
     var minorities = 0
-    /// Daemons that stopped since another one had their key.
+    /// Daemons that stopped because a duplicate had their key.
     var clonesStopped = 0
-    /// How many runs had each kind of fault, and how often it happened; kinds that hold all the time
-    /// happen once in a run.
+    /// How many runs had each kind of fault, and how often it occurred; a continuous fault counts
+    /// once per run.
     var faults: [String: Count] = [:]
-    /// How often each thing happened with files.
+    /// Counts of file events, by kind.
     var files: [String: Int] = [:]
-    /// How often each thing happened with arrays and dependencies.
+    /// Counts of array and dependency events, by kind.
     var arrays: [String: Int] = [:]
-    /// How often each thing happened with kept room and preemption.
+    /// Counts of kept-room and preemption events, by kind.
     var sharing: [String: Int] = [:]
-    /// How often each thing happened to tasks on several nodes.
+    /// Counts of multi-node task events, by kind.
     var ranks: [String: Int] = [:]
-    /// How often each thing happened to tasks that pause.
+    /// Counts of pause events, by kind.
     var pauses: [String: Int] = [:]
-    /// How often each thing happened with clocks, start times and schedules.
+    /// Counts of clock, start time and schedule events, by kind.
     var time: [String: Int] = [:]
     var virtualSeconds = 0.0
     var wallSeconds = 0.0
-    /// Time on processors, of all cores together.
+    /// CPU time, summed over all cores.
     var coreSeconds = 0.0
 
     struct Count: Encodable {
@@ -92,7 +92,7 @@ struct Tally: Encodable {
         }
     }
 
-    /// In words, in a few lines.
+    /// A summary of a few lines.
     var text: String {
         "\(seeds) seeds, \(events) events, \(failures.count) violations; "
             + "\(Summary.tenths(virtualSeconds)) virtual seconds in "
@@ -131,7 +131,7 @@ struct Tally: Encodable {
         return String(decoding: data, as: UTF8.self)
     }
 
-    /// The tally with what follows from it.
+    /// The tally with its derived speeds, for JSON.
     private struct Whole: Encodable {
         var tally: Tally
 

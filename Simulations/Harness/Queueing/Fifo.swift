@@ -1,4 +1,4 @@
-/// A line of numbers: joined at its end, left at its head, or at its end by who steals.
+/// A queue of integers; work stealing can also pop from the tail.
 struct Fifo: Sendable {
     private var items: [Int32] = []
     private var head = 0

@@ -1,7 +1,7 @@
-/// Batch sampling with late binding: places in the lines of `ratio` workers per task, and whichever
-/// slot comes to such a place first asks for a task.
+/// Batch sampling with late binding: each task puts reservations in `ratio` workers' queues, and a
+/// slot that reaches a reservation requests a task.
 ///
-/// Source: Ousterhout et al., "Sparrow" (SOSP 2013) §3.4. A slot is taken while it asks.
+/// Source: Ousterhout et al., "Sparrow" (SOSP 2013) §3.4. A slot is busy during its request.
 package struct LateBinding: ReferenceScheduler {
     private let ratio: Int
     private var drawn: [Int] = []
@@ -11,12 +11,12 @@ package struct LateBinding: ReferenceScheduler {
         static let refusal = 1
     }
 
-    /// Makes the scheduler; `ratio` is how many places are taken per task, 1 or more.
+    /// Makes the scheduler; `ratio` is the number of reservations per task, 1 or more.
     package init(ratio: Int) {
         self.ratio = ratio
     }
 
-    /// Places are sent to workers by chance, no two of a job to one.
+    /// Sends the job's reservations to distinct random workers.
     package mutating func arrived(_ job: Int, in system: QueueingSystem) {
         system.draw(ratio * system.unstarted(of: job), for: job, into: &drawn)
         for worker in drawn {
@@ -24,7 +24,7 @@ package struct LateBinding: ReferenceScheduler {
         }
     }
 
-    /// A place joins its line, or a slot hears that nothing was left for it.
+    /// Queues a reservation, or frees a slot whose job had no task left.
     package mutating func received(
         _ message: QueueingSystem.Message, in system: QueueingSystem
     ) {
@@ -37,7 +37,7 @@ package struct LateBinding: ReferenceScheduler {
         ask(message.worker, in: system)
     }
 
-    /// The slot goes to the next place in the line.
+    /// Gives the slot to the next reservation in the queue.
     package mutating func slotFreed(at worker: Int, in system: QueueingSystem) {
         ask(worker, in: system)
     }

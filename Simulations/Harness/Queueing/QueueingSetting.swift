@@ -1,12 +1,12 @@
 package import Model
 
-/// What a queueing system consists of; with the seed it fixes every step.
+/// The parameters of a queueing system; with the seed they determine the run.
 package struct QueueingSetting: Sendable {
     /// How many workers there are.
     package var workerCount: Int
     /// How many tasks a worker runs at a time.
     package var slotsPerWorker = 1
-    /// What all slots together are given to do, as a share of what they can: above 0, below 1.
+    /// The offered load as a fraction of total capacity: above 0, below 1.
     package var load: Double
     /// How long a task runs, in seconds.
     package var service = Distribution.exponential(mean: 1)
@@ -16,19 +16,19 @@ package struct QueueingSetting: Sendable {
     package var isServiceShared = true
     /// How long a message takes, in seconds.
     package var networkDelay = 0.0
-    /// The jobs, when they are not to be drawn; then the system runs until all have ended.
+    /// A fixed job list instead of random jobs; the system runs until all have ended.
     package var plan: [PlannedJob]?
     /// Who submits the jobs of a plan.
     package var users = [StudyUser("user")]
-    /// What each worker has, where that is not `slotsPerWorker` cores.
+    /// Each worker's capacity; if empty, each has `slotsPerWorker` cores.
     package var capacities: [Resources] = []
-    /// How fast workers are, in turn.
+    /// Speed factors, assigned to workers round-robin.
     package var speeds: [Double] = [1]
-    /// How long it takes from a worker's taking a task to the start of its program, in seconds.
+    /// The delay in seconds between a worker taking a task and starting its program.
     package var startup = Distribution.constant(0)
     /// Messages about jobs that arrived before this time, in nanoseconds, are not counted.
     package var uncountedUntil: Int64 = 0
-    /// Every random choice descends from it.
+    /// The seed of all random choices.
     package var seed: UInt64
 
     /// Makes a setting with every other value at its default.
@@ -45,7 +45,7 @@ package struct QueueingSetting: Sendable {
     }
 }
 
-/// A job of a plan: its tasks come together, and each asks for the same.
+/// A job of a fixed plan; its tasks arrive together and need equal resources.
 package struct PlannedJob: Sendable {
     /// When it arrives, in nanoseconds.
     package var arrived: Int64
@@ -71,9 +71,9 @@ package struct PlannedJob: Sendable {
     }
 }
 
-/// A job whose last task has started, so that its end is known: nothing stops what runs.
+/// A job whose last task has started; nothing is preempted, so its end is known.
 package struct JobRecord: Sendable {
-    /// Its place among all jobs, in the order of their arrival, from 0.
+    /// The job's index in arrival order, from 0.
     package var number: Int
     /// When it arrived, in seconds.
     package var arrived: Double

@@ -2,11 +2,11 @@ package import Model
 
 /// Jobs, the workers that run them, and the messages between them, in virtual time.
 ///
-/// The studies' yardstick: schedulers of the literature and such as know everything
-/// (`ReferenceScheduler`) on the harness' own event queue and generators, without disks, locks or
-/// members. It holds millions of tasks, and knows closed forms to be checked against.
+/// The baseline for studies: it runs published and omniscient schedulers (`ReferenceScheduler`) on
+/// the harness's event queue and generators, without disks, locks or membership. It handles
+/// millions of tasks, and can be checked against closed-form results.
 package final class QueueingSystem {
-    /// What is on its way between a scheduler and a worker; the scheduler gives it its meaning.
+    /// A message between a scheduler and a worker; the scheduler defines its meaning.
     package struct Message: Sendable {
         /// The scheduler's own number for this kind of message.
         package var kind: Int
@@ -34,7 +34,7 @@ package final class QueueingSystem {
     private enum Event {
         case arrival
         case message(Message)
-        /// Of ranks that end together, the scheduler is told only at the last.
+        /// For ranks that end together, only the last has `isTold` and notifies the scheduler.
         case ended(job: Int, worker: Int, span: Int, isTold: Bool)
     }
 
@@ -46,7 +46,7 @@ package final class QueueingSystem {
         var user = 0
         var lastEnd: Int64 = 0
         var unstarted = 0
-        /// Tasks and messages that still name the job; its place is free when there are none.
+        /// How many tasks and messages refer to the job; its entry is reused at zero.
         var references = 0
     }
 
@@ -60,7 +60,7 @@ package final class QueueingSystem {
         var running: [Running] = []
     }
 
-    /// What the system consists of.
+    /// The system's parameters.
     package let setting: QueueingSetting
     /// For the schedulers' choices; arrivals and run times have generators of their own, so that
     /// all schedulers see the same jobs.
@@ -81,15 +81,15 @@ package final class QueueingSystem {
     private var arrivalCount = 0
     private var justStarted: [JobRecord] = []
     private var starts: SeededGenerator
-    /// What runs where and when, of a plan: nothing stops what runs.
+    /// Where and when each planned task runs; nothing is preempted.
     package private(set) var spans: [StudyRun.Span] = []
-    /// When the ranks of tasks on several workers held their room before they started.
+    /// The intervals in which ranks of multi-worker tasks held resources before starting.
     private(set) var holds: [StudyRun.Span] = []
 
     /// Which worker has which data set.
     private(set) var copies = DataCopies()
 
-    /// What a task takes that asks for nothing in particular.
+    /// The default resources of a task.
     private static let slot = Resources(cpuMillis: 1_000, memoryBytes: 0)
 
     /// Makes a system in which nothing has arrived yet.
@@ -113,11 +113,11 @@ package final class QueueingSystem {
 
     // MARK: Running
 
-    /// Lets jobs arrive and be run until `observe` has seen enough.
+    /// Runs the simulation until `observe` returns false.
     ///
     /// - Parameters:
     ///   - scheduler: Decides what runs where.
-    ///   - observe: Hears of each job when its last task has started; returns whether to go on.
+    ///   - observe: Called when a job's last task has started; returns whether to go on.
     package func run(
         by scheduler: inout some ReferenceScheduler, until observe: (JobRecord) -> Bool
     ) {
@@ -187,9 +187,9 @@ package final class QueueingSystem {
         if jobs[job].references == 0 { freeJobs.append(job) }
     }
 
-    // MARK: What schedulers ask for
+    // MARK: Scheduler interface
 
-    /// The seconds of network delay in nanoseconds.
+    /// The network delay in nanoseconds.
     package var delay: Int64 { Int64(setting.networkDelay * 1e9) }
 
     /// How many tasks of a job have not been started.
@@ -201,7 +201,7 @@ package final class QueueingSystem {
     /// Who submitted a job: an index into the setting's users.
     package func user(of job: Int) -> Int { jobs[job].user }
 
-    /// A job's place among all jobs, in the order of their arrival.
+    /// A job's index in arrival order.
     func number(of job: Int) -> Int { jobs[job].number }
 
     /// How long each task of a job may run, in nanoseconds.
@@ -229,7 +229,7 @@ package final class QueueingSystem {
         setting.plan?[jobs[job].number].data.map { copies.has($0, at: worker) } ?? true
     }
 
-    /// The share of a worker that is taken: of its scarcer resource.
+    /// The fraction in use of a worker's most heavily used resource.
     package func load(of worker: Int) -> Double {
         let state = workers[worker]
         let taken = Resources(
@@ -241,10 +241,10 @@ package final class QueueingSystem {
     /// How fast a worker is.
     package func speed(of worker: Int) -> Double { workers[worker].speed }
 
-    /// How many tasks, or places for tasks, wait at a worker.
+    /// How many tasks or reservations wait at a worker.
     package func waiting(at worker: Int) -> Int { workers[worker].waiting.count }
 
-    /// How long a worker's line is: negative for free slots, as Sparrow counts.
+    /// A worker's queue length, or minus its free slots if none wait, as in Sparrow.
     package func lineLength(of worker: Int) -> Int {
         let state = workers[worker]
         return state.waiting.isEmpty ? -Int(state.free.cpuMillis / 1_000) : state.waiting.count
@@ -297,7 +297,7 @@ package final class QueueingSystem {
         countStart(of: job)
     }
 
-    /// Takes a worker's room for the next span, and plans its return.
+    /// Allocates a worker's resources to a task, and schedules their release.
     private func occupy(_ worker: Int, with job: Int, until end: Int64, trail: Int64, isTold: Bool)
     {
         take(jobs[job].demand, from: worker)
@@ -319,7 +319,7 @@ package final class QueueingSystem {
                 response: Double(record.lastEnd - record.arrived) / 1e9))
     }
 
-    /// Keeps room for a task busy without one, until a message of the scheduler gives it back.
+    /// Reserves one task's resources on a worker without running it, until `unhold`.
     package func hold(_ worker: Int, for job: Int) { take(jobs[job].demand, from: worker) }
 
     /// Gives held room back.
@@ -336,21 +336,21 @@ package final class QueueingSystem {
         workers[worker].free.memoryBytes += demand.memoryBytes
     }
 
-    /// Puts a task of a job into a worker's line, or a place for one.
+    /// Appends a job's task or reservation to a worker's queue.
     package func enqueue(_ job: Int, at worker: Int) {
         workers[worker].waiting.append(job)
     }
 
-    /// What is first in a worker's line.
+    /// The job at the head of a worker's queue.
     package func first(at worker: Int) -> Int? { workers[worker].waiting.first }
 
-    /// Takes the first out of a worker's line.
+    /// Pops the head of a worker's queue.
     package func dequeue(at worker: Int) -> Int? { workers[worker].waiting.popFirst() }
 
-    /// Takes the last out of a worker's line.
+    /// Pops the tail of a worker's queue.
     package func stealLast(from worker: Int) -> Int? { workers[worker].waiting.popLast() }
 
-    /// Starts what waits at a worker, in its order, as long as there is room.
+    /// Starts a worker's queued tasks in order while they fit.
     package func startNext(at worker: Int) {
         while let job = first(at: worker), hasRoom(for: job, at: worker) {
             _ = dequeue(at: worker)
@@ -358,7 +358,7 @@ package final class QueueingSystem {
         }
     }
 
-    /// Sends a message, which takes so many network delays; it keeps the job known meanwhile.
+    /// Sends a message that takes `delays` network delays, retaining its job until then.
     package func send(_ message: Message, delays: Int64 = 1) {
         if jobs[message.job].arrived >= setting.uncountedUntil { messageCount += 1 }
         jobs[message.job].references += 1
@@ -371,16 +371,15 @@ package final class QueueingSystem {
         queue.insert(.message(Message(kind: 0, job: job)), at: now + time)
     }
 
-    /// Keeps a job known although no task or message names it, as a place in a line does.
+    /// Adds a reference to a job, as for a reservation, so that its entry is not reused.
     package func retain(_ job: Int) { jobs[job].references += 1 }
 
     /// Undoes `retain`.
     package func forget(_ job: Int) { release(job) }
 
-    /// So many workers by chance, in an order by chance, into `chosen`.
+    /// Fills `chosen` with `count` random workers in random order.
     ///
-    /// Nobody is drawn again before all others are. Those that are too small for the job are passed
-    /// over, if one is named.
+    /// No worker is drawn twice before all are drawn. Workers too small for `job` are skipped.
     package func draw(_ count: Int, for job: Int? = nil, into chosen: inout [Int]) {
         chosen.removeAll(keepingCapacity: true)
         if marks.isEmpty { marks = Array(repeating: 0, count: setting.workerCount) }

@@ -1,7 +1,7 @@
-/// Decides which worker of a `QueueingSystem` runs what: what Magpie is compared with.
+/// A scheduler for a `QueueingSystem`, used as a baseline for Magpie.
 ///
-/// Only the simulator has these. A scheduler asks the system for what happens next, and is told
-/// what has happened.
+/// Only the simulator has these. The system reports events to the scheduler, which calls back to
+/// start tasks and send messages.
 package protocol ReferenceScheduler: Sendable {
     /// A job has arrived.
     mutating func arrived(_ job: Int, in system: QueueingSystem)
@@ -12,12 +12,12 @@ package protocol ReferenceScheduler: Sendable {
 }
 
 extension ReferenceScheduler {
-    /// Nothing: for schedulers that send no messages.
+    /// Does nothing: the default for schedulers that send no messages.
     package mutating func received(
         _ message: QueueingSystem.Message, in system: QueueingSystem
     ) {}
 
-    /// The worker goes on with its own line.
+    /// Starts the next tasks in the worker's own queue.
     package mutating func slotFreed(at worker: Int, in system: QueueingSystem) {
         system.startNext(at: worker)
     }

@@ -1,10 +1,10 @@
-/// Workers chosen by chance, perhaps the best of several that were asked for their lines.
+/// Places each task on the worker with the shortest queue in a random sample.
 ///
 /// One choice per task is random placement, two are the supermarket model. With `isBatched` the
-/// choices of all tasks of a job are pooled, and the best of all of them taken.
+/// samples of all tasks of a job are pooled, and the best workers of the pool are taken.
 ///
-/// Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing" (1996);
-/// Ousterhout et al., "Sparrow" (SOSP 2013) §3.
+/// Source: Mitzenmacher, "The Power of Two Choices in Randomized Load Balancing" (1996); Ousterhout
+/// et al., "Sparrow" (SOSP 2013) §3.
 package struct SampledPlacement: ReferenceScheduler {
     private let choices: Int
     private let isBatched: Bool
@@ -28,13 +28,13 @@ package struct SampledPlacement: ReferenceScheduler {
         self.isDistinct = isDistinct
     }
 
-    /// Who asks nobody sends the tasks at once.
+    /// Probes workers, or places the tasks at once with one choice or no network delay.
     package mutating func arrived(_ job: Int, in system: QueueingSystem) {
         if system.setting.networkDelay == 0 || choices == 1 { return place(job, 1, in: system) }
         system.send(QueueingSystem.Message(kind: Kind.probe, job: job))
     }
 
-    /// Answers are as old as their way back when the tasks arrive.
+    /// Handles a probe or a task; queue lengths are two delays old when the tasks arrive.
     package mutating func received(
         _ message: QueueingSystem.Message, in system: QueueingSystem
     ) {

@@ -1,12 +1,12 @@
-/// Values of which the least is known at any time: each change plays a few matches again.
+/// A tournament tree, which keeps track of the minimum as values change.
 ///
-/// A tree of winners; of equals the one with the lower index wins.
+/// The lower index wins a tie.
 struct Tournament<Value: Comparable & Sendable>: Sendable {
     private var values: [Value]
-    /// `winners[1]` is the best of all; the children of place p are 2p and 2p + 1.
+    /// `winners[1]` is the root; the children of node p are 2p and 2p + 1.
     private var winners: [Int]
 
-    /// Lets all play; there must be one at least.
+    /// Builds the tree; `values` must not be empty.
     init(_ values: [Value]) {
         precondition(!values.isEmpty, "a tournament needs at least one value")
         self.values = values
@@ -14,10 +14,9 @@ struct Tournament<Value: Comparable & Sendable>: Sendable {
         for place in stride(from: values.count - 1, to: 0, by: -1) { play(place) }
     }
 
-    /// Where the least value is.
+    /// The index of the minimum.
     var first: Int { values.count == 1 ? 0 : winners[1] }
 
-    /// All places.
     var indices: Range<Int> { values.indices }
 
     subscript(index: Int) -> Value {

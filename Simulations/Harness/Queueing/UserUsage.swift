@@ -1,9 +1,9 @@
 import Model
 
-/// What each user's tasks hold of a cluster.
+/// The resources that each user's tasks hold.
 ///
-/// The reference schedulers count for themselves, so that a mistake in the production core's
-/// accounting does not reach its yardstick.
+/// The reference schedulers keep their own accounts, so that a bug in the production core's
+/// accounting does not affect the baseline.
 struct UserUsage: Sendable {
     private var held: [ResourceTotal]
     private let capacity: ResourceTotal
@@ -27,7 +27,7 @@ struct ResourceTotal: Sendable {
     var cpu = 0.0
     var memory = 0.0
 
-    /// The larger of the two; meaningful for shares.
+    /// The larger of `cpu` and `memory`; meaningful for shares.
     var dominant: Double { max(cpu, memory) }
 
     mutating func add(_ amount: Resources, times factor: Double = 1) {

@@ -1,8 +1,8 @@
-/// Tasks stay where they arrive, by chance; a worker that runs empty tries once to steal the last
-/// task from a line of one other worker.
+/// Tasks arrive at random workers; a worker that becomes idle tries once to steal the last task
+/// from one other worker's queue.
 ///
-/// Source: Mitzenmacher, "Analyses of Load Stealing Models Based on Differential Equations"
-/// (SPAA 1998) §2.2.
+/// Source: Mitzenmacher, "Analyses of Load Stealing Models Based on Differential Equations" (SPAA
+/// 1998) §2.2.
 package struct WorkStealing: ReferenceScheduler {
     private let threshold: Int
 
@@ -14,7 +14,7 @@ package struct WorkStealing: ReferenceScheduler {
         self.threshold = threshold
     }
 
-    /// The tasks go to workers by chance.
+    /// Queues each task at a random worker.
     package mutating func arrived(_ job: Int, in system: QueueingSystem) {
         for _ in 0..<system.unstarted(of: job) {
             let worker = system.random.index(below: system.setting.workerCount)
@@ -23,7 +23,7 @@ package struct WorkStealing: ReferenceScheduler {
         }
     }
 
-    /// Who has nothing left tries to steal.
+    /// Starts the next task, or tries to steal if the worker's queue is empty.
     package mutating func slotFreed(at worker: Int, in system: QueueingSystem) {
         guard system.waiting(at: worker) == 0 else { return system.startNext(at: worker) }
         let victim = system.random.index(below: system.setting.workerCount)

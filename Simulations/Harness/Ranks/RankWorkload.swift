@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// What can happen to tasks on several nodes; a run counts each.
+/// The events of multi-node tasks that a run counts.
 package enum RankActivity: String, CaseIterable, Sendable {
     /// A rank's program started.
     case rankStarted = "started ranks"
@@ -9,9 +9,9 @@ package enum RankActivity: String, CaseIterable, Sendable {
     case rankResumed = "resumed ranks"
     /// A rank was stopped because its rank 0 was lost.
     case rankOrphaned = "orphaned ranks"
-    /// Rank 0 gave its claim back before the start.
+    /// Rank 0 released its claim before the start.
     case abandoned = "abandoned gatherings"
-    /// An attempt ended well on all ranks.
+    /// An attempt succeeded on all ranks.
     case complete = "complete attempts"
     /// An attempt failed, and no rank was lost.
     case failed = "failed attempts"
@@ -19,39 +19,39 @@ package enum RankActivity: String, CaseIterable, Sendable {
     case lostBehindExit = "losses behind an exit"
 }
 
-/// Makes some tasks run on several nodes, and remembers what their containers did.
+/// Makes some tasks run on several nodes, and records what their containers did.
 ///
-/// It has its own generator, so that a run without ranks is the same as ever.
+/// It has its own random generator, so that runs without ranks are unaffected.
 struct RankWorkload {
-    /// One attempt of such a task, by what the runtimes were told and did.
+    /// One attempt of a multi-node task, as the container runtimes saw it.
     struct Attempt {
         /// The roster that the first container was created with.
         let roster: Roster
-        /// The ranks whose containers have come to exist.
+        /// The ranks whose containers were created.
         var created: Set<Int> = []
         var started: Set<Int> = []
-        /// The exit codes of those that ended by themselves.
+        /// The exit codes of the ranks that exited by themselves.
         var exits: [Int: Int32] = [:]
-        /// Those that went with their machine, their lease or their node's drain.
+        /// The ranks lost to a machine failure, a lapsed lease or a drain.
         var lost: Set<Int> = []
     }
 
-    /// How many tasks for each node get ranks, so that they compete and the run still ends in time.
+    /// Multi-node tasks per node: enough to compete, few enough for the run to end in time.
     private static let countPerNode = 3.0
     /// The most ranks of a task.
     private static let countMax = 8
 
     private(set) var isOn = false
-    /// The task of each rank other than 0.
+    /// Maps the ID of each rank other than 0 to its task.
     private(set) var owners: [TaskID: TaskID] = [:]
     /// The tasks and ranks that the lock has granted.
     var granted: Set<TaskID> = []
-    /// By rank 0's claim.
+    /// The attempts, keyed by rank 0's claim.
     var attempts: [ContainerID: Attempt] = [:]
     var containers: [ContainerID: (attempt: ContainerID, rank: Int)] = [:]
     /// The attempts whose end was counted.
     var counted: Set<ContainerID> = []
-    /// What the other ranks of each ended task have left.
+    /// The outputs of the ranks other than 0, for each ended task.
     var outputs: [TaskID: [AttemptOutputs]] = [:]
     private var random: SeededGenerator
 
@@ -64,7 +64,7 @@ struct RankWorkload {
         isOn = scenario.features >= .release3 && random.happens(scenario.rankChance)
     }
 
-    /// Gives some tasks ranks, of which many need most of a node.
+    /// Makes some tasks multi-node; many of these need most of a node.
     mutating func equip(_ job: inout Job, for scenario: Scenario) {
         let share = Self.countPerNode * Double(scenario.nodeCount) / Double(scenario.taskCount)
         guard isOn, job.spec.array == nil, random.happens(min(share, 0.6)) else { return }
@@ -82,7 +82,7 @@ struct RankWorkload {
         for number in 1..<count { owners[RankNames(task: job.id).id(of: number)] = job.id }
     }
 
-    /// How many of so many machines can surely run a task; one may have another architecture.
+    /// How many of `count` machines can surely run a task; one may have another architecture.
     static func nodeCount(for spec: TaskSpec, among count: Int) -> Int {
         spec.software?.architecture == nil ? count : max(count - 1, 1)
     }

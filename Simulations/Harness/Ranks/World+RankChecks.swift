@@ -3,12 +3,12 @@ import Gossip
 import Model
 import NodeInspection
 
-/// The promises about tasks on several nodes, judged by what the runtimes were told and did.
+/// Checks the invariants of multi-node tasks against the container runtimes.
 ///
-/// `Checker` sees to it that no rank has two live copies: each has one ID in all attempts. That
-/// competing tasks make progress is checked with all others, which must end once the faults are over.
+/// `Checker` ensures that no rank has two live copies, as a rank keeps its ID across attempts.
+/// Progress of competing tasks is covered by the check that all tasks end after the faults.
 extension World {
-    /// A node asks for a rank 0 only if its table shows room for all ranks.
+    /// Checks that a node requests rank 0 only if its table shows room for all ranks.
     func checkRoom(forRanksOf machine: Machine) {
         guard ranks.isOn, let task = machine.node?.ask({ $0.askedWithoutRoom }) else { return }
         checker.fail("\(machine.name) asked for \(task), but too few nodes have room", at: now)
@@ -17,7 +17,7 @@ extension World {
     /// The lock has granted a task, which may be a rank.
     func noteRankGrant(_ task: TaskID) { if ranks.isOn { ranks.granted.insert(task) } }
 
-    /// No task is stopped for a rank until the lock has granted all others.
+    /// Checks that a rank preempts nothing until the lock has granted all ranks.
     func checkRanksAreClaimed(before stop: Preemption, on machine: Machine) {
         guard let job = job(owning: stop.task), let count = job.spec.ranks?.count,
             !ranks.granted.isSuperset(of: (0..<count).map(RankNames(task: job.id).id))
@@ -26,7 +26,7 @@ extension World {
             "\(machine.name) preempted \(stop.victim) before \(job.id) had its nodes", at: now)
     }
 
-    /// A rank's container is created with the one roster of its attempt, which lists it.
+    /// Checks that a rank's container has its attempt's only roster, and is listed in it.
     func checkRank(_ spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard ranks.isOn, let job = job(owning: id.task), let count = job.spec.ranks?.count
         else { return }
@@ -49,7 +49,7 @@ extension World {
         self.count(.rankResumed)
     }
 
-    /// A container has come to exist.
+    /// Records that a rank's container was created.
     func rankCreated(_ id: ContainerID) {
         guard let (attempt, rank) = ranks.containers[id] else { return }
         ranks.attempts[attempt]?.created.insert(rank)
@@ -67,7 +67,7 @@ extension World {
         checker.fail("\(machine.name) started \(id) before its roster was ready", at: now)
     }
 
-    /// A rank's program has ended; unless that went well, an `mpi` program fails on all other nodes.
+    /// Records a rank's exit; after a failure, an `mpi` program fails on all other nodes too.
     func rankEnded(_ id: ContainerID, exit: ExitStatus?, on machine: Machine) {
         guard let (attempt, rank) = ranks.containers[id] else { return }
         let cause = machine.runtime[id]?.endCause
@@ -119,7 +119,7 @@ extension World {
         }
     }
 
-    /// A rank that is not closed although its task is, in words.
+    /// Describes a rank that is still open although its task has ended, if any.
     func unsettledRank(among present: [Machine]) -> String? {
         for (rank, task) in ranks.owners.sorted(by: { $0.key < $1.key }) {
             for machine in present {
@@ -132,7 +132,7 @@ extension World {
         return nil
     }
 
-    /// Every node shows the outputs that the ranks of the standing attempt have stored.
+    /// Checks that a node shows the outputs stored by the ranks of the final attempt.
     private func checkOutputs(of status: TaskStatus, on machine: Machine) {
         let others = status.ranks.dropFirst()
         let isWhole = arrayChecker.close(of: status.id)?.reason.rankZero != nil

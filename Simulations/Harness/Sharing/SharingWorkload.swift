@@ -1,29 +1,29 @@
 import Cluster
 import Model
 
-/// What can happen with kept room and preemption; a run counts each.
+/// The kept-room and preemption events that a run counts.
 package enum SharingActivity: String, CaseIterable, Sendable {
     /// A node asked for tasks while it kept room.
     case claimBesideKeptRoom = "claims beside kept room"
-    /// A lower priority was started in kept room.
+    /// A lower-priority task was started in kept room.
     case backfill = "backfills"
-    /// A task was stopped for a higher priority.
+    /// A task was preempted by a higher-priority task.
     case priorityPreemption = "preemptions by priority"
-    /// A task was stopped for a smaller share.
+    /// A task was preempted for a submitter with a smaller share.
     case sharePreemption = "preemptions by share"
-    /// A task was stopped for the one whose kept room it used.
+    /// A backfilled task was preempted by the task that the room was kept for.
     case keptRoomPreemption = "preemptions in kept room"
-    /// A chunk of an array was stopped, for any of these reasons.
+    /// A chunk of an array was preempted, for any reason.
     case chunkPreemption = "preempted chunks"
 }
 
 /// Fills the nodes with large and long tasks, of which many are preemptible.
 struct SharingWorkload {
-    /// One submitter's task was stopped for another's share.
+    /// A preemption by share, from one submitter to another.
     struct Turn {
         let stopped: String?
         let winner: String?
-        /// The tasks that both will run once that is done.
+        /// The tasks that the two submitters run after the preemption.
         var tasks: Set<TaskID>
     }
 
@@ -32,7 +32,7 @@ struct SharingWorkload {
     var specs: [ContainerID: TaskSpec] = [:]
     /// For each machine, the task that it kept room for when it last asked for claims.
     var kept: [Int: TaskID] = [:]
-    /// The same for each claim that was granted.
+    /// For each granted claim, the task that its node kept room for when it asked.
     var keptAtClaim: [ContainerID: TaskID] = [:]
     /// The last preemption by share, and the task that it was for.
     var lastTurn: (task: TaskID, turn: Turn)?
@@ -43,7 +43,7 @@ struct SharingWorkload {
     /// How many tasks per node are made large and long, so that the run still ends in time.
     private static let largeCountPerNode = 8.0
 
-    /// Has its own generator, so that a run without preemption is the same as ever.
+    /// Seeds a separate generator, so that runs without preemption are unaffected.
     init(seed: UInt64) {
         random = SeededGenerator(seed: seed ^ 0x7072_6565_6D70_7421)
     }

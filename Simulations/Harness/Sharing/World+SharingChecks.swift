@@ -2,11 +2,11 @@ import Cluster
 import Model
 import NodeInspection
 
-/// Only preemptible tasks are stopped, no node is over its capacity, and kept room stays free.
+/// Checks that only preemptible tasks are stopped, no node is over capacity, and kept room is free.
 ///
-/// These go by what clients submitted and by the runtimes' containers, not by the nodes' books.
+/// The checks use the submitted specs and the runtimes' containers, not the nodes' accounting.
 extension World {
-    /// A node stops a container for another task.
+    /// Checks that a node may preempt this victim for this task.
     func checkPreemption(_ stop: Preemption, on machine: Machine) {
         guard !isStudy else { return log.preempted(stop.victim.task, for: stop.task, at: now) }
         checker.preempted(stop.victim)
@@ -32,14 +32,14 @@ extension World {
         if stop.ground == .share { checkTurn(stop, of: victim.submitter, for: winner.submitter) }
     }
 
-    /// A node asks the lock for tasks.
+    /// Records which task a node keeps room for as it requests claims.
     func noteKeptRoom(on machine: Machine) {
         guard sharing.isOn else { return }
         sharing.kept[machine.index] = machine.node?.ask { $0.keptRoom }
         if sharing.kept[machine.index] != nil { count(.claimBesideKeptRoom) }
     }
 
-    /// The lock has granted one of them.
+    /// Records which task the node kept room for when it requested this claim.
     func noteKeptRoom(at claim: ContainerID, on machine: Machine) {
         if let kept = sharing.kept[machine.index] { sharing.keptAtClaim[claim] = kept }
     }
@@ -63,7 +63,7 @@ extension World {
         checker.fail("\(machine.name) gave \(id) the room that it keeps for \(task)", at: now)
     }
 
-    /// Two submitters never stop each other in turn: not unless something else has started or ended.
+    /// Checks that two submitters do not preempt each other in turn with the same tasks running.
     private func checkTurn(_ stop: Preemption, of stopped: String?, for winner: String?) {
         if sharing.lastTurn?.task == stop.task, sharing.lastTurn?.turn.stopped == stopped {
             sharing.lastTurn?.turn.tasks.remove(stop.victim.task)
@@ -88,7 +88,7 @@ extension World {
         }
     }
 
-    /// What a client submitted: the task, or the chunk's array.
+    /// The submitted spec of a task; for a chunk, its array's spec.
     private func submittedSpec(of task: TaskID) -> TaskSpec? {
         clients.number(of: arrayChecker.chunk(of: task)?.array ?? ranks.owners[task] ?? task)
             .map { clients.jobs[$0].spec }

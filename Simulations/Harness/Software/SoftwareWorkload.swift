@@ -1,16 +1,16 @@
 import Cluster
 import Model
 
-/// Lets some tasks bring software, and makes machines differ in what that needs of them.
+/// Gives some tasks software, and varies the machines' architecture and system files.
 ///
-/// It has its own generator, so that a run without software is the same as ever.
+/// It has its own random generator, so that runs without software are unaffected.
 struct SoftwareWorkload {
     /// The architecture of most machines, for which all software is built.
     static let architecture = "x86_64"
     /// The system files that software may need.
     static let files = ["/usr/bin/python3.11", "/usr/lib/libcuda.so.1"]
 
-    /// How many environments there are, and in how many versions that share nearly all their bytes.
+    /// The number of environments, and of nearly identical versions of each.
     private static let familyCount = 6
     private static let versionCount = 3
     private static let taskShare = 0.3
@@ -20,9 +20,9 @@ struct SoftwareWorkload {
     private(set) var isOn = false
     /// The machine with another architecture, if any.
     private var foreigner: Int?
-    /// The files that machines lack, by index; they are installed by and by.
+    /// The files that each machine lacks, by machine index; installed over time.
     private var lacking: [Int: [String]] = [:]
-    /// Before when each daemon must not get a task, since it lacked the data at its first sight of it.
+    /// The earliest time a daemon may get a task whose data it lacked when it first saw the task.
     var earliestGrants: [Sight: Int64] = [:]
 
     /// One daemon and one task.
@@ -49,7 +49,7 @@ struct SoftwareWorkload {
         }
     }
 
-    /// Gives some tasks one or two folders.
+    /// Gives some tasks one or two software folders.
     mutating func equip(_ spec: inout TaskSpec, _ library: inout TreeLibrary) {
         guard isOn, random.happens(Self.taskShare) else { return }
         var software = TaskSoftware()
@@ -68,7 +68,7 @@ struct SoftwareWorkload {
         spec.files = spec.files ?? TaskFiles(inputs: nil)
     }
 
-    /// Now and then installs a file on a machine; all of them once the faults are over.
+    /// Occasionally installs a missing file on a machine, or all once the faults are over.
     mutating func install(on machine: Int, duringFaults: Bool) {
         guard isOn, !duringFaults || random.happens(0.1) else { return }
         lacking[machine] = duringFaults ? lacking[machine].map { $0.dropLast() } : nil
@@ -79,7 +79,7 @@ struct SoftwareWorkload {
         isOn ? machine == foreigner ? "aarch64" : Self.architecture : nil
     }
 
-    /// Those of the files that a machine lacks.
+    /// The subset of `files` that a machine lacks.
     func missing(_ files: [String], on machine: Int) -> [String] {
         files.filter { lacking[machine]?.contains($0) == true }
     }

@@ -21,7 +21,7 @@ extension World {
         }
     }
 
-    /// Answers the core's question for system files, from the machine as it is now.
+    /// Answers the core's query for system files from the machine's current state.
     func checkSystemFiles(_ files: [String], on machine: Machine) {
         let missing = software.missing(files, on: machine.index)
         if !missing.isEmpty { count(.systemFileMissed) }
@@ -30,9 +30,9 @@ extension World {
             at: now + 1_000_000)
     }
 
-    /// Notes how long a node that first sees a task must leave it to others, by what its disk holds.
+    /// Records how long a node must delay claiming a new task, given the data that it lacks.
     ///
-    /// Only for tasks that are candidates from that moment on, and stay so until they are claimed.
+    /// Only for tasks that are claimable from that moment until they are claimed.
     func noteSight(of task: TaskID, on machine: Machine) {
         let sight = SoftwareWorkload.Sight(
             task: task, machine: machine.index, instance: machine.instance)
@@ -59,7 +59,7 @@ extension World {
         software.earliestGrants[sight] = now + Int64((seconds - 0.001) * 1e9 / VirtualClock.rateMax)
     }
 
-    /// The first claim on a task does not go to a node whose delay is not over.
+    /// Checks that a task's first claim does not go to a node before its data delay ends.
     func checkDataDelay(ofGrant task: TaskID, to machine: Machine) {
         let sight = SoftwareWorkload.Sight(
             task: task, machine: machine.index, instance: machine.instance)
@@ -73,7 +73,7 @@ extension World {
                 + "a node without its data", at: now)
     }
 
-    /// Whether a node takes a member for one that could run any software.
+    /// Whether `machine` sees `member` as another live node that could run any software.
     private func isRival(_ member: NodeStatus, of machine: Machine) -> Bool {
         member.id != machine.key.id && member.state == .alive && member.isEligible
             && machines.contains {

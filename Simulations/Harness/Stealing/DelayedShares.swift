@@ -12,11 +12,11 @@ struct DelayedShares {
         var key: QueueKey
         /// When it happened, in nanoseconds.
         var time: Int64
-        /// Where, as a place in the ring.
+        /// The ring position of the node where it happened.
         var origin: Int
-        /// When the origin told the others.
+        /// When the origin node pushed the change.
         var told: Int64
-        /// Which of the `NewsDelays` its push takes.
+        /// The index of the push's delay pattern in `NewsDelays`.
         var pattern: Int
     }
 
@@ -38,7 +38,7 @@ struct DelayedShares {
         recent.append(change)
     }
 
-    /// What the node at a place in the ring knows; it knows its own changes at once.
+    /// The shares as the node at a ring position knows them; its own changes count at once.
     func view(from place: Int, at now: Int64) -> ClusterShares {
         var shares = settled
         for change in recent

@@ -3,43 +3,41 @@ import Gossip
 import Lock
 import Model
 
-/// The lock of a study: the production core of every node, on a network and on disks that take their
-/// time.
+/// A study's lock: a production `LockNode` per node, with simulated network and disk latency.
 ///
-/// Nothing is lost, and nobody fails. Events and chance are the lock's own: what comes of a request
-/// depends on nothing but who asked for what, and when.
+/// No message is lost and no node fails. The lock has its own event queue and random generators, so
+/// a result depends only on which node requested what, and when.
 struct LockCluster {
-    /// What a node hears from its lock.
+    /// A reply from the lock to a node.
     enum Answer {
-        /// The task is the node's.
+        /// The claim was granted.
         case granted(TaskID, FencingToken)
-        /// It is not.
+        /// The claim was denied.
         case denied(TaskID, LockDenial)
         /// The end of a task that the node held is committed.
         case closed(TaskID)
     }
 
-    /// What can happen.
     private enum Event {
-        /// A node asks for something.
+        /// A node has pending lock requests.
         case asked(Int32)
         /// A message of another node arrives.
         case arrival([UInt8], from: Int32, to: Int32, Channel)
-        /// What a disk wrote is there.
+        /// A disk write became durable.
         case synced(Int32)
-        /// A node has named this time.
+        /// A node's timer fires.
         case wake(Int32)
     }
 
-    /// One node's lock, and what is around it.
+    /// One node's lock, with its disk, timer and pending requests.
     private struct Seat {
         private var lock: LockNode
-        /// What the node wants to ask for now.
+        /// The requests not yet passed to the lock.
         var wishes: [LockEvent] = []
         var disk = LockDisk()
-        /// Draws how long its messages and writes take.
+        /// Draws the node's message and write latencies.
         var random: SeededGenerator
-        /// The wake that comes next.
+        /// When the node's timer fires next.
         var wakeAt: Int64 = .max
         let secret: [UInt8]
 
@@ -49,19 +47,19 @@ struct LockCluster {
             self.secret = secret
         }
 
-        /// Asks the lock, or changes it, where it is; to read a property of it may copy the whole value.
+        /// Accesses the lock in place, since reading a property may copy the whole value.
         mutating func use<Result>(_ body: (inout LockNode) -> Result) -> Result { body(&lock) }
 
-        /// The disk turns to what waits for it; returns when that is there.
+        /// Starts writing the queued writes; returns when they will be durable.
         mutating func beginWrite(at now: Int64) -> Int64? { disk.begin(at: now, using: &random) }
 
-        /// Gives the disk a write; returns when it is there, or `nil` when others are under way.
+        /// Submits a write; returns when it will be durable, or `nil` if the disk is busy.
         mutating func write(_ ticket: LockTicket, at now: Int64, changes: Double) -> Int64? {
             disk.submit(ticket, at: now, changes: changes, using: &random)
         }
     }
 
-    /// How many changes of the task table all nodes write down per second.
+    /// How many task table changes each node persists per second.
     var changesPerSecond = 0.0
     private let delay: DelayRange
     private let members: [NodeID]
@@ -74,13 +72,13 @@ struct LockCluster {
     private let signatures = SimulatedSignatures()
     private var effects: [LockEffect] = []
     private var answers: [Answer] = []
-    /// The first thing that should not have happened.
+    /// The first unexpected lock effect, if any.
     private(set) var problem: String?
 
     /// For how many nanoseconds before the study the lock may form.
     private static let forming: Int64 = 60_000_000_000
 
-    /// The locks of these nodes, of which the first founds the cluster.
+    /// Creates a lock for each member; the first one bootstraps the cluster.
     init(_ members: [NodeID], delay: DelayRange, seed: UInt64) {
         self.members = members
         self.delay = delay
@@ -105,7 +103,7 @@ struct LockCluster {
     /// When something happens next.
     var nextTime: Int64? { queue.firstTime }
 
-    /// Lets the next thing happen; returns what a node has heard of its lock by that.
+    /// Handles the next event; returns its node and the replies that the node received.
     mutating func advance() -> (node: Int, answers: [Answer]) {
         guard let (time, event) = queue.popFirst() else { return (0, []) }
         now = time
@@ -139,7 +137,7 @@ struct LockCluster {
         return (Int(number), answers)
     }
 
-    /// The clock of all nodes; it does not show less than zero.
+    /// The clock of all nodes, offset so that it is never negative.
     private var instant: Instant { Instant(nanoseconds: now + LockCluster.forming) }
 
     private mutating func wake(_ number: Int32) {
@@ -153,9 +151,9 @@ struct LockCluster {
 
     // MARK: Forming
 
-    /// Lets the nodes choose voters and open sessions, before the study's time begins.
+    /// Lets the nodes choose voters and open sessions before the study starts.
     ///
-    /// - Returns: What is not as it should be by then.
+    /// - Returns: An error message if the lock is not ready by then.
     mutating func form() -> String? {
         let everyone = members.map { LockMember(id: $0, state: .alive, since: .zero) }
         for number in members.indices {
@@ -180,13 +178,13 @@ struct LockCluster {
 
     // MARK: Events and effects
 
-    /// A node asks its lock for something.
+    /// Queues a node's request to its lock.
     mutating func ask(_ wish: LockEvent, by node: Int, at time: Int64) {
         if seats[node].wishes.isEmpty { queue.insert(.asked(Int32(node)), at: time) }
         seats[node].wishes.append(wish)
     }
 
-    /// All nodes forget these tasks, which ended long ago: those that have the log pass it on.
+    /// Reports collected tasks to every node that has the log; those inform the rest.
     mutating func collected(_ births: [BirthDot], at time: Int64) {
         for node in members.indices where seats[node].use({ $0.appliedIndex > 0 }) {
             ask(.collected(births), by: node, at: time)
@@ -239,7 +237,7 @@ struct LockCluster {
         }
     }
 
-    /// No message overtakes an earlier one on a stream.
+    /// Delivers a message after a random delay, keeping each stream in order.
     private mutating func send(
         _ bytes: [UInt8], from sender: Int32, to peer: NodeID, _ channel: Channel
     ) {

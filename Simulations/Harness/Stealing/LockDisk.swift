@@ -1,25 +1,25 @@
 import Lock
 import Model
 
-/// A disk to which a node's lock writes, as far as it takes time; nobody reads what is there.
+/// Models only the latency of the disk that a node's lock writes to; it stores no data.
 ///
-/// Writes that come while others are under way go together next, as `WriteQueue` has it. Changes of
-/// the task table go to the same disk, and may keep it busy.
+/// Writes that arrive during a sync form the next batch, as in `WriteQueue`. Task table changes
+/// share the disk, and may keep it busy.
 struct LockDisk {
-    /// The last write that waits.
+    /// The last queued write.
     private var waiting: LockTicket?
-    /// The last write under way.
+    /// The last write of the current batch.
     private var underWay: LockTicket?
-    /// When the disk turns to what is under way: until then, more may join it.
+    /// When the current batch starts; until then, more writes may join it.
     private var begins: Int64 = 0
     private var isIdle = true
 
     /// How long a sync takes; `Machine.syncMin` and `syncMax`.
     private static let sync = (least: Duration.microseconds(80), most: Duration.microseconds(500))
 
-    /// Takes a write in; `changes` are those of the table that the node writes down per second.
+    /// Submits a write; `changes` is the node's rate of table writes per second.
     ///
-    /// - Returns: When it is on disk; `nil` when the disk was not idle.
+    /// - Returns: When the write will be durable; `nil` if the disk was busy.
     mutating func submit(
         _ ticket: LockTicket, at now: Int64, changes: Double, using random: inout SeededGenerator
     ) -> Int64? {
@@ -33,10 +33,10 @@ struct LockDisk {
         return begins + LockDisk.length(using: &random)
     }
 
-    /// What was under way is on disk: returns the last write of it.
+    /// Completes the current batch and returns its last write.
     mutating func finish() -> LockTicket? { underWay.take() }
 
-    /// Begins to write all that waits; returns when that is on disk, or `nil` when nothing does.
+    /// Starts a batch of all queued writes; returns when it ends, or `nil` if there are none.
     mutating func begin(at now: Int64, using random: inout SeededGenerator) -> Int64? {
         underWay = waiting
         waiting = nil
@@ -49,21 +49,21 @@ struct LockDisk {
         random.nanoseconds(sync.least, sync.most)
     }
 
-    /// For how many nanoseconds an idle disk is still busy with changes of the table.
+    /// How long a disk without lock writes is still busy with table changes.
     ///
-    /// With c changes per write on average, coming by chance, a disk writes e^c times in a row and
-    /// rests for the time between two changes: it is busy for c·e^c of 1 + c·e^c.
+    /// With on average c random changes per write, a disk writes e^c times in a row and then idles
+    /// until the next change: it is busy for c·e^c of 1 + c·e^c.
     ///
     /// - Parameters:
-    ///   - changes: How many changes of the table the node writes down per second.
-    ///   - random: Says whether one is being written, and for how much longer.
-    /// - Returns: Nanoseconds; zero when it is not.
+    ///   - changes: How many table changes the node persists per second.
+    ///   - random: Decides whether a change is being written, and for how much longer.
+    /// - Returns: Nanoseconds; zero if the disk is not busy.
     private static func rest(_ changes: Double, using random: inout SeededGenerator) -> Int64 {
         let (least, most) = (sync.least.seconds, sync.most.seconds)
         let perWrite = changes * (least + most) / 2
         let busy = perWrite * exponential(min(perWrite, 50))
         guard random.fraction() < busy / (1 + busy) else { return 0 }
-        // Long writes are met more often than short ones.
+        // A random moment is more likely to fall in a long write than in a short one.
         let squares = least * least + random.fraction() * (most * most - least * least)
         return Int64(random.fraction() * squares.squareRoot() * 1e9)
     }

@@ -1,25 +1,24 @@
 import Cluster
 import Model
 
-/// How long news of one node are under way to each of the others.
+/// How long a node's table update takes to reach each other node.
 ///
-/// Some pushes are sent down the production tree (`PushSpan`) over the study's network, once; each
-/// news of a run then takes as long as one of these, drawn by chance and turned so that it begins at
-/// its origin.
+/// Sample pushes are sent once down the production tree (`PushSpan`) over the study's network. Each
+/// update of a run then uses the delays of a random sample, rotated to start at its origin.
 struct NewsDelays {
-    /// How many pushes there are to draw from.
+    /// The number of sample pushes.
     let patternCount: Int
-    /// The longest time that news take, in nanoseconds.
+    /// The longest delay, in nanoseconds.
     private(set) var longest: Int64 = 0
     private let nodeCount: Int
-    /// For each push, the time to the node that stands so many places behind the origin in the ring.
+    /// For each sample push, the delay to each node, by ring distance from the origin.
     private var delays: [Int64] = []
 
-    /// How many pushes there are to draw from at most, and at how many nodes they arrive together.
+    /// The limits on sample pushes, and on their total number of arrivals.
     private static let patternsMax = 512
     private static let arrivalsMax = 1 << 20
 
-    /// Sends pushes among so many nodes.
+    /// Simulates the sample pushes among `nodeCount` nodes.
     init(nodeCount: Int, delay: DelayRange, seed: UInt64) {
         self.nodeCount = nodeCount
         patternCount = max(
@@ -33,13 +32,13 @@ struct NewsDelays {
         longest = delays.max() ?? 0
     }
 
-    /// How long a node waits for news of another one, by their places in the ring.
+    /// The delay of an update from `origin` to `node`, both given as ring positions.
     func delay(_ pattern: Int, from origin: Int, to node: Int) -> Int64 {
         let distance = node >= origin ? node - origin : node - origin + nodeCount
         return delays[pattern * nodeCount + distance]
     }
 
-    /// When each node hears of a push of the first one.
+    /// When a push from the ring's first node reaches each node.
     private static func push(
         through ring: [NodeID], _ delay: DelayRange, using random: inout SeededGenerator
     ) -> [Int64] {

@@ -1,17 +1,17 @@
 import Cluster
 import Model
 
-/// One user's tasks that are not claimed, or of whose claim a node may not have heard yet.
+/// One user's tasks that are unclaimed, or whose claim may not have reached all nodes.
 struct OpenTasks {
-    /// The queue that they join on each node.
+    /// The queue that the tasks join on each node.
     let key: QueueKey
     /// The least that any of the user's tasks asks for; `nil` if the user has none.
     private(set) var leastDemand: Resources?
-    /// In the order of their submission; claimed ones are removed some time later.
+    /// The task numbers in submission order; claimed ones are removed lazily.
     private(set) var numbers: [Int32] = []
     private var claimsSincePruning = 0
 
-    /// Fewer claimed tasks are not worth removing.
+    /// The minimum number of claims between two prunings.
     private static let pruningClaimsMin = 32
 
     /// One empty list for each user of a run.
@@ -34,7 +34,7 @@ struct OpenTasks {
 
     /// Counts a claim, and returns whether it is time to `prune`.
     ///
-    /// Each look passes over the claimed tasks, and pruning reads all: the square root balances both.
+    /// Each scan skips the claimed tasks, and pruning reads all: the square root balances both.
     mutating func countClaim() -> Bool {
         claimsSincePruning += 1
         return claimsSincePruning >= OpenTasks.pruningClaimsMin

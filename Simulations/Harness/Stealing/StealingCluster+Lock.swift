@@ -2,7 +2,7 @@ import Cluster
 import Lock
 import Model
 
-/// Claims: asked for, granted or not, and the ends of what they were made for.
+/// Requesting claims, handling grants and denials, and ending tasks.
 extension StealingCluster {
     /// Asks the lock for tasks, which the node's stealer has chosen.
     mutating func acquire(_ tasks: [Int], for node: Int) {
@@ -18,7 +18,7 @@ extension StealingCluster {
         lock.ask(.acquire(requests), by: node, at: now)
     }
 
-    /// Lets the next thing happen to the lock.
+    /// Handles the lock's next event.
     mutating func advanceLock() {
         lock.changesPerSecond = changes.perSecond
         let (node, answers) = lock.advance()
@@ -37,7 +37,7 @@ extension StealingCluster {
         if isAnswered { steal(node) }
     }
 
-    /// When a task that was denied may be asked for again; what has ended, never.
+    /// How long to wait before retrying a denied claim; an hour if the task has ended.
     private static func backoff(after denial: LockDenial) -> Duration {
         switch denial {
         case .heldBy(_, _, let retryAfter), .notBefore(let retryAfter): retryAfter
@@ -77,7 +77,7 @@ extension StealingCluster {
             nodes[node].speed == 1
             ? task.service : Int64(Double(task.service) / nodes[node].speed)
         queue.insert(.end(Int32(number)), at: begin + length)
-        // All hear of the start, too.
+        // The start is a table change too.
         changes.note(at: now)
     }
 
@@ -124,7 +124,7 @@ extension StealingCluster {
         let told = push(from: node, &draws)
         let pattern = draws.index(below: delays.patternCount)
         changeShares(for: run.tasks[number], isClaim: false, on: node, told: told, pattern)
-        // Machines report nothing here.
+        // This model has no machine usage reports.
         nodes[node].stealer.release(run.tasks[number].demand, reservedAfter: 0)
         steal(node)
         // A node stores the log before it closes the task, so its next claim goes first.
@@ -132,7 +132,7 @@ extension StealingCluster {
             .close(id(of: number), news[number].token, StealingCluster.success), by: node, at: now)
     }
 
-    /// The lock has agreed on the end: the task is kept for the study's retention.
+    /// Handles a committed close: keeps the task for the study's retention.
     private mutating func closed(_ number: Int, by node: Int) {
         var draws = self.draws(for: number, .close)
         _ = push(from: node, &draws)
@@ -140,7 +140,7 @@ extension StealingCluster {
         kept.append(number)
     }
 
-    /// Forgets all tasks that have been kept for long enough, and comes again for the next.
+    /// Collects the tasks whose retention is over, and schedules the next collection.
     mutating func collect() {
         var births: [BirthDot] = []
         while let number = kept.first, let ended = run.tasks[number].ended {
@@ -162,7 +162,7 @@ extension StealingCluster {
         return BirthDot(origin: BootID(UInt64(task.origin) + 1), sequence: UInt64(task.sequence))
     }
 
-    /// What all tasks of studies are alike in.
+    /// The spec shared by all tasks.
     private static let spec = TaskSpec(command: ["sleep"])
     private static let success = TaskOutcome(kind: .complete, exit: ExitStatus(code: 0))
 }

@@ -1,11 +1,11 @@
 import Cluster
 import Model
 
-/// When nodes look at which tasks: what is left out would come to nothing.
+/// Decides when each node considers each task, skipping checks that cannot lead to a claim.
 extension StealingCluster {
     // MARK: Candidates in turn
 
-    /// Looks at the candidates of a task whose turn comes now or in a moment, by their places.
+    /// Checks, in rank order, the candidate nodes whose turn for a task is now or imminent.
     mutating func turn(_ number: Int) {
         guard !isKnownAsClaimed(number) else { return }
         let task = news[number]
@@ -17,7 +17,7 @@ extension StealingCluster {
             news[number].turn = Int32(place + 1)
             let position = place - Int(task.start)
             let node = ring[position >= 0 ? position : position + ring.count]
-            // Who has no room, or waits for an answer, looks at everything when that changes.
+            // A full node, or one awaiting a reply, rescans all tasks when that changes.
             guard mayAsk[node], nodes[node].hasRoom(for: run.tasks[number].demand) else { continue }
             let heard = hearing(of: number, by: node)
             if heard > now {
@@ -28,18 +28,17 @@ extension StealingCluster {
         }
     }
 
-    /// Candidates whose turns come within so many nanoseconds are looked at together.
+    /// Candidates whose turns fall within this many nanoseconds are checked together.
     private static let turnLength: Int64 = 4_000_000
 
-    /// A node may be able to ask for a task from some time on, unless it hears before that somebody
-    /// has it.
+    /// Schedules a node's check of a task, unless the node learns of a claim before then.
     private mutating func lookLater(at number: Int, by node: Int, from time: Int64) {
         guard time > now else { return look(at: number, by: node) }
         guard overtaking(of: number, by: node) > time else { return }
         queue.insert(.look(Int32(number), node: Int32(node)), at: time)
     }
 
-    /// A node looks when it would ask for a task with the load that it has now.
+    /// Makes a node steal now if its wait for a task is over, else schedules another check.
     mutating func look(at number: Int, by node: Int) {
         guard mayAsk[node], overtaking(of: number, by: node) > now,
             nodes[node].hasRoom(for: run.tasks[number].demand)
@@ -49,7 +48,7 @@ extension StealingCluster {
         steal(node, afterChange: false)
     }
 
-    /// When a node would ask for a task of which it has heard.
+    /// When a node would request a task that it knows of.
     private mutating func earliestClaim(of number: Int, by node: Int, hasLeftoverRoom: Bool)
         -> Int64
     {
@@ -66,7 +65,7 @@ extension StealingCluster {
 
     /// The oldest task of each user whose tasks are overdue, and all too large for a node's room.
     ///
-    /// With such a task in its queue, a node waits for its rank only.
+    /// With such a task in its queue, a node waits only for its rank delay.
     private mutating func blocked(on node: Int) -> [Int] {
         guard mayGoEarly, let overdueAfter else { return [] }
         var blocked: [Int] = []
@@ -83,24 +82,24 @@ extension StealingCluster {
         return blocked
     }
 
-    /// What a node draws for a task, whenever it hears of it.
+    /// The generator for a node's wait for a task; the same on every call.
     func generator(of number: Int, for node: Int) -> SeededGenerator {
         SeededGenerator(
             seed: Digest.mix(news[number].mark, UInt64(places[node]) &+ study.seed << 32))
     }
 
-    // MARK: All at once
+    // MARK: Full passes
 
-    /// A node that is to be told hears of a task.
+    /// Handles a task's submission reaching a node.
     mutating func heard(_ number: Int, by node: Int) {
         guard isEager else { return steal(node, afterChange: false) }
-        // Somebody may be that quick.
+        // The task's claim may have arrived first.
         guard overtaking(of: number, by: node) > now else { return }
         offer(number, to: node)
         steal(node)
     }
 
-    /// Eager: the time has come that the node's last pass has named.
+    /// Eager mode: runs the pass that the node's last pass scheduled.
     mutating func wake(_ node: Int) {
         guard nodes[node].wakeAt <= now else { return }
         nodes[node].wakeAt = .max
@@ -113,9 +112,9 @@ extension StealingCluster {
         queue.insert(.wake(Int32(node)), at: time)
     }
 
-    /// As `Node.steal`: looks at what the node could take, and asks the lock for what is due.
+    /// Like `Node.steal`: scans the tasks that the node could take, and requests the due ones.
     ///
-    /// After a change of the node's load, or an answer, it is settled anew when it looks at which task.
+    /// With `afterChange` (a load change or a reply), the node's later checks are rescheduled.
     mutating func steal(_ node: Int, afterChange: Bool = true) {
         let offered = isEager ? [] : offerOpen(to: node, afterChange: afterChange)
         defer {
@@ -138,8 +137,7 @@ extension StealingCluster {
         if !chosen.isEmpty { acquire(chosen, for: node) }
     }
 
-    /// Offers a node the tasks that it has heard of and could ask for, if it would ask for one of them
-    /// now; returns them.
+    /// If a node would request a task now, offers it the known tasks that fit, and returns them.
     private mutating func offerOpen(to node: Int, afterChange: Bool) -> [Int] {
         stalled.remove(Int32(node))
         guard nodes[node].mayAsk(for: leastDemand) else { return [] }
@@ -158,7 +156,7 @@ extension StealingCluster {
                 } else if position < Stealer.windowCount {
                     return offerWindows(of: lists + [blocked], to: node)
                 } else {
-                    // Older ones hide it: whatever the node hears of next makes it look again.
+                    // Older tasks fill the window: retry when the next task reaches the node.
                     stalled.insert(Int32(node))
                 }
             }
@@ -180,7 +178,7 @@ extension StealingCluster {
     /// Whether a node may ask for a task before its turn, in place of another user's overdue task.
     private var mayGoEarly: Bool { open.count > 1 }
 
-    /// A user's open tasks of which a node has heard; of many the oldest, in the order in which it has.
+    /// A user's oldest open tasks that a node knows of, in the order it learned of them.
     private mutating func known(of user: Int, to node: Int, afterChange: Bool) -> [Int] {
         guard let least = open[user].leastDemand, nodes[node].hasRoom(for: least) else { return [] }
         var known: [(heard: Int64, task: Int)] = []
@@ -188,12 +186,12 @@ extension StealingCluster {
         for number in open[user].numbers {
             let number = Int(number)
             guard isBacklog || mayGoEarly || isDue(number, for: node) else { continue }
-            // What is behind the oldest is looked at for a while: it may be among them soon.
+            // Scan a few windows ahead: those tasks may soon move into the window.
             if known.count >= 4 * Stealer.windowCount { break }
             guard overtaking(of: number, by: node) > now else { continue }
             let heard = hearing(of: number, by: node)
             if heard <= now {
-                // What finds no room hides nothing.
+                // Tasks that do not fit take no place in the window.
                 let demand = run.tasks[number].demand
                 guard demand == least || nodes[node].hasRoom(for: demand) else { continue }
                 known.append((heard, number))
@@ -217,7 +215,7 @@ extension StealingCluster {
         }
     }
 
-    /// Whether it was a node's turn to look at a task.
+    /// Whether a node's turn to consider a task has come.
     private func isDue(_ number: Int, for node: Int) -> Bool {
         place(of: node, for: number) < Int(news[number].turn)
     }

@@ -2,18 +2,15 @@ import Cluster
 import Lock
 import Model
 
-/// A cluster of which all that decides about stealing is the production core's, and news only take
-/// their time: `Fidelity.stealing`.
+/// A cluster with production stealing, and replication as a delay (`Fidelity.stealing`).
 ///
-/// Each node has a `Stealer` and its lock. There is one table of tasks for all nodes: news of it reach
-/// each of them when the production push tree would bring them.
-/// Members are known and stay, nothing is lost, and nobody fails.
+/// Each node has a `Stealer` and a lock. All share one task table, whose updates reach each node
+/// when the production push tree would deliver them. Membership is fixed, and nothing fails.
 ///
-/// A task costs no more for a thousand nodes than for fifty: its candidates are looked at when they
-/// could ask at the earliest, and no more of them once everybody has heard that it is claimed.
-/// `isEager` tells all nodes of everything instead, to show that nothing else comes of it.
+/// A task costs no more for a thousand nodes than for fifty: each candidate is checked only when it
+/// could first ask, and none once all nodes know of the claim. `isEager` instead delivers every
+/// update to every node, to show that the result is the same.
 struct StealingCluster {
-    /// What can happen.
     enum Event {
         /// The next task is submitted.
         case submission
@@ -21,15 +18,15 @@ struct StealingCluster {
         case turn(Int32)
         /// A node may want to ask for a task.
         case look(Int32, node: Int32)
-        /// Eager: a node wants to look at everything that it could take.
+        /// Eager mode: a node's timer for its next pass fires.
         case wake(Int32)
         /// A task's program ends.
         case end(Int32)
         /// Tasks that ended long ago are forgotten.
         case collection
-        /// A node hears of a task: all do when the cluster is eager, else those with a backlog.
+        /// A task reaches a node: any node in eager mode, else only those in `stalled`.
         case heard(Int32, node: Int32)
-        /// Eager: a node hears that somebody has a task.
+        /// Eager mode: a node learns that a task is claimed.
         case overtaken(Int32, node: Int32)
     }
 
@@ -42,18 +39,18 @@ struct StealingCluster {
     var nodes: [StealingNode] = []
     /// The nodes in the order of their IDs.
     let ring: [Int]
-    /// Where each node stands among them.
+    /// Each node's position in `ring`.
     let places: [Int]
-    /// Which nodes have room for anything, and wait for no answer.
+    /// Whether each node has room for some task and awaits no reply.
     var mayAsk: [Bool]
-    /// What nodes hear of each task that was submitted.
+    /// The propagation state of each submitted task.
     var news: [TaskNews] = []
     /// The open tasks of each user.
     var open: [OpenTasks]
     var shares: DelayedShares
     let delays: NewsDelays
     var lock: LockCluster
-    /// For each place of a candidate, how long it waits at least, in nanoseconds.
+    /// The minimum wait for each candidate rank, in nanoseconds.
     let shortestWaits: [Int64]
     /// After how many nanoseconds every node with room has asked for a task; `nil` if the policy has
     /// no ranks.
@@ -62,7 +59,7 @@ struct StealingCluster {
     /// Ended tasks that nodes still keep, in the order of their ends.
     var kept = Fifo()
     var endedCount = 0
-    /// Nodes that would ask for a task if older ones did not hide it.
+    /// Nodes that would request a task if older tasks did not fill their window.
     var stalled: Set<Int32> = []
     /// The least that any task asks for.
     let leastDemand: Resources
@@ -186,7 +183,7 @@ struct StealingCluster {
                     .heard(Int32(number), node: Int32(node)), at: hearing(of: number, by: node))
             }
         } else {
-            // Whatever they hear of makes them look again.
+            // Every new task makes a stalled node scan again.
             for node in stalled.sorted() {
                 queue.insert(
                     .heard(Int32(number), node: node), at: hearing(of: number, by: Int(node)))
@@ -195,12 +192,12 @@ struct StealingCluster {
         }
     }
 
-    /// The name of a task, by which nodes and lock know it; its lower half is its number.
+    /// A task's ID, whose lower half is its number.
     func id(of number: Int) -> TaskID {
         TaskID(Wide128(high: news[number].mark, low: UInt64(number)))
     }
 
-    /// When a node hears of a task.
+    /// When a task's submission reaches a node.
     func hearing(of number: Int, by node: Int) -> Int64 {
         let told = news[number]
         if Int(told.origin) == node { return told.submitted }
@@ -210,7 +207,7 @@ struct StealingCluster {
                 Int(told.pattern), from: places[Int(told.origin)], to: places[node])
     }
 
-    /// When a node hears that somebody has a task; never as long as nobody has.
+    /// When a task's claim reaches a node; `.max` while it is unclaimed.
     func overtaking(of number: Int, by node: Int) -> Int64 {
         let told = news[number]
         guard let holder = told.holder else { return .max }
@@ -220,24 +217,24 @@ struct StealingCluster {
                 Int(told.claimPattern), from: places[holder], to: places[node])
     }
 
-    /// Whether every node has heard that somebody has the task.
+    /// Whether the task's claim has reached every node.
     func isKnownAsClaimed(_ number: Int) -> Bool {
         news[number].claimTold <= now - delays.longest
     }
 
-    /// What a run draws once for each task.
+    /// The kinds of random draw made once per task.
     enum Draw: UInt64 {
         case submission = 1
         case claim, startup, end, close
     }
 
-    /// A generator of its own, so that it does not matter who asks first.
+    /// A separate generator per task and draw, so that the order of calls does not matter.
     func draws(for number: Int, _ draw: Draw) -> SeededGenerator {
         SeededGenerator(seed: Digest.mix(study.seed &+ draw.rawValue << 56, UInt64(number)))
     }
 
-    /// A node tells the others of a change of its own; returns when they are told: pushes keep a
-    /// distance, and news of others are passed on with them.
+    /// Returns when a node pushes its own change: pushes are at least an interval apart, including
+    /// those that relay other nodes' changes.
     mutating func push(from node: Int, _ draws: inout SeededGenerator) -> Int64 {
         changes.note(at: now)
         let wait = draws.fraction()
@@ -258,32 +255,32 @@ struct StealingCluster {
         TableConfiguration(retention: .zero).pushInterval.nanoseconds
 }
 
-/// What nodes hear of a task, and when they are told.
+/// When a task's submission and claim are pushed, and how they reach the nodes.
 struct TaskNews {
-    /// The upper half of its name.
+    /// The upper half of the task's ID.
     var mark: UInt64
     /// When it was submitted.
     var submitted: Int64
-    /// When its origin told others.
+    /// When the origin node pushed the submission.
     var told: Int64
     /// The node at which it was submitted.
     var origin: Int32
-    /// The place that the first node of the ring has for it.
+    /// The rank that the ring's first node has for this task.
     var start: Int32
-    /// As how manieth task of its origin it was submitted.
+    /// The task's sequence number at its origin node.
     var sequence: Int32
-    /// The first candidate, whom the origin tells itself, and how many nanoseconds that takes.
+    /// The first candidate, which the origin notifies directly, and that delay in nanoseconds.
     var first: Int32
     var firstDelay: Int64
-    /// Whose turn comes next: the candidate at this place.
+    /// The rank of the next candidate to check.
     var turn: Int32 = 0
-    /// How long that took to reach each of them.
+    /// The `NewsDelays` patterns of the submission and of the claim.
     var pattern: Int32
     var claimPattern: Int32 = 0
     private var holderPlusOne: Int32 = 0
-    /// When its holder heard that the claim was granted.
+    /// When the holder received the grant.
     private(set) var claimed: Int64 = .max
-    /// When the holder told others.
+    /// When the holder pushed the claim.
     private(set) var claimTold: Int64 = .max
     var token = FencingToken.zero
 
@@ -330,9 +327,9 @@ struct ChangeRate {
         self.count += count
     }
 
-    /// The share of time in which a node has just pushed what it has heard, and waits with more.
+    /// The fraction of time in which a node must delay a push because it has just pushed.
     ///
-    /// After each push it waits for the interval; if nothing has come by then, until something does.
+    /// After each push a node waits for the interval, and then until there is a change to push.
     func pushingShare(_ interval: Int64) -> Double {
         guard perSecond > 0 else { return 0 }
         let length = Double(interval) / 1e9

@@ -1,9 +1,9 @@
 import Cluster
 import Model
 
-/// A node of a `StealingCluster`: what it steals with, and what it knows of its requests.
+/// A node of a `StealingCluster`: its stealer and the state of its requests.
 struct StealingNode {
-    /// A claim that was not granted, as long as the news of whoever has the task may be under way.
+    /// A denied claim, kept until the holder's update reaches the node.
     struct Refusal {
         var task: Int32
         /// When the node may ask for it again.
@@ -17,9 +17,9 @@ struct StealingNode {
     var submissionCount: Int32 = 0
     /// When it last asked for claims.
     var asked: Int64 = 0
-    /// When it wants to look at what it could take.
+    /// When the node's next pass is due.
     var wakeAt: Int64 = .max
-    /// When it told others of a change last, or will.
+    /// The time of the node's latest push, which may be in the future.
     var lastPush: Int64 = -1_000_000_000
     var refusals: [Refusal] = []
 
@@ -29,7 +29,7 @@ struct StealingNode {
         self.stealer = stealer
     }
 
-    /// Asks the stealer where it is; to read a property of it may copy the whole value.
+    /// Accesses the stealer in place, since reading a property may copy the whole value.
     mutating func ask<Answer>(_ question: (inout Stealer) -> Answer) -> Answer {
         question(&stealer)
     }

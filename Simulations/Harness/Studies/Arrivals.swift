@@ -1,19 +1,19 @@
 package import Model
 
-/// How jobs come: at which times, whatever they are.
+/// The arrival process of jobs.
 package enum Arrivals: Hashable, Sendable, StudyValue {
-    /// One after the other, equally far apart.
+    /// Equally spaced arrivals.
     case regular
-    /// Without memory.
+    /// Exponential gaps between arrivals.
     case poisson
-    /// Together in bursts, which come without memory; the size of each is geometrically distributed.
+    /// Bursts that arrive as a Poisson process, with geometrically distributed sizes.
     case bursts(size: Double)
-    /// Without memory while it is on, and none while it is off; both last exponentially long.
+    /// Poisson arrivals in on periods and none in off periods, both of exponential length.
     ///
     /// Source: the interrupted Poisson process, Kuczura (1973); a Markov-modulated process of two
     /// states.
     case onOff(on: Duration, off: Duration)
-    /// Without memory, with a rate that swings like a sine: 1 is as much at night as nothing.
+    /// Poisson arrivals with a sinusoidal rate, which falls to zero at amplitude 1.
     case diurnal(period: Duration, amplitude: Double)
 
     /// `regular`, `poisson`, `bursts(size=20)`, `onOff(on=10s, off=30s)` or
@@ -42,7 +42,7 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
         try call.finish()
     }
 
-    /// With all arguments.
+    /// The text form, with all arguments.
     package var text: String {
         switch self {
         case .regular: "regular"
@@ -54,13 +54,13 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
         }
     }
 
-    /// When each of `count` jobs comes.
+    /// The arrival times of `count` jobs.
     ///
     /// - Parameters:
-    ///   - count: How many.
-    ///   - interval: The mean time between two of them, in seconds.
-    ///   - random: What is left to chance.
-    /// - Returns: Nanoseconds from the beginning, in rising order.
+    ///   - count: The number of jobs.
+    ///   - interval: The mean time between two jobs, in seconds.
+    ///   - random: The random generator.
+    /// - Returns: Nanoseconds from the start, in ascending order.
     package func times(
         count: Int, interval: Double, using random: inout SeededGenerator
     ) -> [Int64] {
@@ -90,8 +90,8 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
         return times
     }
 
-    /// While it is on jobs come faster, so that the mean holds; the end of a gap that reaches beyond
-    /// the end of a period is drawn anew, since nothing has a memory.
+    /// Raises the rate in on periods to keep the overall mean; a gap that crosses the end of a
+    /// period is redrawn, as the process is memoryless.
     private func onOff(
         _ count: Int, _ interval: Double, on: Double, off: Double,
         _ random: inout SeededGenerator
@@ -99,7 +99,7 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
         let gaps = Distribution.exponential(mean: interval * on / (on + off))
         var times: [Int64] = []
         var now = 0.0
-        // It begins as it is at any time: mostly as what lasts longer.
+        // Start in the stationary distribution.
         var isOn = random.happens(on / (on + off))
         while times.count < count {
             let end =
@@ -116,7 +116,7 @@ package enum Arrivals: Hashable, Sendable, StudyValue {
         return times
     }
 
-    /// By thinning: jobs at the highest rate, of which some are left out.
+    /// Uses thinning: draws jobs at the peak rate, and drops some.
     ///
     /// Source: Lewis, Shedler, "Simulation of nonhomogeneous Poisson processes by thinning" (1979).
     private func diurnal(

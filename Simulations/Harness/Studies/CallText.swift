@@ -1,7 +1,7 @@
 /// A name with arguments, as in `pareto(shape=1.5, spread=1000)`; brackets may be left out when
 /// there are none.
 struct CallText {
-    /// What stands before the bracket.
+    /// The text before the opening parenthesis.
     let name: String
     private var arguments: [(name: String, value: String)] = []
     private var known: [String] = []
@@ -27,7 +27,7 @@ struct CallText {
         }
     }
 
-    /// Takes an argument out; the default when it is not there.
+    /// Removes and parses an argument; returns `usual` if it is absent.
     mutating func take<Value: StudyValue>(
         _ argument: String, _ usual: Value
     ) throws(StudyError) -> Value {
@@ -41,7 +41,7 @@ struct CallText {
         }
     }
 
-    /// The same, within bounds.
+    /// Removes and parses an argument, and checks that it is in `range`.
     mutating func take<Value: StudyValue & Comparable>(
         _ argument: String, _ usual: Value, in range: ClosedRange<Value>
     ) throws(StudyError) -> Value {
@@ -54,16 +54,16 @@ struct CallText {
         return value
     }
 
-    /// Ends the reading.
+    /// Ends parsing.
     ///
-    /// - Throws: When arguments are left that nobody has taken.
+    /// - Throws: If any argument was not taken.
     func finish() throws(StudyError) {
         guard let rest = arguments.first else { return }
         let there = known.isEmpty ? "it takes none" : "it takes \(known.joined(separator: ", "))"
         throw StudyError("unknown or repeated argument \(rest.name) of \(name); \(there)")
     }
 
-    /// The parts between the commas that stand in no bracket, without spaces around them.
+    /// Splits text at the commas outside parentheses, and trims each part.
     static func split(_ text: String) -> [String] {
         var parts: [String] = []
         var part = ""
@@ -82,7 +82,7 @@ struct CallText {
         return parts.isEmpty && last.isEmpty ? [] : parts + [last]
     }
 
-    /// Writes a call; arguments at their usual values are left out.
+    /// Formats a name with its arguments, omitting those at their defaults.
     static func text(_ name: String, _ arguments: [(name: String, value: String, usual: String)])
         -> String
     {

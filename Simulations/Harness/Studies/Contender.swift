@@ -1,9 +1,9 @@
 package import Cluster
 import Model
 
-/// Who spreads the tasks of a study: a policy of the production core, or a reference scheduler.
+/// The scheduler under study: a production steal policy, or a reference scheduler.
 package struct Contender: Sendable, StudyValue {
-    /// How it does that.
+    /// The two kinds of scheduler.
     package enum Kind: Sendable {
         /// The whole production core, with this policy of stealing.
         case policy(StealPolicy)
@@ -13,30 +13,30 @@ package struct Contender: Sendable, StudyValue {
 
     /// The schedulers with which policies are compared.
     package enum Reference: Hashable, Sendable {
-        /// One line, and perfect knowledge: `CentralQueue`.
+        /// One queue with perfect knowledge: `CentralQueue`.
         case central
-        /// The same, by priority and then by Dominant Resource Fairness.
+        /// One queue, ordered by priority and then by Dominant Resource Fairness.
         case centralDRF
-        /// One line with reservations and EASY backfill: `BackfillQueue`.
+        /// One queue with reservations and EASY backfill: `BackfillQueue`.
         case centralEASY(BackfillQueue.Rules)
-        /// One line that knows where data is, and keeps a task so long for its nodes: `DataQueue`.
+        /// One queue that holds a task up to `wait` for a node with its data: `DataQueue`.
         case centralData(wait: Duration)
-        /// Sparrow: places at so many workers per task, bound late: `LateBinding`.
+        /// Sparrow's late binding, with `ratio` reservations per task: `LateBinding`.
         case lateBinding(ratio: Int)
-        /// So many workers per task are asked, for all tasks of a job together.
+        /// Probes `ratio` workers per task, pooled over all tasks of a job.
         case batchSampling(ratio: Int)
-        /// Each task is sent to the best of so many workers.
+        /// Each task is sent to the best of `d` random workers.
         case perTaskSampling(d: Int)
-        /// Each task is sent to a worker by chance.
+        /// Each task is sent to a random worker.
         case randomPlacement
     }
 
-    /// Who it is.
+    /// The policy or reference scheduler.
     package let kind: Kind
-    /// The name, with the arguments that are not at their usual values.
+    /// The name, with the arguments that differ from their defaults.
     package let text: String
 
-    /// A policy of the production core at its usual values.
+    /// A production policy with default arguments.
     package init(_ policy: StealPolicy) {
         kind = .policy(policy)
         text = policy.name
@@ -63,14 +63,14 @@ package struct Contender: Sendable, StudyValue {
         self.text = CallText.text(call.name, arguments.taken)
     }
 
-    /// The policies that it knows, with commas.
+    /// The names of all policies, separated by commas.
     package static let policyNames = StealPolicy.all.map(\.name).joined(separator: ", ")
-    /// The reference schedulers that it knows, with commas.
+    /// The names of all reference schedulers, separated by commas.
     package static let referenceNames =
         "central, centralDRF, centralEASY, centralData, lateBinding, batchSampling, "
         + "perTaskSampling, randomPlacement"
 
-    /// Arguments, and what was taken of them so far.
+    /// The unparsed arguments, and those parsed so far.
     private struct Arguments {
         var call: CallText
         var taken: [(name: String, value: String, usual: String)] = []
@@ -100,7 +100,7 @@ package struct Contender: Sendable, StudyValue {
         }
     }
 
-    /// A policy with its arguments; one that is not named here has its usual numbers.
+    /// Applies arguments to a policy; policies not listed here keep their defaults.
     private static func policy(
         _ usual: StealPolicy, _ arguments: inout Arguments
     ) throws(StudyError) -> StealPolicy {

@@ -2,37 +2,35 @@
 package struct FairnessResult: Sendable {
     /// The contender's name, with arguments.
     package var name: String
-    /// What went wrong, if anything: nothing may.
+    /// The invariant that the run violated, if any.
     package var violation: Violation?
-    /// The numbers; one that says nothing about this run is missing.
+    /// The measured values; measures that do not apply to this run are missing.
     package var measures: [Measure: Double]
-    /// How long each task waited for its program to start, in seconds; like all that follows
-    /// without the warm-up.
+    /// How long each task waited for its program to start, in seconds, without the warm-up.
     package var waits: [Double]
-    /// From submission to the end, over the run time.
+    /// Each task's time from submission to end, divided by its run time; without the warm-up.
     package var slowdowns: [Double]
-    /// From the submission of each job to the end of its last task, in seconds.
+    /// Seconds from each job's submission to the end of its last task; without the warm-up.
     package var responses: [Double]
     /// The share of its cores' time that each machine was busy, from the end of the warm-up to the
     /// last submission.
     package var busyShares: [Double]
-    /// What the users got.
+    /// Each user's share of the cluster, without the warm-up.
     package var users: [UserShare] = []
     /// How unequal the machines were over time, the warm-up included.
     package var imbalance: [StudySample]
     /// Which node ran what when, the warm-up included; the first `timelineCountMax` executions.
     package var timeline: [StudyRun.Span]
-    /// Virtual seconds from the first submission to the end, and events of the world.
+    /// Virtual seconds from the first submission to the end, and the number of events.
     package var span: (seconds: Double, events: Int)
 
     /// How many executions a timeline holds at most.
     package static let timelineCountMax = 20_000
 
-    /// A measure; 0 when it says nothing about this run.
+    /// A measure's value; 0 if it does not apply to this run.
     package subscript(_ measure: Measure) -> Double { measures[measure] ?? 0 }
 
-    /// What several runs with seeds of their own say together: the mean of each measure, and how
-    /// far the true one may be from it with a confidence of 95 % (Student's).
+    /// Each measure's mean over seeds, with its 95 % confidence interval (Student's t).
     package static func estimates(of results: [FairnessResult]) -> [Measure: Estimate] {
         var estimates: [Measure: Estimate] = [:]
         for measure in Measure.allCases {
@@ -48,15 +46,15 @@ package struct FairnessResult: Sendable {
 package struct UserShare: Hashable, Sendable {
     /// The user.
     package var name: String
-    /// What the user was entitled to, beside the others.
+    /// The user's entitlement relative to other users.
     package var weight: Double
     /// The share of all cores' time that the user's tasks held.
     package var cpuShare: Double
-    /// The same of memory.
+    /// The share of all memory that the user's tasks held.
     package var memoryShare: Double
     /// How long the user's tasks waited on average, in seconds.
     package var waitMean: Double
-    /// Their mean slowdown.
+    /// The mean slowdown of the user's tasks.
     package var slowdownMean: Double
 
     /// The larger of the shares.
@@ -71,6 +69,6 @@ package struct StudySample: Sendable {
     package var seconds: Double
     /// The mean share of cores in use.
     package var meanLoad: Double
-    /// The standard deviation of that share over machines.
+    /// The standard deviation of the machines' shares of cores in use.
     package var deviation: Double
 }

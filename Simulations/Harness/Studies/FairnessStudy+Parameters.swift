@@ -1,7 +1,7 @@
 import Model
 
 extension FairnessStudy {
-    /// All that can be set by name.
+    /// All parameters that can be set by name.
     package static let parameters: [StudyParameter] = cluster + tasks + measuring
 
     private static let cluster: [StudyParameter] = [

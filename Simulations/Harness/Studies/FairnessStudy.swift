@@ -1,13 +1,13 @@
 import Cluster
 import Model
 
-/// What a study of fairness consists of: a cluster, a stream of tasks, and who spreads them.
+/// The setup of a fairness study: a cluster, a stream of tasks, and a scheduler.
 ///
-/// Everything in it can be set by name, too: `parameters`.
+/// Every property can also be set by name through `parameters`.
 package struct FairnessStudy: Sendable {
-    /// Every random choice descends from it; all contenders see the same tasks at the same times.
+    /// The seed of all random choices; all contenders see the same tasks at the same times.
     package var seed: UInt64 = 1
-    /// Who spreads the tasks.
+    /// The scheduler under study.
     package var policy = Contender(.proportional())
     /// How much of the production core the run drives.
     package var fidelity = Fidelity.whole
@@ -15,51 +15,51 @@ package struct FairnessStudy: Sendable {
     package var nodeCount = 50
     /// How many cores a machine of size 1 has.
     package var coresPerNode = 4
-    /// How large machines are, in turn: 1 is `coresPerNode`.
+    /// Relative machine sizes, assigned round-robin; size 1 has `coresPerNode` cores.
     package var sizes: [Double] = [1]
     /// How much memory a machine of size 1 has.
     package var memoryPerNode = ByteCount(64 << 30)
-    /// How fast machines are, in turn: a task takes its run time over this.
+    /// Relative machine speeds, assigned round-robin; run times are divided by them.
     package var speeds: [Double] = [1]
     /// How many tasks are submitted, at random nodes.
     package var taskCount = 1_000
-    /// How many there are at least for each node, so that a large cluster has time to fill up.
+    /// The minimum number of tasks per node, so that a large cluster has time to fill up.
     package var tasksPerNode = 0
     /// The share of the cluster's scarcer resource, cores or memory, that the tasks keep busy.
     package var load = 0.8
-    /// How jobs come.
+    /// The arrival process of jobs.
     package var arrivals = Arrivals.poisson
     /// The mean run time of a task.
     package var meanService: Duration = .seconds(8)
-    /// How unequal run times are.
+    /// The distribution of run times.
     package var service = ServiceShape.exponential
     /// A job's timeout is from 1 to this many times its run time; 0 for no timeouts.
     package var timeoutFactor = 0.0
     /// How many tasks a job has; they are submitted together.
     package var tasksPerJob = 1
-    /// How many cores a task asks for: one of these, each as often.
+    /// The core counts from which each task's request is drawn uniformly.
     package var cpus: [Double] = [1]
-    /// How much memory a task asks for: one of these, each as often.
+    /// The memory sizes from which each task's request is drawn uniformly.
     package var memory = [ByteCount(64 << 20)]
     /// How many data sets there are; each job needs one of them, unless there are none.
     package var dataSetCount = 0
     /// How large each data set is.
     package var dataSetSize = ByteCount(1 << 30)
-    /// Who submits.
+    /// The submitting users.
     package var users = [StudyUser("user")]
-    /// The path of a file with tasks, as it was set; empty for none.
+    /// The path of a trace file, as given; empty for none.
     ///
-    /// Whoever can read files gives what it holds to `load(trace:)`.
+    /// The caller reads the file and passes its text to `load(trace:)`.
     package var tracePath = ""
     /// Which of the recorded tasks are replayed.
     package var tracePart = TracePart()
     /// What becomes of recorded jobs that are wider than a node.
     package var wideJobs = WideJobs.split
-    /// Tasks that were recorded, instead of such as are drawn.
+    /// The recorded tasks to replay instead of random ones.
     package private(set) var trace: StudyTrace?
-    /// What happens to machines meanwhile.
+    /// The machine faults to inject.
     package var incidents: [StudyIncident] = []
-    /// How long nodes keep ended tasks; what they keep, they hold in memory.
+    /// How long nodes keep ended tasks in memory.
     package var retention: Duration = .seconds(3_600)
     /// How many times rarer probes, lease renewals, repairs and housekeeping are than on a real node.
     ///
@@ -67,18 +67,16 @@ package struct FairnessStudy: Sendable {
     package var probeScale = 1
     /// Whether each user is a submitter; if not, Magpie orders tasks by age, as `centralEASY` does.
     package var hasFairShare = true
-    /// How long packets are under way.
+    /// The range of one-way packet delays.
     package var delay = DelayRange(.microseconds(100), .microseconds(600))
-    /// How long it takes to make a container and to start its program: evenly from 0.3 to 1.7 times
-    /// this.
+    /// The mean time to start a container's program; uniform from 0.3 to 1.7 times this.
     package var startup: Duration = .milliseconds(34)
-    /// How often a task's fair time counts before it has starved.
+    /// A task is starved if it waits longer than this multiple of its fair time.
     package var starvationFactor = 5.0
-    /// The share of the time of submissions, at its beginning, that is not counted: the cluster is
-    /// still empty.
+    /// The initial fraction of the submission period that is not measured, as the cluster fills.
     package var warmUpShare = 0.1
 
-    /// Slowdown counts run times below this as this long, so that tiny tasks do not rule it.
+    /// Slowdown rounds shorter run times up to this, so that tiny tasks do not dominate it.
     ///
     /// Source: Feitelson et al., "Theory and Practice in Parallel Job Scheduling" (1997).
     package static let serviceFloor: Duration = .seconds(1)
@@ -89,7 +87,7 @@ package struct FairnessStudy: Sendable {
     /// How many tasks a study draws at most.
     static let taskCountMax = 1_000_000
 
-    /// Makes the usual study.
+    /// Makes the default study.
     package init() {}
 
     /// Makes a study with every other value at its default.
@@ -113,7 +111,7 @@ package struct FairnessStudy: Sendable {
         max(1, Int((sizes[index % sizes.count] * Double(coresPerNode)).rounded()))
     }
 
-    /// What a machine gives to tasks.
+    /// The resources that a machine offers to tasks.
     func capacity(of index: Int) -> Resources {
         let size = sizes[index % sizes.count]
         return Resources(
@@ -124,9 +122,9 @@ package struct FairnessStudy: Sendable {
     /// How fast a machine is.
     func speed(of index: Int) -> Double { speeds[index % speeds.count] }
 
-    /// Takes in recorded tasks: those of the file that `tracePath` names.
+    /// Parses the text of the trace file at `tracePath`.
     ///
-    /// Set the nodes and the trace's part first.
+    /// Set the nodes and `tracePart` first.
     ///
     /// - Throws: A `StudyError` that names path and line.
     package mutating func load(trace text: String) throws(StudyError) {
@@ -144,8 +142,7 @@ package struct FairnessStudy: Sendable {
         taskCount = trace?.taskCount ?? taskCount
     }
 
-    /// What keeps the study from being run, beyond what a single value shows; `nil` when nothing
-    /// does.
+    /// Why this combination of parameters cannot be run; `nil` if it can.
     package var problem: StudyError? { problem(with: Workload(self)) }
 
     func problem(with workload: Workload) -> StudyError? {
@@ -199,7 +196,7 @@ package struct FairnessStudy: Sendable {
         return workload.hasRanks ? rankProblem(with: workload, on: capacities) : nil
     }
 
-    /// What keeps tasks on several nodes from being run.
+    /// Why the study's multi-node tasks cannot be run; `nil` if they can.
     private func rankProblem(with workload: Workload, on capacities: [Resources]) -> StudyError? {
         let refusal = "does not support tasks on several nodes"
         switch policy.kind {
@@ -225,7 +222,7 @@ package struct FairnessStudy: Sendable {
         return nil
     }
 
-    /// The mean wait, in seconds, if one line stood before all cores: the ideal.
+    /// The ideal mean wait in seconds, with a single queue for all cores.
     package var idealWaitSeconds: Double {
         Statistics.idealWait(servers: coreCount, load: load) * meanService.seconds
     }

@@ -1,6 +1,6 @@
 /// Numbers as text, without a locale.
 package enum Format {
-    /// A number with this many digits behind the point.
+    /// Formats a number with `digits` decimal places.
     package static func fixed(_ value: Double, _ digits: Int) -> String {
         guard value.isFinite else { return "–" }
         let factor = (0..<max(digits, 0)).reduce(1.0) { factor, _ in factor * 10 }
@@ -26,7 +26,7 @@ package enum Format {
         return text
     }
 
-    /// A count, its digits in threes.
+    /// Formats a count with thousands separators.
     package static func count(_ value: Int) -> String {
         var text = String(value)
         var place = text.count - 3
@@ -43,12 +43,12 @@ package enum Format {
         return value < 1 ? "\(fixed(value * 1_000, 0)) ms" : "\(fixed(value, 2)) s"
     }
 
-    /// A number in about four digits that tell something.
+    /// Formats a number with about four significant digits.
     package static func significant(_ value: Double) -> String {
         fixed(value, value == 0 ? 0 : max(0, digits(of: value.magnitude) + 2))
     }
 
-    /// How many digits behind the point show two that tell something, 0…6.
+    /// The decimal places needed to show two significant digits, 0…6.
     static func digits(of value: Double) -> Int {
         var digits = value >= 10 ? 0 : 1
         var scaled = value

@@ -10,12 +10,12 @@ package struct GatheringLog {
     private var ranks: [TaskID: (task: Int, number: Int)] = [:]
     private var waiting: [Place: (token: FencingToken, since: Int64)] = [:]
     private var unfinished: Set<TaskID> = []
-    /// The holds that are over, in the order of their ends.
+    /// The finished intervals in which a rank held room, ordered by their ends.
     package private(set) var holds: [StudyRun.Span] = []
     /// How many claims of a rank 0 ended without a start.
     package private(set) var abandonedCount = 0
 
-    /// Makes a log that knows no task.
+    /// Makes an empty log.
     package init() {}
 
     /// Adds a task, with the IDs of its ranks in order.

@@ -1,5 +1,5 @@
 extension Measure {
-    /// What people call it: `Wait, p99`, say.
+    /// The measure's display name, such as `Wait, p99`.
     package var title: String {
         switch self {
         case .jain: return "Jain's index"
@@ -26,12 +26,12 @@ extension Measure {
         return words.dropLast().joined(separator: " ") + ", " + last
     }
 
-    /// Between which numbers it lies, whatever an interval says.
+    /// The range of possible values, to which confidence intervals are clamped.
     var bounds: ClosedRange<Double> {
         unit == "share" ? 0...1 : 0 ... .greatestFiniteMagnitude
     }
 
-    /// An estimate with its interval, in as many digits as the interval leaves.
+    /// Formats an estimate and its margin, with only the digits that the margin justifies.
     func text(_ estimate: Estimate) -> (mean: String, margin: String, unit: String) {
         let isShort = unit == "s" && estimate.mean < 1
         let factor = isShort ? 1_000.0 : 1

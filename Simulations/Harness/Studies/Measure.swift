@@ -1,5 +1,4 @@
-/// A number that a study says of a run; the first tenth or so of the run, in which the cluster fills
-/// up, is not counted (`warmup`).
+/// A metric of one run; the warm-up (`warmup`), about the first tenth, is not counted.
 package enum Measure: String, CaseIterable, Sendable, Comparable {
     case jain, gini
     case busyRatio = "busy_max_over_min"
@@ -53,10 +52,10 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
     case gatheringIdle = "gathering_idle"
     case gatheringsAbandoned = "gatherings_abandoned"
 
-    /// What reports and files call it.
+    /// The measure's name in reports and files.
     package var name: String { rawValue }
 
-    /// In what it is counted: `s`, `share` (0…1), `ratio`, `bytes` or `count`.
+    /// The unit: `s`, `share` (0…1), `ratio`, `bytes` or `count`.
     package var unit: String {
         switch self {
         case .jain, .gini, .utilisation, .imbalance, .starved, .userJain, .claimsWasted,
@@ -77,7 +76,7 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
         }
     }
 
-    /// What it means, in a line.
+    /// A one-line description of the measure.
     package var meaning: String {
         switch self {
         case .jain: "Jain's index of node utilisation: 1 when all nodes are equally busy"
@@ -135,7 +134,7 @@ package enum Measure: String, CaseIterable, Sendable, Comparable {
         }
     }
 
-    /// By place in the list.
+    /// Orders measures as they are declared.
     package static func < (left: Measure, right: Measure) -> Bool {
         left.place < right.place
     }

@@ -15,7 +15,7 @@ extension Contender.Reference {
         }
     }
 
-    /// Runs a study's tasks, with its network delays on average and its start-up times.
+    /// Runs a study's tasks with its mean network delay and its start-up times.
     func perform(_ study: FairnessStudy, _ run: inout StudyRun) {
         perform(scheduler, study, &run)
     }
@@ -44,7 +44,7 @@ extension Contender.Reference {
 }
 
 extension StudyRun {
-    /// The same tasks and machines for a reference scheduler.
+    /// This run's tasks and machines as a setting for a reference scheduler.
     func setting(_ study: FairnessStudy) -> QueueingSetting {
         var setting = QueueingSetting(
             workerCount: capacities.count, load: min(study.load, 0.99), seed: study.seed)
@@ -74,11 +74,11 @@ extension StudyRun {
 }
 
 extension Workload {
-    /// How long each task would wait in one line before all machines: its fair wait.
+    /// Each task's fair wait: its wait in one central queue for all machines.
     ///
-    /// Nobody who comes later can delay a task there, which makes the start a fair one: Sabin,
-    /// Sadayappan, "Unfairness Metrics for Space-Sharing Parallel Job Schedulers" (JSSPP 2005). What
-    /// happens to machines is left out.
+    /// No later arrival can delay a task there, which makes its start fair: Sabin, Sadayappan,
+    /// "Unfairness Metrics for Space-Sharing Parallel Job Schedulers" (JSSPP 2005). Incidents are
+    /// ignored.
     func fairWaits(_ study: FairnessStudy) -> [Int64] {
         var run = StudyRun(study, self)
         Contender.Reference.central.perform(study, &run)

@@ -1,14 +1,14 @@
 import Model
 
-/// How unequal run times are, whatever their mean.
+/// The shape of the run time distribution, independent of its mean.
 package enum ServiceShape: Hashable, Sendable, StudyValue {
-    /// All alike.
+    /// All run times are equal.
     case constant
-    /// Without memory.
+    /// Exponentially distributed.
     case exponential
-    /// Evenly from nothing to twice the mean.
+    /// Uniform from zero to twice the mean.
     case uniform
-    /// A heavy tail that is cut off; the largest is `spread` times the least.
+    /// A truncated heavy tail; the largest value is `spread` times the smallest.
     case pareto(shape: Double, spread: Double)
     /// The logarithm is normally distributed, with this standard deviation.
     case lognormal(sigma: Double)
@@ -34,7 +34,7 @@ package enum ServiceShape: Hashable, Sendable, StudyValue {
         try call.finish()
     }
 
-    /// With all arguments.
+    /// The text form, with all arguments.
     package var text: String {
         switch self {
         case .constant: "constant"

@@ -1,11 +1,11 @@
-/// What is said about samples.
+/// Summary statistics of samples.
 package enum Statistics {
-    /// The mean; 0 of nothing.
+    /// The mean; 0 for no values.
     package static func mean(_ values: [Double]) -> Double {
         values.isEmpty ? 0 : values.reduce(0, +) / Double(values.count)
     }
 
-    /// The standard deviation of the whole population; 0 of nothing.
+    /// The population standard deviation; 0 for no values.
     package static func deviation(_ values: [Double]) -> Double {
         guard !values.isEmpty else { return 0 }
         let mean = mean(values)
@@ -13,14 +13,14 @@ package enum Statistics {
         return (squares / Double(values.count)).squareRoot()
     }
 
-    /// The value below which this share of the sorted samples lies, interpolated between two.
+    /// The value below which this share of the sorted samples lies, linearly interpolated.
     ///
     /// Source: Hyndman, Fan, "Sample Quantiles in Statistical Packages" (1996), definition 7.
     ///
     /// - Parameters:
     ///   - share: 0 for the smallest, 1 for the largest sample.
-    ///   - sorted: The samples in rising order.
-    /// - Returns: The quantile; 0 of nothing.
+    ///   - sorted: The samples in ascending order.
+    /// - Returns: The quantile; 0 for no samples.
     package static func quantile(_ share: Double, of sorted: [Double]) -> Double {
         guard let last = sorted.last else { return 0 }
         let position = min(max(share, 0), 1) * Double(sorted.count - 1)
@@ -53,8 +53,8 @@ package enum Statistics {
         return weighted / (count * sum)
     }
 
-    /// The mean wait in a queue with one line before `servers` servers, in units of the mean
-    /// service time: what no scheduler without knowledge of the future can beat on average.
+    /// The mean wait in a single queue for `servers` servers, in mean service times; no scheduler
+    /// without knowledge of the future beats it on average.
     ///
     /// Source: Erlang's C formula for M/M/c; `load` in 0 ..< 1.
     package static func idealWait(servers: Int, load: Double) -> Double {
@@ -70,7 +70,7 @@ package enum Statistics {
     }
 }
 
-/// A sample set in the five numbers that people ask for.
+/// The mean, median, p95, p99 and maximum of a sample set.
 package struct Spread: Sendable {
     /// The mean.
     package let mean: Double

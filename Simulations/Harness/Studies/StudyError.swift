@@ -1,4 +1,4 @@
-/// Why a study can't be made as it was asked for: subject, cause and what to do, in a line.
+/// An invalid study, described in one line: subject, cause and remedy.
 package struct StudyError: Error, Hashable, Sendable, CustomStringConvertible {
     /// What is wrong, and what would be right.
     package let description: String
@@ -8,6 +8,6 @@ package struct StudyError: Error, Hashable, Sendable, CustomStringConvertible {
         self.description = description
     }
 
-    /// The same, with what it is about in front.
+    /// This error, prefixed with its subject.
     func about(_ subject: String) -> StudyError { StudyError("\(subject): \(description)") }
 }

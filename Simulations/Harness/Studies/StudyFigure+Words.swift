@@ -1,5 +1,5 @@
 extension StudyFigure.Kind {
-    /// What stands above a figure unless it is said.
+    /// The figure's default title.
     var title: String {
         switch self {
         case .lines(let x, let y):
@@ -12,7 +12,7 @@ extension StudyFigure.Kind {
         }
     }
 
-    /// What stands below it unless it is said.
+    /// The figure's default caption.
     var caption: String {
         switch self {
         case .lines(_, let measure), .dots(_, let measure):

@@ -1,14 +1,14 @@
 /// A figure that a study asks for.
 ///
-/// What is varied and has no place in the figure makes several of it, one beside the other.
+/// Swept parameters that are on no axis and in no series split it into several drawings.
 package struct StudyFigure: Hashable, Sendable {
     /// What it shows.
     package enum Kind: Hashable, Sendable {
         /// A measure against a parameter, or against the quotient of two.
         case lines(x: Quotient, y: Measure)
-        /// A measure as dots, a row for each value of something that is varied.
+        /// A measure as dots, with a row for each value of a swept parameter.
         case dots(rows: String, Measure)
-        /// How many tasks in a hundred have at most a value.
+        /// A cumulative distribution over tasks, in percent.
         case distribution(StudyDistribution)
         /// How unequal the nodes are as time passes.
         case imbalance
@@ -19,11 +19,11 @@ package struct StudyFigure: Hashable, Sendable {
         case timeline(from: Double, to: Double)
     }
 
-    /// A parameter, or one over another.
+    /// A parameter, or one parameter divided by another.
     package struct Quotient: Hashable, Sendable {
         /// The parameter.
         package var name: String
-        /// What its value is divided by.
+        /// The parameter to divide by, if any.
         package var divisor: String?
 
         /// Makes a quotient.
@@ -35,23 +35,23 @@ package struct StudyFigure: Hashable, Sendable {
 
     /// What it shows.
     package var kind: Kind
-    /// What stands above it.
+    /// The heading above the figure.
     package var title: String
-    /// What stands below it.
+    /// The text below the figure.
     package var caption: String
     /// What its lines or colours stand for: the policy, or what is swept.
     package var series: String?
-    /// The only values of what is varied that it shows.
+    /// Restricts swept parameters to these values.
     package var only: [StudyPlan.Sweep] = []
-    /// Whether the x axis counts by powers of ten.
+    /// Whether the x axis is logarithmic.
     package var isLogarithmicX = false
-    /// Whether the axis of the measure does.
+    /// Whether the measure's axis is logarithmic.
     package var isLogarithmicY = false
 
-    /// Whether a measure is shown as a multiple of what it is for the plan's baseline.
+    /// Whether a measure is shown as a multiple of the baseline's value.
     package var isRelative = false
 
-    /// Makes a figure with the usual words above and below it.
+    /// Makes a figure with the default title and caption.
     package init(_ kind: Kind, series: String?) {
         self.kind = kind
         title = kind.title
@@ -62,7 +62,7 @@ package struct StudyFigure: Hashable, Sendable {
     /// How many drawings one figure makes at most.
     package static let drawingsMax = 12
 
-    /// What is varied and has a place within a drawing.
+    /// The swept parameters that a drawing shows as axis, rows or series.
     package var placed: [String] {
         switch kind {
         case .lines(let x, _): [x.name, x.divisor, series].compactMap { $0 }
@@ -72,12 +72,12 @@ package struct StudyFigure: Hashable, Sendable {
         }
     }
 
-    /// The values that it shows of something that is varied.
+    /// The values of a swept parameter that the figure shows.
     package func values(of dimension: StudyPlan.Sweep) -> [String] {
         only.first { $0.name == dimension.name }?.values ?? dimension.values
     }
 
-    /// The combinations of what has no place within a drawing: one drawing each.
+    /// The combinations of the swept parameters not in `placed`; each gets a drawing.
     package func facets(of plan: StudyPlan) -> [[StudyPlan.Setting]] {
         plan.dimensions.filter { !placed.contains($0.name) }.reduce([[]]) { facets, dimension in
             facets.flatMap { facet in

@@ -1,6 +1,6 @@
 import Model
 
-/// Something that happens to some machines during a study.
+/// A fault that affects some machines during a study.
 package struct StudyIncident: Hashable, Sendable, StudyValue {
     /// What happens.
     package enum Kind: Hashable, Sendable {
@@ -8,15 +8,15 @@ package struct StudyIncident: Hashable, Sendable, StudyValue {
         case loss
         /// The machines run at this share of their speed.
         case slow(Double)
-        /// The machines hear only each other.
+        /// The machines can reach only each other.
         case partition
     }
 
     /// What happens.
     package var kind: Kind
-    /// When, after the beginning of submissions.
+    /// The start time, counted from the beginning of submissions.
     package var start: Duration
-    /// To which share of the machines, which are drawn by chance; one at least.
+    /// The fraction of machines affected, chosen at random; at least one machine.
     package var share: Double
     /// For how long; zero for ever.
     package var length: Duration
@@ -39,7 +39,7 @@ package struct StudyIncident: Hashable, Sendable, StudyValue {
         try call.finish()
     }
 
-    /// With the arguments that are not the usual ones.
+    /// The text form, omitting arguments at their defaults.
     package var text: String {
         var arguments = [
             ("at", start.text, "1min"), ("share", share.text, "0.1"), ("for", length.text, "0s"),

@@ -1,10 +1,10 @@
 extension StudyOutcome {
-    /// Draws one drawing of a figure.
+    /// Draws one facet of a figure.
     ///
     /// - Parameters:
-    ///   - figure: What is asked for.
-    ///   - facet: The values of what has no place in it.
-    /// - Returns: The drawing; without marks when no run has what it shows.
+    ///   - figure: The figure to draw.
+    ///   - facet: The values of the swept parameters that the drawing does not vary.
+    /// - Returns: The drawing; without marks if no run has the data.
     func drawing(of figure: StudyFigure, facet: [StudyPlan.Setting]) -> Drawing {
         let cells = cells(facet, in: figure)
         switch figure.kind {
@@ -19,14 +19,14 @@ extension StudyOutcome {
 
     // MARK: Series
 
-    /// What one colour stands for.
+    /// The cells drawn in one colour.
     private struct Group {
         var name: String
         var style: Int
         var cells: [Cell]
     }
 
-    /// The cells by what their colours stand for; a value has the same colour in all figures.
+    /// Groups cells by series value; a value has the same colour in all figures.
     private func groups(_ cells: [Cell], _ figure: StudyFigure) -> [Group] {
         guard let series = figure.series else {
             return [Group(name: "", style: 0, cells: cells)]
@@ -70,7 +70,7 @@ extension StudyOutcome {
         return plot.drawing
     }
 
-    /// Where a cell lies on an axis of something that is varied.
+    /// A cell's x value on the axis of a swept parameter.
     private func place(_ x: StudyFigure.Quotient, in cell: Cell) -> Double? {
         guard let value = plan.value(of: x.name, in: cell).flatMap(StudyUnits.number) else {
             return nil
@@ -198,12 +198,12 @@ extension StudyOutcome {
 }
 
 extension StudyPlan {
-    /// The values of something that is varied.
+    /// The values of a swept parameter.
     func values(of name: String) -> [String] {
         dimensions.first { $0.name == name }?.values ?? []
     }
 
-    /// The value of a parameter in a cell, whether it is varied, fixed or as usual.
+    /// A parameter's value in a cell, whether swept, fixed or default.
     func value(of name: String, in cell: StudyOutcome.Cell) -> String? {
         cell.value(of: name) ?? parameters.last { $0.name == name }?.value
             ?? FairnessStudy.parameters.first { $0.name == name }?.usual

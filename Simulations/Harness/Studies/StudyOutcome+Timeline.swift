@@ -4,7 +4,7 @@ extension StudyOutcome {
 
     /// What ran where and when in the run with the first seed.
     ///
-    /// Colours tell neighbours apart and mean nothing.
+    /// Colours only separate adjacent bars.
     func timeline(_ cells: [Cell], _ window: ClosedRange<Double>) -> Drawing {
         let spans = (cells.first?.records.first?.spans ?? [])
             .filter { $0.end > window.lowerBound && $0.start < window.upperBound }

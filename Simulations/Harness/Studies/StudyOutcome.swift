@@ -1,13 +1,13 @@
-/// What came of a study: all its runs, and what they say together.
+/// The results of a study: all its runs, and estimates over them.
 package struct StudyOutcome: Sendable {
-    /// One combination of what is varied, over all seeds.
+    /// One combination of swept values, over all seeds.
     package struct Cell: Sendable {
-        /// What makes it.
+        /// The swept values of this cell.
         package var settings: [StudyPlan.Setting]
         /// Its runs, in order of their seeds.
         package var records: [StudyRecord]
 
-        /// The value of what is varied.
+        /// The cell's value of a swept parameter.
         package func value(of name: String) -> String? {
             settings.first { $0.name == name }?.value
         }
@@ -15,22 +15,22 @@ package struct StudyOutcome: Sendable {
 
     /// What was planned.
     package var plan: StudyPlan
-    /// A digest of how the program behaved.
+    /// A digest of the simulator's behaviour (`StudyTrial.behaviour`).
     package var behaviour: UInt64
     /// All combinations, in the plan's order.
     package var cells: [Cell]
-    /// Standard errors that make half an interval, by the number of samples.
+    /// The half-width of a confidence interval in standard deviations, by sample count.
     private var factors: [Int: Double] = [:]
 
-    /// How sure an interval is.
+    /// The confidence level of all intervals.
     package static let confidence = 0.95
 
-    /// Sorts out what was recorded.
+    /// Groups records into cells.
     ///
     /// - Parameters:
-    ///   - plan: What was planned.
-    ///   - behaviour: A digest of how the program behaved.
-    ///   - records: The numbers of cells, and what was recorded of them, in any order.
+    ///   - plan: The study's plan.
+    ///   - behaviour: A digest of the simulator's behaviour.
+    ///   - records: The records with their cell indices, in any order.
     package init(
         plan: StudyPlan, behaviour: UInt64, records: [(cell: Int, record: StudyRecord)]
     ) {
@@ -49,15 +49,15 @@ package struct StudyOutcome: Sendable {
 
     /// The mean of a measure over a cell's seeds, with its interval; `nil` when no run has it.
     ///
-    /// The interval of a single run is endless.
+    /// A single run has an infinite interval.
     package func estimate(of measure: Measure, in cell: Cell) -> Estimate? {
         estimate(cell.records.compactMap { $0.measures[measure.name] })
     }
 
-    /// The mean, over seeds, of a measure as a multiple of what the plan's baseline had in the same
-    /// circumstances with the same seed, and so with the same tasks; `nil` without a baseline.
+    /// The mean ratio of a measure to the baseline policy's value with the same settings and seed;
+    /// `nil` without a baseline.
     ///
-    /// Seeds differ more than policies do: what they share cancels out here (common random numbers).
+    /// Seeds differ more than policies do; pairing by seed cancels that (common random numbers).
     package func ratio(of measure: Measure, in cell: Cell) -> Estimate? {
         guard let baseline = plan.baseline else { return nil }
         let settings =
@@ -90,7 +90,7 @@ package struct StudyOutcome: Sendable {
             mean: Statistics.mean(samples), halfWidth: deviation * factor, count: samples.count)
     }
 
-    /// Those cells that have these values, and of the others those that a figure shows.
+    /// The cells that match `settings` and the figure's `only` filter.
     func cells(_ settings: [StudyPlan.Setting], in figure: StudyFigure) -> [Cell] {
         cells.filter { cell in
             settings.allSatisfy { cell.value(of: $0.name) == $0.value }
@@ -100,12 +100,13 @@ package struct StudyOutcome: Sendable {
         }
     }
 
-    /// The mean of curves over time, at evenly spaced times that all of them have.
+    /// The mean of curves over time, at evenly spaced times within their common range.
     ///
-    /// Runs are looked at as often, however long they are: their samples stand at different times.
+    /// Runs of different lengths are sampled at different times, so values are interpolated.
     ///
     /// - Parameter curves: Each with its points in order of time.
-    /// - Returns: As many points as the longest curve has; none when the curves have no time in common.
+    /// - Returns: As many points as the longest curve has; none when the curves have no time in
+    ///   common.
     package static func mean(
         _ curves: [[(time: Double, value: Double)]]
     ) -> [(time: Double, value: Double)] {
@@ -119,7 +120,7 @@ package struct StudyOutcome: Sendable {
         }
     }
 
-    /// What a curve has at a time, on a straight line between the points around it.
+    /// A curve's value at a time, linearly interpolated.
     private static func value(of curve: [(time: Double, value: Double)], at time: Double) -> Double
     {
         let next = curve.firstIndex { $0.time >= time } ?? curve.count - 1
@@ -130,7 +131,7 @@ package struct StudyOutcome: Sendable {
         return from.value + (to.value - from.value) * share
     }
 
-    /// The mean over seeds of numbers that stand at the same places; as many as all runs have.
+    /// The element-wise mean of rows, cut to the shortest row.
     static func mean(_ rows: [[Double]]) -> [Double] {
         let count = rows.map(\.count).min() ?? 0
         return (0..<count).map { place in Statistics.mean(rows.map { $0[place] }) }

@@ -1,16 +1,16 @@
-/// Something that a study can be told by name.
+/// A study parameter that can be set by name.
 package struct StudyParameter: Sendable {
     /// What it is called in study files and on command lines.
     package let name: String
-    /// In what it is given, for people.
+    /// The unit or syntax, for the help text.
     package let unit: String
-    /// What it means, in a line.
+    /// A one-line description.
     package let meaning: String
     /// Its value in a study as text, which `set` understands.
     package let text: @Sendable (FairnessStudy) -> String
     let apply: @Sendable (inout FairnessStudy, String) throws(StudyError) -> Void
 
-    /// What it is unless it is set.
+    /// The default value.
     package var usual: String { text(FairnessStudy()) }
 
     init<Value: StudyValue>(
@@ -86,9 +86,8 @@ extension FairnessStudy {
     ///
     /// - Parameters:
     ///   - name: One of `parameters`.
-    ///   - value: As the parameter's unit says.
-    /// - Throws: A `StudyError` when there is no such parameter, or the value can't be; the study
-    ///   is unchanged.
+    ///   - value: The value, in the parameter's unit.
+    /// - Throws: A `StudyError` for an unknown name or an invalid value; the study is unchanged.
     package mutating func set(_ name: String, to value: String) throws(StudyError) {
         guard let parameter = FairnessStudy.parameters.first(where: { $0.name == name }) else {
             let names = FairnessStudy.parameters.map(\.name).joined(separator: ", ")

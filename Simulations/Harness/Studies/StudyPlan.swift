@@ -1,8 +1,8 @@
 /// A study: a question, what is run to answer it, and what is shown of the answer.
 package struct StudyPlan: Sendable {
-    /// A name and its value, as somebody wrote it.
+    /// A name and its unparsed value.
     package struct Setting: Hashable, Sendable {
-        /// A parameter of `FairnessStudy`, or a variable that stands as `$name` in other values.
+        /// A parameter of `FairnessStudy`, or a variable used as `$name` in other values.
         package var name: String
         /// The value.
         package var value: String
@@ -13,16 +13,16 @@ package struct StudyPlan: Sendable {
             self.value = value
         }
 
-        /// The two as people say it; a policy needs no name of what it is.
+        /// The setting for display: name and value, or only the value for a policy.
         package var words: String {
             if name == StudyPlan.policyName { return value }
             return "\(name) \(value.isEmpty ? "none" : value)"
         }
     }
 
-    /// Something that is varied.
+    /// A parameter or variable, and the values to run it with.
     package struct Sweep: Hashable, Sendable {
-        /// A parameter of `FairnessStudy`, or a variable that stands as `$name` in other values.
+        /// A parameter of `FairnessStudy`, or a variable used as `$name` in other values.
         package var name: String
         /// Its values, in the order in which they are shown.
         package var values: [String]
@@ -34,19 +34,19 @@ package struct StudyPlan: Sendable {
         }
     }
 
-    /// What it is called, in one line.
+    /// The study's one-line title.
     package var title: String
-    /// What it is to find out.
+    /// The question that the study answers.
     package var question: String
-    /// What all runs share, besides the usual values.
+    /// The settings that override the defaults in all runs.
     package var parameters: [Setting] = []
-    /// What is varied: all combinations are run.
+    /// The swept parameters; all combinations are run.
     package var sweeps: [Sweep] = []
-    /// What stands in the files with recorded tasks that a parameter names.
+    /// The contents of the trace files, by path.
     package var traces: [String: String] = [:]
-    /// The policies that are compared: what the report calls them, and what they are.
+    /// The policies to compare, each with its label and its definition.
     package var policies: [Setting]
-    /// The policy that others are compared with, seed by seed: one of their names.
+    /// The label of the policy that the others are compared with, seed by seed.
     package var baseline: String?
     /// The seed of the first run of each combination.
     package var firstSeed: UInt64 = 1
@@ -63,7 +63,7 @@ package struct StudyPlan: Sendable {
     package static let runsMax = 20_000
     /// How many seeds each combination has at most.
     package static let seedsMax = 1_000
-    /// How many values something that is varied has at most.
+    /// How many values a sweep has at most.
     package static let valuesMax = 64
 
     /// Makes a plan with no sweeps.
@@ -77,10 +77,10 @@ package struct StudyPlan: Sendable {
         self.command = command
     }
 
-    /// The name that stands for the choice of a policy where a parameter's name can stand.
+    /// The parameter name that selects the policy.
     package static let policyName = "policy"
 
-    /// All that is varied, the policy last.
+    /// All sweeps, followed by the policy.
     package var dimensions: [Sweep] {
         sweeps + [Sweep(name: StudyPlan.policyName, values: policies.map(\.name))]
     }
@@ -101,7 +101,7 @@ package struct StudyPlan: Sendable {
         }
     }
 
-    /// All combinations of what is varied, the policy changing fastest.
+    /// All combinations of swept values, the policy changing fastest.
     package var cells: [[Setting]] {
         dimensions.reduce([[]]) { cells, dimension in
             cells.flatMap { cell in
@@ -110,10 +110,9 @@ package struct StudyPlan: Sendable {
         }
     }
 
-    /// All runs: one seed of everything, then the next one, so that an early look shows all there
-    /// is, if not yet exactly.
+    /// All runs, ordered by seed, so that partial results already cover every combination.
     ///
-    /// - Throws: A `StudyError` when a parameter does not take its value.
+    /// - Throws: A `StudyError` if a parameter's value is invalid.
     package func trials() throws(StudyError) -> [StudyTrial] {
         var trials: [StudyTrial] = []
         let cells = cells
@@ -128,9 +127,9 @@ package struct StudyPlan: Sendable {
         return trials
     }
 
-    /// What is run for a combination of what is varied.
+    /// The study for one combination of swept values.
     ///
-    /// - Throws: A `StudyError` when a parameter does not take its value.
+    /// - Throws: A `StudyError` if a parameter's value is invalid.
     package func study(of cell: [Setting]) throws(StudyError) -> FairnessStudy {
         var study = FairnessStudy()
         for setting in parameters + cell where StudyPlan.isParameter(setting.name) {
@@ -144,9 +143,9 @@ package struct StudyPlan: Sendable {
         return study
     }
 
-    /// For people: what is replayed of each trace, and what was left out or changed.
+    /// Notes on how much of each trace is replayed, and what was left out or changed.
     ///
-    /// It reads the traces, once for each combination of the sweeps.
+    /// It parses the traces once for each combination of the sweeps.
     package var traceNotes: [String] {
         guard !traces.isEmpty else { return [] }
         var texts: [String] = []
@@ -158,10 +157,9 @@ package struct StudyPlan: Sendable {
         return texts
     }
 
-    /// Gives a parameter, or something that is varied, one value.
+    /// Fixes a parameter or a sweep to one value.
     ///
-    /// - Throws: A `StudyError` when there is none of this name, or it does not take the value; the
-    ///   plan is unchanged.
+    /// - Throws: A `StudyError` for an unknown name or an invalid value; the plan is unchanged.
     package mutating func replace(_ name: String, by value: String) throws(StudyError) {
         var changed = self
         if let place = sweeps.firstIndex(where: { $0.name == name }) {
@@ -182,20 +180,20 @@ package struct StudyPlan: Sendable {
         self = changed
     }
 
-    /// Tells whether a study has a parameter of this name.
+    /// Whether a study has a parameter of this name.
     package static func isParameter(_ name: String) -> Bool {
         FairnessStudy.parameters.contains { $0.name == name }
     }
 
-    /// Tells whether a value can be a place on an axis: a number, or a duration.
+    /// Whether a value is a number or a duration, and so can be plotted on an axis.
     package static func isNumber(_ value: String) -> Bool { StudyUnits.number(value) != nil }
 
-    /// Tells whether a variable stands in a value.
+    /// Whether a value contains the variable `$name`.
     package static func uses(_ name: String, in value: String) -> Bool {
         parts(of: value).contains { $0.isVariable && $0.text == name }
     }
 
-    /// A value with variables replaced by what they are; unknown ones stay as they are.
+    /// Substitutes the cell's variables into a value, leaving unknown ones unchanged.
     private static func filled(_ value: String, from cell: [Setting]) -> String {
         parts(of: value).map { part in
             guard part.isVariable else { return part.text }
@@ -203,7 +201,7 @@ package struct StudyPlan: Sendable {
         }.joined()
     }
 
-    /// A value, divided before and after each `$name`.
+    /// Splits a value into literal text and `$name` variables.
     private static func parts(of value: String) -> [(text: String, isVariable: Bool)] {
         let pieces = value.split(separator: "$", omittingEmptySubsequences: false)
         return [(String(pieces[0]), false)]

@@ -14,7 +14,7 @@ package struct StudyRecord: Codable, Sendable {
     package var key: String
     /// The seed.
     package var seed: UInt64
-    /// What was measured, by the measures' names; what a run says nothing about is missing.
+    /// The measured values by name; measures that do not apply are missing.
     package var measures: [String: Double]
     /// For each distribution its values at `shares`.
     package var quantiles: [String: [Double]]
@@ -22,14 +22,14 @@ package struct StudyRecord: Codable, Sendable {
     package var busyShares: [Double]
     /// Seconds since the first submission.
     package var times: [Double]
-    /// The deviation of the nodes' load at these times.
+    /// The standard deviation of the nodes' load at each of `times`.
     package var deviations: [Double]
-    /// What ran where and when on the first few nodes; of a study's first seed alone.
+    /// What ran where and when on the first few nodes; only for a study's first seed.
     package var spans: [Span]
-    /// How many events it took.
+    /// The number of simulated events.
     package var events: Int
 
-    /// The shares of tasks at which a distribution is kept: 0, 1/200 … 1, and finer at the end.
+    /// The quantiles stored for a distribution: 0, 1/200 … 1, finer in the tail.
     package static let shares: [Double] =
         (0..<198).map { Double($0) / 200 } + (0...20).map { 0.99 + Double($0) / 2_000 }
     /// How many points a curve over time or nodes has at most: more than that can't be seen.
@@ -41,13 +41,13 @@ package struct StudyRecord: Codable, Sendable {
 }
 
 extension StudyRecord {
-    /// Keeps what reports need of a run.
+    /// Extracts what reports need from a run's result.
     ///
     /// - Parameters:
     ///   - key: `StudyTrial.key`.
     ///   - seed: The run's seed.
-    ///   - result: What came of it.
-    ///   - withSpans: Whether it is to be seen as a timeline.
+    ///   - result: The run's result.
+    ///   - withSpans: Whether to keep spans for a timeline.
     package init(key: String, seed: UInt64, result: FairnessResult, withSpans: Bool) {
         self.key = key
         self.seed = seed
@@ -100,7 +100,7 @@ extension StudyRecord.Span: Codable {
         end = try fields.decode(Double.self)
     }
 
-    /// Writes `[node, start, end]`: there are thousands.
+    /// Writes `[node, start, end]`, which is compact: a record has thousands.
     package func encode(to encoder: any Encoder) throws {
         var fields = encoder.unkeyedContainer()
         try fields.encode(node)
@@ -109,11 +109,11 @@ extension StudyRecord.Span: Codable {
     }
 }
 
-/// What of each task or job a study keeps the distribution of.
+/// The per-task or per-job quantities whose distribution a study keeps.
 package enum StudyDistribution: String, CaseIterable, Sendable {
     /// From submission to the start of the program, in seconds.
     case wait
-    /// From submission to the end over the run time.
+    /// The time from submission to end, divided by the run time.
     case slowdown
     /// From submission of a job to the end of its last task, in seconds.
     case response

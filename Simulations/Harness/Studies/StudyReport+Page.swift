@@ -85,7 +85,7 @@ extension StudyReport {
             """
     }
 
-    /// What all runs shared, and which program it was.
+    /// The footer text: the settings shared by all runs, and the behaviour digest.
     private var settings: String {
         let shared = outcome.plan.parameters.map { "\($0.name) \($0.value)" }
         let policies = outcome.plan.policies.filter { $0.name != $0.value }

@@ -29,10 +29,10 @@ extension StudyReport {
             """
     }
 
-    /// What a cell of a table says, if anything.
+    /// Produces the text of a table cell, if any.
     private typealias Entry = (Measure, StudyOutcome.Cell) -> String?
 
-    /// Everything over what it is for the baseline.
+    /// The tables of all measures relative to the baseline.
     private func comparison(_ measures: [Measure]) -> String {
         guard let baseline = outcome.plan.baseline else { return "" }
         let parts = tables(measures) { measure, cell in

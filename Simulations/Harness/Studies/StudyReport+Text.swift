@@ -1,6 +1,6 @@
 extension StudyReport {
-    /// All numbers of the plan for a terminal: a row for each, a column for each policy, once for
-    /// each combination of what else is varied.
+    /// The results for a terminal: one table per combination of swept values, with a row per
+    /// measure and a column per policy.
     package var text: String {
         let policies = outcome.plan.policies.map(\.name)
         var parts = [outcome.plan.title, outcome.plan.question]

@@ -1,6 +1,6 @@
-/// What came of a study, as files: numbers for programs, a page for people, plots for documents.
+/// A study's results as files: CSV and JSON data, an HTML page, and SVG plots.
 package struct StudyReport: Sendable {
-    /// What came of it.
+    /// The study's results.
     package let outcome: StudyOutcome
     /// The drawings, in the order of the plan's figures.
     package let figures: [Figure]
@@ -9,9 +9,9 @@ package struct StudyReport: Sendable {
 
     /// A figure of the plan, drawn.
     package struct Figure: Sendable {
-        /// What was asked for.
+        /// The figure's definition.
         package var plan: StudyFigure
-        /// One drawing for each combination of what has no place in it.
+        /// One drawing per facet, with its heading.
         package var drawings: [(facet: String, drawing: Drawing)]
     }
 
@@ -37,7 +37,7 @@ package struct StudyReport: Sendable {
         }
     }
 
-    /// The plots as files of their own: names without an ending, and contents.
+    /// The plots as standalone files: names without an extension, and contents.
     package var plots: [(name: String, content: String)] {
         figures.enumerated().flatMap { number, figure in
             figure.drawings.enumerated().map { part, drawing in
@@ -50,7 +50,7 @@ package struct StudyReport: Sendable {
         }
     }
 
-    /// One line per run: what is varied, the seed, and all numbers; the first line names them.
+    /// A header, then one line per run with the swept values, the seed and all measures.
     package var csv: String {
         let names = outcome.plan.dimensions.map(\.name) + ["seed"]
         var lines = [(names + Measure.allCases.map(\.name)).joined(separator: ",")]
@@ -67,7 +67,7 @@ package struct StudyReport: Sendable {
         return lines.joined(separator: "\n") + "\n"
     }
 
-    /// What JSON says of the study: every estimate.
+    /// Every estimate of the study, for JSON output.
     package var summary: Summary {
         Summary(
             title: outcome.plan.title, question: outcome.plan.question,
@@ -93,13 +93,13 @@ package struct StudyReport: Sendable {
 
     /// The contents of `results.json`.
     package struct Summary: Codable, Sendable {
-        /// An estimate; without two seeds nothing is known of its width.
+        /// An estimate; its bounds need at least two seeds.
         package struct Interval: Codable, Sendable {
             /// The mean over seeds.
             package var mean: Double
             /// Where the interval begins.
             package var low: Double?
-            /// Where it ends.
+            /// Where the interval ends.
             package var high: Double?
             /// How many seeds it was made of.
             package var samples: Int
@@ -113,31 +113,31 @@ package struct StudyReport: Sendable {
             }
         }
 
-        /// One combination of what is varied.
+        /// One combination of swept values.
         package struct Cell: Codable, Sendable {
-            /// What makes it.
+            /// The swept values of this cell.
             package var settings: [String: String]
             /// The seeds that were run.
             package var seeds: [UInt64]
-            /// By the measures' names.
+            /// The estimates, by measure name.
             package var measures: [String: Interval]
-            /// The same over what they are for the baseline with the same seed.
+            /// The estimates relative to the baseline with the same seed, by measure name.
             package var ratios: [String: Interval]?
         }
 
-        /// What it is called.
+        /// The study's title.
         package var title: String
-        /// What was asked.
+        /// The study's question.
         package var question: String
-        /// A digest of how the program behaved.
+        /// A digest of the simulator's behaviour.
         package var behaviour: String
-        /// What all runs shared, besides the usual values.
+        /// The settings that overrode the defaults in all runs.
         package var parameters: [String: String]
         /// What was replayed of each trace, and what was left out or changed.
         package var notes: [String]?
         /// The policy that others are compared with.
         package var baseline: String?
-        /// How sure the intervals are.
+        /// The confidence level of the intervals.
         package var confidence: Double
         /// All combinations.
         package var cells: [Cell]
@@ -149,7 +149,7 @@ package struct StudyReport: Sendable {
         Dictionary(settings.map { ($0.name, $0.value) }) { $1 }
     }
 
-    /// Settings as words.
+    /// Settings as comma-separated display text.
     static func words(_ settings: [StudyPlan.Setting]) -> String {
         settings.map(\.words).joined(separator: ", ")
     }

@@ -1,7 +1,7 @@
 import Model
 
 extension StudyRun {
-    /// What the run says about a contender.
+    /// Computes the run's measures.
     package func result(_ study: FairnessStudy) -> FairnessResult {
         let counted = tasks.filter { $0.submitted >= warmUpEnd && $0.ended != nil }
         let waits = counted.map { Double(($0.started ?? $0.submitted) - $0.submitted) / 1e9 }
@@ -28,21 +28,21 @@ extension StudyRun {
         return result
     }
 
-    /// How often the imbalance is looked at, in nanoseconds, unless the run is very long.
+    /// How often the imbalance is sampled, in nanoseconds, unless the run is very long.
     static let sampleInterval: Int64 = 500_000_000
-    /// How often it is looked at in all, about.
+    /// The approximate limit on imbalance samples per run.
     package static let sampleCountMax = 5_000
 
     // MARK: Tasks
 
-    /// From submission to the end, over the run time, which counts as one second at least.
+    /// The time from submission to end, divided by the run time (at least one second).
     static func slowdown(_ task: Task) -> Double {
         let response = Double((task.ended ?? 0) - task.submitted)
         let floor = FairnessStudy.serviceFloor.nanoseconds
         return max(1, response / Double(max(floor, task.service)))
     }
 
-    /// How long each job took that came after the warm-up and has ended.
+    /// The response time of each ended job that arrived after the warm-up.
     private func responses() -> [Double] {
         var ends: [Int64?] = []
         var firsts: [Int64] = []
@@ -91,8 +91,8 @@ extension StudyRun {
 
     // MARK: Nodes
 
-    /// Each node's busy time over its capacity, from the warm-up's end to the last submission: what
-    /// comes after it shows how a cluster runs empty.
+    /// Each node's utilisation from the warm-up's end to the last submission; after that the
+    /// cluster only empties.
     private var busyShares: [Double] {
         var busy = capacities.map { _ in 0.0 }
         for span in spans {

@@ -1,6 +1,6 @@
 /// Tasks on several nodes: their waits, and the room that stands idle while they gather.
 extension StudyRun {
-    /// The executions of tasks on one node; a study never interrupts the others.
+    /// The executions of single-node tasks; a study never interrupts multi-node tasks.
     var interruptibleSpans: [Span] { spans.filter { tasks[$0.task].nodeCount == 1 } }
 
     /// Gives each task on several nodes the start and the end of its last rank.

@@ -7,7 +7,7 @@ extension StudyRun {
     /// What each user's tasks held of the cluster, from the end of the warm-up to the last submission.
     var heldShares: [ResourceTotal] { meanShares(spans.lazy.map { ($0.task, $0.from, $0.to) }) }
 
-    /// The same if tasks ran at the given times.
+    /// Each user's mean share of the cluster after the warm-up, if tasks ran at the given times.
     func meanShares(_ runs: some Sequence<(task: Int, from: Int64, to: Int64)>) -> [ResourceTotal] {
         var totals = users.map { _ in ResourceTotal() }
         let window = Double(max(1, lastSubmission - warmUpEnd))
@@ -20,7 +20,7 @@ extension StudyRun {
         return totals.map { $0.shares(of: capacity) }
     }
 
-    /// The shares of the users who have submitted something that counts.
+    /// The shares of the users with an ended task submitted after the warm-up.
     var userShares: [UserShare] {
         let held = heldShares
         var waits: [[Double]] = users.map { _ in [] }
@@ -61,7 +61,7 @@ extension StudyRun {
             })
         let fair = FairShares(of: users, demands: demands)
         let held = heldShares.map(\.dominant)
-        // Higher priorities may leave a user nothing; what that user takes, the others lack.
+        // Skip users whose fair share is zero; whatever they take shows as others' deficit.
         let backlogged = users.indices.filter { fair.isBacklogged($0) && fair[$0] > 0 }
         result.measures[.shareDeviation] = backlogged.map { abs(held[$0] / fair[$0] - 1) }.max()
         result.measures[.shareDeviationFromCentral] = backlogged.compactMap { user in
@@ -79,8 +79,8 @@ extension StudyRun {
 
     // MARK: Starvation
 
-    /// How many tasks that count waited for more than `factor` times their fair time; `nil` when
-    /// fair waits are not known.
+    /// How many measured tasks waited for more than `factor` times their fair time; `nil` when fair
+    /// waits are not known.
     func starvedCount(factor: Double) -> Int? {
         guard fairWaits.count == tasks.count else { return nil }
         let floor = FairnessStudy.serviceFloor.nanoseconds
@@ -123,12 +123,12 @@ extension StudyRun {
         }
     }
 
-    /// Over how long a time the imbalance must be back, in seconds.
+    /// For how many seconds the imbalance must be back to normal to count as converged.
     static let convergenceWindow = 5.0
 
-    /// How long after `time` the imbalance, on average over the next `convergenceWindow` seconds, is
-    /// no more than two deviations above what it was before `calm`; `nil` when it never is, or when
-    /// nothing is known of the time before.
+    /// Seconds after `time` until the imbalance, averaged over `convergenceWindow`, is at most two
+    /// standard deviations above its mean before `calm`; `nil` if it never is, or without earlier
+    /// samples.
     static func convergence(
         _ samples: [StudySample], before calm: Double, after time: Double
     ) -> Double? {

@@ -19,7 +19,7 @@ extension StudyRun {
         }
     }
 
-    /// Two users stop each other in turn if the second stop comes within so long of the first.
+    /// The time within which two users preempting each other counts as a reversal.
     ///
     /// It is longer than the ten minutes for which the core protects a task that has just started.
     static let reversalWindow: Duration = .seconds(900)

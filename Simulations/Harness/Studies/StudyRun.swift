@@ -1,14 +1,14 @@
 package import Model
 
-/// What happened in one run of a study, whoever spread the tasks: `FairnessResult` is made of it.
+/// The raw events of one run under any scheduler; `FairnessResult` is computed from them.
 ///
 /// Times are nanoseconds since the beginning of submissions.
 package struct StudyRun: Sendable {
     /// A task, and what became of it.
     package struct Task: Sendable {
-        /// The job to which it belongs; its last task ends it.
+        /// The task's job, which ends with its last task.
         package var job: Int
-        /// Who submitted it: a place among the study's users.
+        /// The submitter, as an index into the study's users.
         package var user: Int
         /// What it reserves on each of its nodes.
         package var demand: Resources
@@ -29,7 +29,7 @@ package struct StudyRun: Sendable {
         /// When its program ended by itself, if it did.
         package var ended: Int64?
 
-        /// Makes a task of which nothing is known but what was asked for.
+        /// Makes a task that has not been claimed or started.
         package init(
             job: Int, user: Int = 0, demand: Resources, submitted: Int64, service: Int64,
             nodeCount: Int = 1
@@ -45,7 +45,7 @@ package struct StudyRun: Sendable {
 
     /// Inputs that tasks share.
     package struct DataSet: Hashable, Sendable {
-        /// Tells it from the others.
+        /// The data set's ID.
         var number: Int
         /// Its size.
         var sizeBytes: UInt64
@@ -53,7 +53,7 @@ package struct StudyRun: Sendable {
         var homes: [Int]
     }
 
-    /// One execution of a task on a node, to its end or to the node's.
+    /// One execution of a task on a node, until it ends or the node fails.
     package struct Span: Hashable, Sendable {
         /// The node.
         package var node: Int
@@ -77,7 +77,7 @@ package struct StudyRun: Sendable {
     package struct Costs: Hashable, Sendable {
         /// Requests to the lock for claims.
         package var claimRequests = 0
-        /// Claims that were asked for in them.
+        /// Claims requested from the lock; one request may hold several.
         package var claims = 0
         /// Claims that were not granted.
         package var denials = 0
@@ -85,12 +85,12 @@ package struct StudyRun: Sendable {
         package var messages = 0
         /// Bytes between nodes.
         package var bytes = 0
-        /// Events of the world.
+        /// Simulated events.
         package var events = 0
-        /// Whether packets were counted: without them nothing is said of them.
+        /// Whether packets were counted; if not, their measures are omitted.
         package var countsMessages = true
 
-        /// Makes costs of nothing.
+        /// Makes zero costs.
         package init() {}
 
         static func - (left: Costs, right: Costs) -> Costs {
@@ -105,13 +105,13 @@ package struct StudyRun: Sendable {
         }
     }
 
-    /// A node that was not there for a while.
+    /// A period in which a node was down.
     package struct Absence: Hashable, Sendable {
         /// The node.
         package var node: Int
-        /// Since when.
+        /// When the node went down.
         package var from: Int64
-        /// Until when.
+        /// When the node came back.
         package var to: Int64
 
         /// Makes an absence.
@@ -122,7 +122,7 @@ package struct StudyRun: Sendable {
         }
     }
 
-    /// What each node gives to tasks.
+    /// The resources that each node offers to tasks.
     package var capacities: [Resources]
     /// The users.
     package var users: [StudyUser]
@@ -136,12 +136,12 @@ package struct StudyRun: Sendable {
     package var abandonedCount = 0
     /// The executions that were stopped to make room, in the order of their stops.
     package var preemptions: [Preemption] = []
-    /// Which nodes were not there when.
+    /// The periods in which nodes were down.
     package var absences: [Absence] = []
-    /// From the beginning of the first incident to the end of the last, if there was one; to its
-    /// beginning when it never ends.
+    /// From the first incident's start to the last one's end, if there are any; an endless incident
+    /// counts with its start.
     package var disturbance: ClosedRange<Int64>?
-    /// How long each task would have waited in one line before all nodes.
+    /// How long each task would have waited in one central queue.
     package var fairWaits: [Int64] = []
     /// Each user's dominant share under a central queue with Dominant Resource Fairness.
     package var centralShares: [Double] = []
@@ -153,13 +153,13 @@ package struct StudyRun: Sendable {
     package var lastSubmission: Int64
     /// When the run was over.
     package var end: Int64 = 0
-    /// What it cost from the end of the warm-up on.
+    /// The costs from the end of the warm-up on.
     package var costs = Costs()
-    /// What it cost from the end of the warm-up to the last submission.
+    /// The costs from the end of the warm-up to the last submission.
     package var windowCosts = Costs()
     /// The bytes of data sets that nodes fetched, in the whole run.
     package var fetchedBytes: UInt64 = 0
-    /// What went wrong, if anything: nothing may.
+    /// The invariant that the run violated, if any.
     package var violation: Violation?
 
     /// Makes a run in which nothing has happened yet.
@@ -195,7 +195,7 @@ extension StudyRun {
         }
     }
 
-    /// How long after the last submission all tasks must have ended: long after they should have.
+    /// A generous timeout, from the last submission, for all tasks to end.
     func finishingLimit(_ study: FairnessStudy) -> Duration {
         let work = tasks.reduce(0.0) {
             $0 + Double($1.service) * Double($1.demand.cpuMillis) * Double($1.nodeCount)

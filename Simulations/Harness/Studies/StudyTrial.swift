@@ -3,20 +3,20 @@ import Model
 
 /// One run that a study plans.
 package struct StudyTrial: Sendable {
-    /// The number of its combination of what is varied.
+    /// The index of the trial's combination of swept values.
     package var cell: Int
     /// What is run.
     package var study: FairnessStudy
     /// A digest of the recorded tasks, if there are some.
     package var trace: UInt64
 
-    /// What tells it from every other run, for one behaviour of the program.
+    /// The key that identifies this run's stored result.
     ///
-    /// - Parameter behaviour: A digest of how the program behaves; another one makes another key.
+    /// - Parameter behaviour: A digest of the simulator's behaviour; the key changes with it.
     /// - Returns: 32 hexadecimal digits.
     package func key(behaviour: UInt64) -> String {
         var study = study
-        // Schedulers that only the simulator has drive no production core.
+        // Reference schedulers ignore the fidelity, so it must not affect their key.
         if case .reference = study.policy.kind { study.fidelity = .whole }
         let text = FairnessStudy.parameters.map { "\($0.name)=\($0.text(study))" }
         let bytes = Array(text.joined(separator: "\n").utf8)
@@ -25,7 +25,7 @@ package struct StudyTrial: Sendable {
             + StudyTrial.hexadecimal(Digest.of(bytes, basis: first))
     }
 
-    /// A word in sixteen digits.
+    /// Formats a number as sixteen hexadecimal digits.
     package static func hexadecimal(_ word: UInt64) -> String {
         let text = String(word, radix: 16)
         return String(repeating: "0", count: 16 - text.count) + text
@@ -33,12 +33,12 @@ package struct StudyTrial: Sendable {
 }
 
 extension StudyTrial {
-    /// Runs it.
+    /// Runs the trial.
     ///
     /// - Parameters:
     ///   - behaviour: See `key`.
-    ///   - withSpans: Whether it is to be seen as a timeline.
-    /// - Returns: What is kept of it, or which promise was broken.
+    ///   - withSpans: Whether to keep spans for a timeline.
+    /// - Returns: The run's record, or the invariant that it violated.
     package func run(behaviour: UInt64, withSpans: Bool) -> Result<StudyRecord, Violation> {
         let result = World.study(study)
         if let violation = result.violation { return .failure(violation) }
@@ -48,8 +48,8 @@ extension StudyTrial {
                 withSpans: withSpans))
     }
 
-    /// A digest of how this program behaves, made from a few small runs: when the core, the harness or
-    /// a measure changes what comes of them, it changes, too.
+    /// A digest of a few small runs, which changes when a change to the core, the harness or a
+    /// measure affects their results.
     package static var behaviour: UInt64 {
         let report = World.run(Scenario(seed: 1, nodeCount: 3, taskCount: 20))
         var words = ["\(SoftwareVersion.text)", "\(report.traceHash)"]
@@ -63,8 +63,8 @@ extension StudyTrial {
         return Digest.of(Array(words.joined(separator: "\n").utf8))
     }
 
-    /// A tiny run in which all decide that decide in this one: the same scheduler and fidelity, the same
-    /// shapes of arrivals and run times, the same users and kinds of incidents.
+    /// A tiny study that exercises the same code as this trial: the same scheduler, fidelity,
+    /// arrival and run time shapes, users and kinds of incidents.
     ///
     /// It has enough nodes for changes to be pushed down a tree.
     package var probe: FairnessStudy {
@@ -75,7 +75,7 @@ extension StudyTrial {
         probe.service = study.service
         (probe.dataSetCount, probe.dataSetSize) = (min(study.dataSetCount, 6), study.dataSetSize)
         if study.users.count > 1 {
-            // Users are ordered only in a backlog.
+            // The order of users matters only with a backlog.
             probe.users = study.users.map { user in
                 var user = user
                 (user.cpus, user.memory, user.meanService) = (0, ByteCount(0), .zero)
@@ -97,20 +97,20 @@ extension StudyTrial {
         }
         probe.incidents = study.incidents
         for number in probe.incidents.indices {
-            // While there are tasks.
+            // Start the incident while tasks still run.
             probe.incidents[number].start = .seconds(3)
             probe.incidents[number].length = min(probe.incidents[number].length, .seconds(5))
         }
         return probe
     }
 
-    /// Tells the probes of trials apart.
+    /// The probe's parameters as text; trials with equal probes have the same name.
     package var probeName: String {
         let probe = probe
         return FairnessStudy.parameters.map { $0.text(probe) }.joined(separator: "\n")
     }
 
-    /// A digest of what comes of the probe: when the scheduler or a measure changes, it changes, too.
+    /// A digest of the probe's result, which changes with the scheduler or a measure.
     package var probeDigest: UInt64 {
         Digest.of(Array(StudyTrial.words(World.study(probe)).joined(separator: "\n").utf8))
     }

@@ -1,23 +1,23 @@
 import Model
 
-/// In which unit some numbers are best read.
+/// The display unit for a set of numbers.
 struct StudyUnits {
-    /// What stands behind the name on an axis: ` (ms)`, say.
+    /// The text after an axis title, such as ` (ms)`.
     let suffix: String
-    /// What a number is multiplied with.
+    /// The factor that converts a value to this unit.
     let factor: Double
 
-    /// The numbers as they are.
+    /// No unit and no scaling.
     static let plain = StudyUnits(suffix: "", factor: 1)
 
-    /// Seconds, as milliseconds where all are short.
+    /// Seconds, or milliseconds if all values are below one second.
     static func seconds(_ values: [Double]) -> StudyUnits {
         let greatest = values.filter(\.isFinite).max() ?? 1
         return greatest < 1
             ? StudyUnits(suffix: " (ms)", factor: 1_000) : StudyUnits(suffix: " (s)", factor: 1)
     }
 
-    /// For values of a measure.
+    /// The unit for a measure's values.
     static func of(_ measure: Measure, _ values: [Double]) -> StudyUnits {
         switch measure.unit {
         case "s": seconds(values)
@@ -26,13 +26,13 @@ struct StudyUnits {
         }
     }
 
-    /// For values of something that is varied: some may be durations.
+    /// The unit for a sweep's values, which may be durations.
     static func of(_ values: [String]) -> StudyUnits {
         let areDurations = values.allSatisfy { Double($0) == nil && number($0) != nil }
         return areDurations && !values.isEmpty ? seconds(values.compactMap(number)) : plain
     }
 
-    /// A value as a number; durations in seconds, a range of them as its middle, `nil` for all else.
+    /// Parses a number, a duration (as seconds) or a duration range (as its middle); else `nil`.
     static func number(_ value: String) -> Double? {
         if let number = Double(value) { return number }
         let ends = value.split(separator: "-").compactMap {

@@ -3,28 +3,28 @@ import Model
 /// Somebody who submits tasks in a study.
 ///
 /// The production core gets the name as each task's submitter, and the priority. It has no weights:
-/// those count only in the measures and in the reference scheduler `centralDRF`.
+/// those count only in the measures and in reference schedulers that order by share.
 package struct StudyUser: Hashable, Sendable, StudyValue {
     /// What the user is called.
     package var name: String
-    /// How much the user is entitled to, beside the others.
+    /// The user's entitlement relative to other users.
     package var weight: Double
-    /// How many tasks come from the user, beside the others.
+    /// The user's share of submitted tasks, relative to other users.
     package var share: Double
-    /// How many cores the user's tasks ask for; 0 for what the study says.
+    /// How many cores the user's tasks ask for; 0 uses the study's value.
     package var cpus: Double
-    /// How much memory they ask for; 0 for what the study says.
+    /// How much memory the user's tasks ask for; 0 uses the study's value.
     package var memory: ByteCount
     /// The priority of the user's tasks; higher ones start first.
     package var priority = 0
-    /// The mean run time of the user's tasks; zero for what the study says.
+    /// The mean run time of the user's tasks; zero uses the study's value.
     package var meanService = Duration.zero
     /// Whether the user's tasks may be stopped for others; they then start over.
     package var isPreemptible = false
     /// On how many nodes each of the user's tasks runs; `cpus` and `memory` are for each of them.
     package var nodeCount = 1
 
-    /// A user of whom nothing in particular is known.
+    /// Makes a user whose tasks use the study's values.
     package init(_ name: String, weight: Double = 1, share: Double = 1) {
         self.name = name
         self.weight = weight
@@ -50,7 +50,7 @@ package struct StudyUser: Hashable, Sendable, StudyValue {
         try call.finish()
     }
 
-    /// With the arguments that are not the usual ones.
+    /// The text form, omitting arguments at their defaults.
     package var text: String {
         CallText.text(
             name,

@@ -1,18 +1,18 @@
 import Model
 
-/// What a parameter of a study can be: made from text, and written as text again.
+/// A study parameter's value, which converts to and from text.
 package protocol StudyValue: Sendable {
-    /// Reads a value.
+    /// Parses a value.
     ///
-    /// - Throws: A `StudyError` that says what would be right.
+    /// - Throws: A `StudyError` that describes the expected form.
     init(text: String) throws(StudyError)
 
-    /// What `init(text:)` makes the same value from.
+    /// The text form, which `init(text:)` parses back to the same value.
     var text: String { get }
 }
 
 extension Int: StudyValue {
-    /// A whole number; underscores may divide it.
+    /// Parses an integer, ignoring underscores.
     package init(text: String) throws(StudyError) {
         guard let value = Int(text.filter { $0 != "_" }) else {
             throw StudyError("'\(text)' is not a whole number")
@@ -51,7 +51,7 @@ extension UInt64: StudyValue {
 }
 
 extension Double: StudyValue {
-    /// A number with a point; `nan` and `inf` are none.
+    /// Parses a decimal number, rejecting `nan` and `inf`.
     package init(text: String) throws(StudyError) {
         guard let value = Double(text), value.isFinite else {
             throw StudyError("'\(text)' is not a number")
@@ -59,7 +59,7 @@ extension Double: StudyValue {
         self = value
     }
 
-    /// As short as it can be without changing the value.
+    /// The shortest text that parses back to the same value.
     package var text: String {
         let digits = description
         return digits.hasSuffix(".0") ? String(digits.dropLast(2)) : digits
@@ -83,7 +83,7 @@ extension Duration: StudyValue {
         self = .nanoseconds(Int64((value * scale).rounded()))
     }
 
-    /// In the largest unit that divides it.
+    /// The duration in the largest unit that divides it evenly.
     package var text: String {
         let all = nanoseconds
         guard all != 0 else { return "0s" }
@@ -93,9 +93,9 @@ extension Duration: StudyValue {
     }
 }
 
-/// Bytes, with a unit in text.
+/// A number of bytes, written with a unit suffix.
 package struct ByteCount: Hashable, Comparable, StudyValue {
-    /// How many.
+    /// The number of bytes.
     package var bytes: UInt64
 
     private static let units: [(name: String, shift: UInt64)] = [
@@ -117,7 +117,7 @@ package struct ByteCount: Hashable, Comparable, StudyValue {
         bytes = number << (unit?.shift ?? 0)
     }
 
-    /// In the largest unit that divides it.
+    /// The count in the largest unit that divides it evenly.
     package var text: String {
         for unit in ByteCount.units where bytes > 0 && bytes % (1 << unit.shift) == 0 {
             return "\(bytes >> unit.shift)\(unit.name)"
@@ -125,7 +125,7 @@ package struct ByteCount: Hashable, Comparable, StudyValue {
         return "\(bytes)"
     }
 
-    /// Tells whether the left one is less.
+    /// Compares by size.
     package static func < (left: ByteCount, right: ByteCount) -> Bool {
         left.bytes < right.bytes
     }
@@ -135,11 +135,11 @@ extension String: StudyValue {
     /// Any text.
     package init(text: String) throws(StudyError) { self = text }
 
-    /// Itself.
+    /// The string itself.
     package var text: String { self }
 }
 
-/// From a shortest to a longest time.
+/// A range of delays.
 package struct DelayRange: Hashable, StudyValue {
     /// The shortest.
     package var least: Duration
@@ -164,10 +164,10 @@ package struct DelayRange: Hashable, StudyValue {
         }
     }
 
-    /// Both ends, or the one that there is.
+    /// `LEAST-MOST`, or one duration if both are equal.
     package var text: String { least == most ? least.text : "\(least.text)-\(most.text)" }
 
-    /// In the middle, in seconds.
+    /// The middle of the range, in seconds.
     var meanSeconds: Double { (least.seconds + most.seconds) / 2 }
 }
 
@@ -178,6 +178,6 @@ extension Array: StudyValue where Element: StudyValue {
         for part in CallText.split(text) { append(try Element(text: part)) }
     }
 
-    /// With commas between them.
+    /// The elements, separated by commas.
     package var text: String { map(\.text).joined(separator: ",") }
 }

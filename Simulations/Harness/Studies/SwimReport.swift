@@ -1,12 +1,12 @@
-/// One figure of a study of membership, with what theory says.
+/// One measured quantity of a membership study, with its theoretical value.
 package struct SwimRow: Sendable {
-    /// What came of the comparison.
+    /// How the measurement compares with theory.
     package enum Verdict: String, Sendable {
         /// Within ten per cent of theory.
         case met
-        /// Further off, and not by chance; or some of what was to be measured never came.
+        /// Significantly outside the tolerance, or samples are missing.
         case missed
-        /// Further off, perhaps by chance.
+        /// Outside the tolerance, but perhaps by chance.
         case vague
         /// There is no theory.
         case none
@@ -16,18 +16,17 @@ package struct SwimRow: Sendable {
     package var name: String
     /// The unit of all numbers; empty for counts and shares.
     package var unit: String
-    /// What theory says, if anything.
+    /// The theoretical value, if any.
     package var theory: Double?
-    /// What was measured; the interval holds the true mean 95 times of 100.
+    /// The measured mean, with its 95 % confidence interval.
     package var ours: Estimate
-    /// How many samples there are to be.
+    /// The required number of samples.
     private var wanted = 0
 
-    /// How far off theory may be: a tenth.
+    /// The allowed relative deviation from theory.
     package static let tolerance = 0.1
 
-    /// A figure that was measured several times, and is missed when there are fewer samples than
-    /// `wanted`.
+    /// Makes a row from several samples; with fewer than `wanted`, its verdict is `missed`.
     package init(
         _ name: String, unit: String, theory: Double?, samples: [Double], of wanted: Int = 0
     ) {
@@ -38,7 +37,7 @@ package struct SwimRow: Sendable {
         ours = Estimate(samples: samples, confidence: 0.95)
     }
 
-    /// A figure that there is only one of in a run.
+    /// Makes a row from a single measurement.
     package init(_ name: String, unit: String, theory: Double?, measured: Double) {
         self.name = name
         self.unit = unit
@@ -57,7 +56,7 @@ package struct SwimRow: Sendable {
     }
 }
 
-/// What came of a study of membership, as a table and as JSON.
+/// The results of a membership study, as a table and as JSON.
 package struct SwimReport: Sendable {
     /// How many nodes there were.
     package var nodeCount: Int
@@ -73,7 +72,7 @@ package struct SwimReport: Sendable {
         self.rows = rows
     }
 
-    /// The figures that theory is not met by.
+    /// The rows whose verdict is `missed`.
     package var misses: [SwimRow] { rows.filter { $0.verdict == .missed } }
 
     /// The table, for a terminal.

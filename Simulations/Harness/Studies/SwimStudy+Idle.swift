@@ -2,7 +2,7 @@ import Gossip
 import ProtocolInspection
 import Model
 
-/// What happens when nothing does, and what happens when packets are lost.
+/// The study's parts on an idle cluster and on packet loss.
 extension SwimStudy {
     /// What a node has sent.
     private struct Sent {
@@ -40,7 +40,7 @@ extension SwimStudy {
         ]
     }
 
-    /// Had each node failed at some random moment: when the first probe would have met it.
+    /// How soon each node would have been probed, had it failed at a random moment.
     private func detectionRows(_ probed: [[Instant]], since begin: Instant) -> [SwimRow] {
         var random = SeededGenerator(seed: seed ^ 0x5357_494D)
         let waits = probed.compactMap { times -> Double? in
@@ -66,7 +66,7 @@ extension SwimStudy {
     func lossRows() -> [SwimRow] {
         let count = min(nodeCount, SwimStudy.lossyNodesMax)
         let cluster = cluster(of: count, salt: 5)
-        // Until all have met: a first probe with news takes more packets.
+        // Warm up until all pairs have met: a first probe with updates takes more packets.
         cluster.run(for: period * Double(2 * count))
         let noted = Suspicions()
         cluster.watch = { from, to, bytes, channel in
@@ -85,7 +85,7 @@ extension SwimStudy {
         }
         cluster.loss = SwimStudy.loss
         var shares: [Double] = []
-        // Batches, whose means are independent enough.
+        // Measure in batches, whose means are independent enough.
         for _ in 0..<20 {
             noted.probes = []
             noted.suspicions = 0
@@ -105,7 +105,7 @@ extension SwimStudy {
     }
 
     private final class Suspicions {
-        /// By their numbers, since a probe repeats its ping.
+        /// The probes' sequence numbers; a set, since a probe repeats its ping.
         var probes: Set<UInt64> = []
         var suspicions = 0
         var deaths = 0

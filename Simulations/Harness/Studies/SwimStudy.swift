@@ -1,16 +1,16 @@
 package import Gossip
 import Model
 
-/// How the production membership of many nodes compares with what is known of SWIM.
+/// Compares the production membership protocol with published SWIM results.
 ///
-/// All nodes begin in one cluster in which everybody knows everybody. Each part has a cluster of its
-/// own, so that none disturbs another.
+/// All nodes start with a full member list. Each part of the study has its own cluster, so that
+/// none disturbs another.
 package struct SwimStudy: Sendable {
     /// How many nodes there are, 8 or more.
     package var nodeCount: Int
-    /// The seed; each number follows from it.
+    /// The seed, which determines all results.
     package var seed: UInt64
-    /// How many periods load and detection are watched.
+    /// For how many probe periods load and detection are measured.
     package var periods = 20
     /// How many nodes join, leave and fail, each kind one after another.
     package var eventCount = 5
@@ -21,7 +21,7 @@ package struct SwimStudy: Sendable {
 
     /// One part of the study.
     package enum Part: String, Sendable, CaseIterable {
-        /// Packets, and how soon somebody is probed, in a cluster to which nothing happens.
+        /// Packet load and time to the first probe, in an idle cluster.
         case idle
         /// Nodes that join.
         case joins
@@ -29,20 +29,20 @@ package struct SwimStudy: Sendable {
         case leaves
         /// Nodes that fail.
         case failures
-        /// Probes that fail without cause, as packets are lost.
+        /// Probes of healthy nodes that fail through packet loss.
         case losses
     }
 
     /// The share of packets that are lost in the part on losses.
     static let loss = 0.3
-    /// How many nodes there are at most in the part on losses: it does not depend on their number.
+    /// The most nodes used to study packet loss; the result does not depend on their number.
     static let lossyNodesMax = 64
-    /// How many members a node tells in person that it leaves, as `Membership` does.
+    /// How many members a leaving node notifies directly, as in `Membership`.
     static let leaveMessagesMax = 64
-    /// How long something may take until all have seen it.
+    /// The timeout for a change to reach all nodes.
     static let patience: Duration = .seconds(60)
 
-    /// Makes a study of so many nodes.
+    /// Makes a study of `nodeCount` nodes.
     package init(nodeCount: Int, seed: UInt64) {
         self.nodeCount = nodeCount
         self.seed = seed
@@ -62,7 +62,7 @@ package struct SwimStudy: Sendable {
         }
     }
 
-    /// A cluster that has begun, with machines to spare for those who join.
+    /// A running cluster, with spare machines for joiners.
     func cluster(of count: Int, spare: Int = 0, salt: UInt64) -> MembershipCluster {
         let cluster = MembershipCluster(
             count: count + spare, configuration: configuration, seed: seed ^ salt << 32)
@@ -77,7 +77,7 @@ package struct SwimStudy: Sendable {
 
     // MARK: Changes
 
-    /// Seconds until everybody, whom it concerns, shows a member in a state; and until the first did.
+    /// Seconds after `change` until the first, and until all, observers show a member in `state`.
     private func watch(
         _ cluster: MembershipCluster, _ number: Int, become state: MembershipState,
         seenBy observers: Set<Int>, after change: () -> Void
@@ -111,7 +111,7 @@ package struct SwimStudy: Sendable {
         let all = (0..<eventCount).compactMap { event -> Double? in
             cluster.run(for: period * 3)
             let joiner = nodeCount + event
-            // That the configuration is within bounds is known by now.
+            // The join cannot throw: forming the cluster has validated the configuration.
             return watch(
                 cluster, joiner, become: .alive, seenBy: Set(0..<joiner),
                 after: { try? cluster.join(joiner) })?.all
@@ -139,8 +139,7 @@ package struct SwimStudy: Sendable {
         ]
     }
 
-    /// What theory says of nodes that leave one after the other; `nil` when they can tell everybody in
-    /// person.
+    /// The predicted time for a leave to reach all nodes; `nil` if all are notified directly.
     var secondsToLeave: Double? {
         guard nodeCount - 1 > SwimStudy.leaveMessagesMax else { return nil }
         let times = (0..<eventCount).map { event in

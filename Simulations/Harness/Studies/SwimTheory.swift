@@ -1,10 +1,10 @@
 import Gossip
 import Model
 
-/// What the literature says of a membership of so many nodes with such a configuration.
+/// Published predictions for SWIM with a given cluster size and configuration.
 ///
-/// Sources: Das, Gupta, Motivala, "SWIM" (DSN 2002), §3.1 and §5; Dadgar, Phillips, Currey, "Lifeguard"
-/// (2017), §IV.B; Demers et al. 1987 for epidemics by mean field.
+/// Sources: Das, Gupta, Motivala, "SWIM" (DSN 2002), §3.1 and §5; Dadgar, Phillips, Currey,
+/// "Lifeguard" (2017), §IV.B; Demers et al. 1987 for epidemics by mean field.
 struct SwimTheory {
     let count: Int
     let configuration: GossipConfiguration
@@ -13,28 +13,28 @@ struct SwimTheory {
 
     // MARK: Detection
 
-    /// The chance that nobody begins to probe a certain member within so many periods: each of the
-    /// others chooses it with 1/(n − 1) in each.
+    /// The chance that a given member is not probed within `periods`: each other member picks it
+    /// with probability 1/(n − 1) per period.
     func unprobedShare(after periods: Int) -> Double {
         exponential(Double(periods) * others * logarithm(1 - 1 / others))
     }
 
-    /// Periods until the first probe of a member that has failed, the one in which it failed counted:
-    /// e/(e − 1) for many members.
+    /// The mean number of periods until a failed member is first probed, including the period of
+    /// the failure: e/(e − 1) for many members.
     var periodsToProbe: Double { 1 / (1 - unprobedShare(after: 1)) }
 
-    /// Seconds until the first probe, in unbroken time: probes of a member come at random.
+    /// Mean seconds until a member's first probe, in continuous time with random probes.
     var secondsToProbe: Double { configuration.probeInterval.seconds }
 
-    /// Seconds of a suspicion that others confirm, as they do when the member is dead.
+    /// The length in seconds of a suspicion that others confirm, as for a dead member.
     var secondsOfSuspicion: Double {
         let decades = logarithm(Double(count)) / logarithm(10)
         return configuration.probeInterval.seconds * configuration.suspicionFactor
             * max(1, decades)
     }
 
-    /// Seconds from a failure until the first member shows it: until it is probed, until the probe has
-    /// failed, and the suspicion.
+    /// Seconds from a failure until a first member declares it: the wait for a probe, the probe's
+    /// timeout, and the suspicion.
     var secondsToFirstDeath: Double {
         secondsToProbe + configuration.probeInterval.seconds + secondsOfSuspicion
     }
@@ -44,7 +44,7 @@ struct SwimTheory {
     /// Packets per node and period: a probe and its answer.
     var packetsPerPeriod: Double { 2 }
 
-    /// The same of the busiest node over some periods: it answers as many probes as come by chance.
+    /// Packets per period of the busiest node, which answers the most random probes.
     func packetsOfBusiest(periods: Int) -> Double {
         1 + largestOfPoisson(mean: Double(periods)) / Double(periods)
     }
@@ -65,8 +65,8 @@ struct SwimTheory {
 
     // MARK: False suspicions
 
-    /// The chance that a probe of a healthy member fails when so many packets are lost: each direct ping
-    /// or its ack, the same by stream, and the way through each helper.
+    /// The chance that a probe of a healthy member fails at a packet loss rate: every direct ping,
+    /// the stream ping and every indirect probe must fail.
     func failureShare(loss: Double) -> Double {
         let arrives = 1 - loss
         let direct = arrives * arrives
@@ -79,11 +79,12 @@ struct SwimTheory {
 
     // MARK: Spreading
 
-    /// Seconds until all have heard what one knows, who tells it so many others in person at once.
+    /// Seconds until a rumour reaches all members, if its origin first sends it directly to
+    /// `toldCount` of them.
     ///
-    /// Mean field: of those who have not heard, each telling finds one with their share. Who hears it
-    /// tells it to `rumourFanout` members soon after, then again each interval, and on its probes and
-    /// answers. The last one has heard it once nobody is expected to be left.
+    /// Mean field: a message reaches an uninformed member with a probability equal to their share.
+    /// An informed member sends it to `rumourFanout` members soon, again each interval, and on its
+    /// probes and acks.
     func secondsToAll(toldInPerson toldCount: Int = 0) -> Double {
         let step = 0.001
         let eager = configuration.rumourInterval.seconds / 8
@@ -91,7 +92,7 @@ struct SwimTheory {
         let fanout = Double(configuration.rumourFanout)
         let onProbes = 2 / configuration.probeInterval.seconds * step
         let steps = Int(20 / step)
-        // How many of them are told by direct messages per step, beginning with one who knows.
+        // The number of rumour messages due at each step, starting from one informed member.
         var due = [Double](repeating: 0, count: steps + Int((eager + 8 * interval) / step) + 2)
         func schedule(_ informed: Double, at now: Int) {
             for round in 0..<6 {
@@ -107,7 +108,7 @@ struct SwimTheory {
             let next = left * exponential(-told / others)
             schedule(left - next, at: now)
             left = next
-            // The chance that somebody is left.
+            // The chance that some member is still uninformed.
             waited += (1 - exponential(-left)) * step
             if left < 1e-4 { break }
         }

@@ -2,11 +2,11 @@ import Model
 
 /// The tasks of a study: they follow from its seed alone, so that all contenders see the same.
 package struct Workload: Sendable {
-    /// The tasks in the order of their submission, of which nothing has become yet.
+    /// The unstarted tasks, in submission order.
     ///
-    /// Those of a job follow each other.
+    /// The tasks of a job are adjacent.
     package private(set) var tasks: [StudyRun.Task] = []
-    /// The users; a task's `user` is a place among them.
+    /// The users; a task's `user` is an index into this list.
     package private(set) var users: [StudyUser]
 
     /// Draws the tasks.
@@ -29,7 +29,7 @@ package struct Workload: Sendable {
 
     // MARK: Drawn
 
-    /// What is drawn has a generator each, so that a change of one leaves the others.
+    /// Draws each quantity from its own generator, so that changing one leaves the others.
     private mutating func draw(_ study: FairnessStudy) {
         var seeds = SeededGenerator(seed: study.seed)
         var arrivals = seeds.split()
@@ -79,7 +79,7 @@ package struct Workload: Sendable {
         }
     }
 
-    /// Gives each job a data set by chance, and each data set two nodes.
+    /// Gives each job a random data set, and each data set two nodes.
     private mutating func assignData(_ study: FairnessStudy) {
         for index in tasks.indices {
             var choice = SeededGenerator(seed: Digest.mix(study.seed, UInt64(tasks[index].job)))
@@ -93,7 +93,7 @@ package struct Workload: Sendable {
         }
     }
 
-    /// A user by chance, each as often as the share says.
+    /// Draws a user, weighted by `share`.
     private static func pick(_ users: [StudyUser], using random: inout SeededGenerator) -> Int {
         var rest = random.fraction() * users.reduce(0) { $0 + $1.share }
         for (place, user) in users.enumerated() {
@@ -131,7 +131,7 @@ package struct Workload: Sendable {
 }
 
 extension FairnessStudy {
-    /// What a user's task asks for: what the user says, else one of what the study says.
+    /// A task's resources: the user's values if set, else drawn from the study's lists.
     func demand(of user: StudyUser, using random: inout SeededGenerator) -> Resources {
         let cpu = cpus[random.index(below: cpus.count)]
         let bytes = memory[random.index(below: memory.count)]

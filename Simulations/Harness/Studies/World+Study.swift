@@ -36,7 +36,7 @@ extension World {
         return run.result(study)
     }
 
-    /// A cluster in which nothing goes wrong but what the study says.
+    /// Makes a cluster whose only faults are the study's incidents.
     private convenience init(_ study: FairnessStudy, _ policy: StealPolicy, hasRanks: Bool) {
         var scenario = Scenario(
             seed: study.seed, nodeCount: study.nodeCount, taskCount: study.drawnTaskCount)
@@ -109,7 +109,7 @@ extension World {
             if let data = task.data {
                 let tree = files.library.tree(of: .inputs(data.number), sizeBytes: data.sizeBytes)
                 job.spec.files = TaskFiles(inputs: tree)
-                // Its second copy is there already.
+                // The data set's second copy already exists, so one acknowledgement is enough.
                 (job.homes, job.ack) = (data.homes, .copies(1))
             }
             let number = clients.add(job)

@@ -3,12 +3,13 @@ import Model
 
 /// A time zone whose clocks are put forward by a minute every second or two.
 ///
-/// Cron counts in minutes, and faults last half of one. In this zone a schedule has many runs in that
-/// time, while wall clocks keep their true rate. It also skips an hour once, and repeats minutes once.
+/// Cron counts in minutes, but faults last only half a minute. In this zone a schedule has many
+/// runs in that time, while wall clocks keep their true rate. It also skips an hour once, and
+/// repeats minutes once.
 struct FastZone {
     /// The name by which schedules refer to it.
     static let name = "Simulation/Fast"
-    /// The offset before the first step; it leaves room for `stepsMax` of them.
+    /// The offset before the first step; it leaves room for `stepsMax` steps.
     private static let firstOffsetSeconds = -12 * 3_600
     private static let stepsMax = 1_500
 
@@ -16,7 +17,7 @@ struct FastZone {
     let period: Duration
     /// The zone as nodes get it.
     let rules: ZoneRules
-    /// From when on each offset holds, in order.
+    /// Each offset with the time at which it starts, in order.
     private let steps: [(at: WallTime, offsetSeconds: Int)]
     /// When clocks are put back, and the minutes that they show again; `nil` if they never are.
     let fold: (at: WallTime, minutes: ClosedRange<Int64>)?

@@ -1,35 +1,35 @@
 import Cluster
 import Model
 
-/// One schedule: what its client wants, and what became of its runs by containers and the lock's closes.
+/// Tracks one schedule: its client's actions, and its runs as containers and the lock show them.
 ///
-/// Runs are named by their due minute, which is a multiple of `interval`. If the schedule runs through
-/// repeated minutes, those of their second showing and all later ones count as an hour more.
+/// Runs are named by their due minute, a multiple of `interval`. If the schedule runs in repeated
+/// minutes, their second occurrence and all later minutes are shifted by an hour.
 struct ScheduleLedger {
     let id: TaskID
     var spec: TaskSpec
     /// The minutes between two runs.
     let interval: Int64
-    /// The minutes for which it has two runs.
+    /// The minutes that occur twice, and so have two runs.
     let repeated: ClosedRange<Int64>?
     private let zone: FastZone
 
-    /// More than the repeated minutes, and a multiple of every interval.
+    /// The shift after clocks go back: above the repeated span, and a multiple of any interval.
     private static let shift: Int64 = 60
 
-    // What the client does, in virtual nanoseconds.
+    // The times of the client's actions, in virtual nanoseconds.
     var addAt: Int64 = 0
     var pause: Range<Int64>?
     var runNowAt: Int64?
     var removeAt: Int64?
 
-    /// The machine that was last asked to add it.
+    /// The machine that was last asked to add the schedule.
     var machine: Int?
-    /// When a node first acknowledged it.
+    /// When a node first acknowledged the schedule.
     var acknowledged: Int64?
-    /// Since when every node has shown it as paused.
+    /// Since when every node has shown the schedule as paused.
     var pausedEverywhere: Int64?
-    /// When a run last started for the first time.
+    /// The latest start of a run, not counting restarts.
     private(set) var lastStart = Int64.min
     /// The task of each run that has a record.
     private(set) var tasks: [Int64: TaskID] = [:]
@@ -45,7 +45,7 @@ struct ScheduleLedger {
 
     // MARK: Events
 
-    /// A node has a record of a run; returns what is wrong with that.
+    /// Records a run's task ID; returns a problem if it is off schedule or has two IDs.
     mutating func identify(_ task: TaskID, due: Int64) -> String? {
         guard due.isMultiple(of: interval) else { return "does not match its expression" }
         defer { tasks[due] = task }
@@ -70,7 +70,7 @@ struct ScheduleLedger {
 
     // MARK: Queries
 
-    /// The name of a run.
+    /// The minute that identifies a run, shifted if clocks were put back before it.
     func minute(of due: DueTime) -> Int64 {
         guard let repeated, due.isRepeat || due.minute.value > repeated.upperBound else {
             return due.minute.value
@@ -110,12 +110,12 @@ struct ScheduleLedger {
         var last = due
         last.minute.value += Int64(skip.count - 1) * interval
         guard skip.cause == .removed else { return minute(of: due)...minute(of: last) }
-        // The second runs are removed on their own.
+        // Runs in a minute's second occurrence are removed by a separate skip.
         guard due.isRepeat, let repeated else { return minute(of: due)...Int64.max }
         return minute(of: due)...(repeated.upperBound + Self.shift)
     }
 
-    /// Whether a name is not in the gap between the first and the second runs.
+    /// Whether a minute is outside the gap that `shift` leaves in the numbering.
     private func exists(_ due: Int64) -> Bool {
         repeated.map { due <= $0.upperBound || due >= $0.lowerBound + Self.shift } ?? true
     }

@@ -10,17 +10,17 @@ package struct ScheduleSoak {
     /// The largest of each size on any node, by name.
     package typealias Sizes = [(name: String, size: Int)]
 
-    /// How often sizes are measured in each part; the lock's log grows and is compacted in turns.
+    /// Size samples per part; several, as the lock's log grows and shrinks with compaction.
     private static let samplesPerPart = 16
-    /// How many more values a component may hold in the second half, at least.
+    /// The least growth in a component's value count that the second half tolerates.
     ///
-    /// Some queues are compacted only now and then, and the steps of ageing fill theirs over days.
+    /// Some queues are compacted only now and then, and priority ageing fills its queue over days.
     private static let valuesMargin = 1_000
-    /// The least time for a check: each run leaves a timer of ten minutes, which must end in the first half.
+    /// The minimum check time: a run leaves a ten-minute timer, which must end in the first half.
     private static let checkTimeMin: Duration = .seconds(1_500)
     /// How long a run may take.
     private static let runTimeMax: Duration = .seconds(10)
-    /// Instead of a week and an hour, and short enough for a brief check to reach a steady state.
+    /// Scaled down from a week and an hour, so that a brief check reaches a steady state.
     private static let retention: Duration = .seconds(300)
     private static let keptAtLeast: Duration = .seconds(6)
 
@@ -85,7 +85,7 @@ package struct ScheduleSoak {
     private mutating func run(count: Int, eachAtLeast pace: Duration) throws(Violation) {
         for _ in 0..<count {
             let next = world.now + pace.nanoseconds
-            // The middle of the next minute, so that no other one begins during the run.
+            // Jump to the middle of the next minute, so that no other minute begins during the run.
             let shown = world.machines[0].clock.wall(at: world.now).milliseconds
             let due = shown / 60_000 + 1
             for machine in world.machines {

@@ -5,10 +5,10 @@ import NodeInspection
 import ProtocolInspection
 import Raft
 
-/// Measures what a machine keeps, by name.
+/// Measures the size of a machine's state, by component.
 ///
-/// The IDs in `CollectedTasks` are left out: that ring has a fixed bound, but fills only after 65,536 tasks.
-/// So is the history of use, which fills after 60 days.
+/// It omits the IDs in `CollectedTasks`, a bounded ring that fills only after 65,536 tasks, and the
+/// usage history, which fills after 60 days.
 enum StateSize {
     private static let idSizeBytes = 16
 
@@ -33,7 +33,7 @@ enum StateSize {
         return Dictionary(counts, uniquingKeysWith: +)
     }
 
-    /// Raft's log grows and is compacted in turns; the disk shows it.
+    /// Counts values recursively, except in Raft's log, whose size shows on the disk.
     private static func valueCount(in value: Any) -> Int {
         let leaves: [Any.Type] = [[UInt8].self, Wide128.self, CollectedTasks.self, RaftEngine.self]
         if leaves.contains(where: { $0 == type(of: value) }) { return 1 }

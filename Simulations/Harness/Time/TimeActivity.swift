@@ -8,11 +8,11 @@ package enum TimeActivity: String, Sendable, CaseIterable {
     case delayedStart
     /// The program of a scheduled run has started for the first time.
     case runStarted
-    /// It has started again, as a new attempt.
+    /// A scheduled run has started again, as a new attempt.
     case runRestarted
     /// A run has started for a minute that clocks show for the second time.
     case runRepeated
-    /// It has started beside an earlier run, which its schedule allows.
+    /// A run has started while an earlier one still runs, which its schedule allows.
     case runOverlapped
     /// A run was lost with its node.
     case runLost

@@ -2,11 +2,11 @@ import Model
 
 /// Draws a run's schedules, start times and wrong clocks.
 ///
-/// It has a sequence of its own, so a run without them is drawn as if they did not exist.
+/// It has its own random generator, so that runs without timed work are unaffected.
 struct TimeWorkload {
     /// What happens next.
     enum Step {
-        /// The client of a schedule looks at it, and asks for what it wants.
+        /// A schedule's client polls its status, and requests any change that is due.
         case tend(Int)
         /// A machine's wall clock jumps.
         case jump(Int)
@@ -26,10 +26,10 @@ struct TimeWorkload {
     /// Whether most clocks may be wrong, by up to `majorityError`.
     private var isMajorityWrong = false
 
-    /// By how much a clock that counts as right is ahead at most.
+    /// The most that a correct clock is ahead.
     static let rightSkewMax: Duration = .milliseconds(500)
     private static let majorityError: Duration = .seconds(20)
-    /// Within the nodes' tolerance, just beyond it, an hour and a year.
+    /// Clock errors: within the nodes' tolerance, beyond it, an hour and a year.
     private static let errorSeconds = [8, 15, 90, 3_600, 365 * 86_400]
     private static let delayedShare = 0.08
 
@@ -52,13 +52,13 @@ struct TimeWorkload {
         wrongClocks = Array((0..<count).shuffled(using: &random).prefix(wrongCount))
     }
 
-    /// The error of a right clock.
+    /// Draws the small skew of a correct clock.
     mutating func rightSkew() -> Duration { random.duration(upTo: TimeWorkload.rightSkewMax) }
 
     /// The error of a wrong clock after its next jump.
     ///
-    /// The clocks of a minority never agree on a wrong time. While other machines are down, they could
-    /// be most of those that a node can reach, and then nothing is promised.
+    /// A minority's clocks never agree on a wrong time: while other machines are down, they could
+    /// be the majority that a node reaches, and then nothing is guaranteed.
     mutating func wrongSkew(of machine: Int) -> Duration {
         if isMajorityWrong { return TimeWorkload.majorityError * (random.index(below: 3) - 1) }
         guard !random.happens(0.25) else { return rightSkew() }
@@ -75,7 +75,7 @@ struct TimeWorkload {
         spec.notBefore = submitted + (random.duration(upTo: .seconds(15) * scale) - .seconds(3))
     }
 
-    /// Draws a schedule, and when its client does what between `start` and `span` later.
+    /// Draws a schedule, and the times of its client's actions within `span` after `start`.
     mutating func drawSchedule(_ zone: FastZone, from start: Int64, span: Duration, mayRepeat: Bool)
         -> ScheduleLedger
     {

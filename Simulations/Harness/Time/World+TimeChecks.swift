@@ -6,14 +6,14 @@ import ProtocolInspection
 
 @testable import Reports
 
-/// The promises about time, judged by true time, containers and the lock's closes.
+/// Checks the invariants of timed work against true time, containers and the lock's closes.
 extension World {
     /// How far from true time a node may act: the error of most clocks, and what drift adds.
     private var slack: Duration {
         timed.errorOfMost + .milliseconds(faults.has(.drift) ? 1_000 : 5) * scenario.absenceScale
     }
 
-    /// The latest minute that is due, this long after a virtual time.
+    /// The latest minute that is due at `margin` after a virtual time.
     private func latestMinute(of schedule: ScheduleLedger, at time: Int64, plus margin: Duration)
         -> Int64
     {
@@ -47,12 +47,12 @@ extension World {
         if let problem { checker.fail("\(name(due, of: schedule)) \(problem)", at: now) }
     }
 
-    /// How far a node's agreed time may be behind most clocks: its own may be, by the tolerance.
+    /// How far a node's agreed time may lag most clocks: its own clock may lag by the tolerance.
     private var agreedLagMax: Duration { timed.wrongClocks.isEmpty ? .zero : .seconds(13) }
 
     // MARK: Containers
 
-    /// Each attempt of a scheduled run is told when the run was due.
+    /// Checks that an attempt of a scheduled run gets its due time in `MAGPIE_DUE_TIME`.
     func checkDueTime(in spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard let (number, _) = timed.runs[id.task], let time = spec.due else { return }
         let schedule = timed.schedules[number]
@@ -111,7 +111,7 @@ extension World {
             && (pause.contains(now) || due <= surelyPaused)
     }
 
-    /// The deadline limits the claim, and faults can delay the start that follows by any time.
+    /// Whether a run starts after its deadline; never with faults, which can delay any start.
     private func isPastDeadline(_ due: Int64, of schedule: ScheduleLedger) -> Bool {
         guard faults.kinds.isEmpty, let deadline = schedule.spec.schedule?.deadline else {
             return false
@@ -121,7 +121,7 @@ extension World {
 
     // MARK: Closes
 
-    /// A run's close is true: it has ended as its program did, or was skipped for a real cause.
+    /// Checks that a run was closed with its program's result, or skipped for a real cause.
     func checkTimedClose(_ close: CommittedClose) {
         let outcome = close.outcome
         if let schedule = timed.schedules.first(where: { $0.id == close.task }) {
@@ -185,10 +185,10 @@ extension World {
 
     // MARK: After the faults
 
-    /// A schedule that has not fired and ended, or a run that has not ended, in words.
+    /// Describes a schedule that has not fired and ended, or a run that has not ended, if any.
     func unsettledSchedule(among present: [Machine]) -> String? {
         for schedule in timed.schedules where arrayChecker.close(of: schedule.id) == nil {
-            // Its disks may be away or lost, and older members that are away keep it from being added.
+            // The schedule's disks may be absent or lost, and absent older members block adding it.
             let isExcused = !absentees.isEmpty || schedule.acknowledged != nil && hasLost(schedule)
             if isExcused, present.allSatisfy({ status(of: schedule, on: $0) == nil }) { continue }
             let state =
@@ -209,7 +209,7 @@ extension World {
         lastLoss > schedule.addAt || impostor != nil
     }
 
-    /// Every run since a schedule was acknowledged has ended or is skipped, and so are all future ones.
+    /// Checks that every run of a closed schedule, future ones included, ended or was skipped.
     func auditSchedules() {
         for schedule in timed.schedules where arrayChecker.close(of: schedule.id) != nil {
             let first = latestMinute(of: schedule, at: schedule.acknowledged ?? now, plus: slack)

@@ -4,10 +4,10 @@ import Model
 
 /// Clients add, pause, resume and remove schedules, and wall clocks jump.
 extension World {
-    /// How often the client of a schedule looks at it.
+    /// How often a schedule's client polls its status.
     private static let tendInterval: Duration = .milliseconds(700)
 
-    /// What a right clock shows.
+    /// The time on a perfect wall clock.
     var trueTime: WallTime { VirtualClock().wall(at: now) }
 
     /// Draws the zone, the schedules and the wrong clocks of the safety phase.
@@ -28,14 +28,14 @@ extension World {
             queue.insert(.time(.tend(number)), at: schedule.addAt)
         }
         guard faults.has(.skew) else { return }
-        // With a skew of its own on every machine, no clocks would agree.
+        // With a large skew on every machine, no clocks would agree.
         faults.wallSkewMax = TimeWorkload.rightSkewMax
         setClocksRight()
         timed.drawWrongClocks(among: machines.count)
         for index in timed.wrongClocks { queue.insert(.time(.jump(index)), at: now) }
     }
 
-    /// Gives every machine a right clock, and tells its daemon.
+    /// Resets every machine's clock to a small skew, and notifies its daemon.
     func setClocksRight() {
         guard timed.zone != nil, faults.has(.skew) else { return }
         for machine in machines {
@@ -85,7 +85,7 @@ extension World {
         }
     }
 
-    /// Asks some node for what the client wants and that node does not show.
+    /// Polls a random node, and requests any intended change that it does not show yet.
     ///
     /// After the faults a schedule must fire once more; then its client removes it.
     private func tend(_ number: Int) {
@@ -93,7 +93,7 @@ extension World {
         guard arrayChecker.close(of: schedule.id) == nil else { return }
         let pause = World.tendInterval * scenario.absenceScale
         queue.insert(.time(.tend(number)), at: now + pause.nanoseconds)
-        // The node that took it in may stay away without ever answering.
+        // The node that accepted the schedule may stay down without ever replying.
         let hasFired = !isSafetyPhase && schedule.lastStart > lastRepair
         guard schedule.acknowledged != nil || hasFired else { return add(number) }
         if hasFired {
@@ -121,7 +121,7 @@ extension World {
         ask(machine, schedule: request, for: .meddle)
     }
 
-    /// Where ended tasks are dropped after seconds, a client stays with its node, as for a task.
+    /// Adds a schedule; with a short retention, retries go to the same node, as for a task.
     private func add(_ number: Int) {
         let schedule = timed.schedules[number]
         let kept = isCollecting ? schedule.machine : nil

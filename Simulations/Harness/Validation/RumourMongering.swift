@@ -1,26 +1,26 @@
 package import Model
 
-/// One rumour among sites that lose interest when it is no news any more.
+/// Spreads one rumour among sites that stop pushing it once their peers already know it.
 ///
-/// In each cycle every site that still cares tells one other, by chance; whom it told it asks
-/// whether that was needed. What a site hears in a cycle it tells from the next one on.
+/// In each cycle every active site pushes to one random site, which replies whether it needed the
+/// rumour. A newly informed site is active from the next cycle on.
 ///
 /// Source: Demers et al., "Epidemic Algorithms for Replicated Database Maintenance" (PODC 1987)
-/// §1.4: push, feedback, counter. The counter is of needless tellings in a row, as their table 1
-/// tells: with one of all needless tellings the residue for k = 2 is .047 instead of .037.
+/// §1.4: push, feedback, counter. To match their table 1, only consecutive needless pushes count:
+/// counting all gives a residue of .047 instead of .037 for k = 2.
 package struct RumourMongering: Sendable {
     /// How many sites there are.
     package var siteCount: Int
-    /// After how many needless tellings in a row a site loses interest: k, 1 or more.
+    /// After how many consecutive needless pushes a site stops: k, 1 or more.
     package var patience: Int
-    /// Whether sites listen to what they are answered; without, every telling counts as needless.
+    /// Whether sites use the replies; if not, every push counts as needless.
     package var hasFeedback = true
 
-    /// What came of one rumour.
+    /// The result of spreading one rumour.
     package struct Outcome: Sendable {
-        /// The share of sites that never heard of it.
+        /// The share of sites that the rumour never reached.
         package var residue: Double
-        /// How many tellings there were, per site.
+        /// The number of pushes per site.
         package var traffic: Double
     }
 
@@ -30,9 +30,9 @@ package struct RumourMongering: Sendable {
         self.patience = patience
     }
 
-    /// Tells one rumour until nobody is interested.
+    /// Spreads one rumour until all sites have stopped.
     package func run(using random: inout SeededGenerator) -> Outcome {
-        // The cycle in which a site heard of it; the first one knows it before the first cycle.
+        // The cycle in which each site got the rumour; 0 for the origin.
         var heard = [Int](repeating: .max, count: siteCount)
         var needless = [Int](repeating: 0, count: siteCount)
         heard[0] = 0

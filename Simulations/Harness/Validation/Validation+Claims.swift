@@ -3,9 +3,9 @@ package import Model
 
 /// Nodes that want the same task, and do not see each other's claims at once.
 package struct ClaimRace: Sendable {
-    /// How many nodes have room for it.
+    /// How many nodes have room for the task.
     package var contenders: Int
-    /// From a claim until the others see it.
+    /// How long a claim takes to reach the other nodes.
     package var latency: Duration
     /// How long a node waits, by its policy.
     package var wait: @Sendable (inout SeededGenerator) -> Duration
@@ -20,7 +20,7 @@ package struct ClaimRace: Sendable {
         self.wait = wait
     }
 
-    /// How many ask the lock: the first, and all whose wait ends before they see its claim.
+    /// How many nodes request the claim: the first, and all whose wait ends before they see it.
     package func requests(using random: inout SeededGenerator) -> Int {
         let waits = (0..<contenders).map { _ in
             var own = random.split()
@@ -58,7 +58,7 @@ extension Validation {
         }
     }
 
-    /// D of exponential waits, B of even ones.
+    /// The mean D of exponential waits, and the bound B of uniform waits.
     private static let claimScale: Duration = .milliseconds(40)
 
     private static func claims(

@@ -1,7 +1,7 @@
 import Gossip
 import Model
 
-/// How news spreads, and how soon the dead are noticed.
+/// Validates rumour spreading and failure detection.
 extension Validation {
     // MARK: Rumours
 
@@ -20,7 +20,7 @@ extension Validation {
         return rows.filter { scale == .full || $0.patience <= 2 }.flatMap { row in
             var process = RumourMongering(siteCount: 1_000, patience: row.patience)
             process.hasFeedback = mutation != .hearsNothing
-            // The published figures are simulated; how often is not said: a hundred times.
+            // The paper does not say how many simulations it averaged; assume a hundred.
             let ours = replicateAll(
                 scale == .small ? 30 : 2_000, seed: 61, runsCompared: 100
             ) { seed in
@@ -40,7 +40,7 @@ extension Validation {
         }
     }
 
-    /// How many parts the origin of a push divides all others into.
+    /// Into how many parts the origin of a push divides the other nodes.
     private static let partCount = 4
 
     static let tablePush = ValidationCase(
@@ -84,7 +84,7 @@ extension Validation {
         }
     }
 
-    /// What stays of a share that nobody told, when each who knows tells one other by chance.
+    /// The share still missed after every informed node forwards to one random node.
     private static func finalSize(_ leftOut: Double) -> Double {
         var share = leftOut
         for _ in 0..<100 { share = leftOut * exponential(share - 1) }
@@ -99,7 +99,7 @@ extension Validation {
             + "log₂ n + ln n + 1.182 rounds",
         drives: "production: Membership's rumours"
     ) { scale, mutation in
-        // The formula is for many nodes; the exact figure of few is lower by this at most.
+        // The formula is asymptotic; the tolerance covers the lower value for few nodes.
         let rows = scale == .small ? [(32, 0.35)] : [(64, 0.25), (128, 0.2)]
         return rows.map { size, tolerance in
             let published =
@@ -128,7 +128,7 @@ extension Validation {
         return [
             ValidationRow(
                 "periods, n = \(size)", published: e / (e - 1),
-                // Of n members none probes in a period with (1 − 1/n)^n instead of 1/e.
+                // With n members, a period has no probe with probability (1 − 1/n)^n, not 1/e.
                 tolerance: 0.8 / Double(size),
                 ours: Estimate(samples: samples, confidence: confidence),
                 widthMax: scale == .small ? 0.35 : 0.1)
@@ -136,10 +136,10 @@ extension Validation {
     }
 }
 
-/// Rounds of push gossip, played by the production membership.
+/// Measures rounds of push gossip with the production membership.
 ///
-/// A member tells its news soon after it was heard, then once per interval. Packets arrive at the
-/// end of the interval in which they were sent, so that intervals are the rounds of the literature.
+/// A member sends a rumour soon after receiving it, then once per interval. Packets arrive at the
+/// end of the interval in which they were sent, so that intervals match the literature's rounds.
 struct GossipRounds {
     private let cluster: MembershipCluster
     private let knowing = Knowing()
@@ -155,7 +155,7 @@ struct GossipRounds {
         var configuration = GossipConfiguration(profile: .lan)
         configuration.rumourInterval = interval
         configuration.rumourFanout = fanout
-        // Nothing else than rumours, and those until everybody knows them.
+        // Send only rumours, and repeat them until all members know them.
         configuration.probeInterval = .seconds(100_000_000)
         configuration.exchangeInterval = .seconds(100_000_000)
         configuration.retransmitFactor = 0
@@ -175,10 +175,10 @@ struct GossipRounds {
         cluster.arrival = { Instant(nanoseconds: ($0.nanoseconds / step + 1) * step) }
     }
 
-    /// Until nobody tells anything.
+    /// Runs until all rumours have died out.
     private func quieten() { cluster.run(for: interval * 60) }
 
-    /// How many rounds it takes until all know what one has said.
+    /// How many rounds one member's update takes to reach all members.
     mutating func spread() -> Int {
         quieten()
         let step = interval.nanoseconds
@@ -213,7 +213,7 @@ struct Detection {
         period = configuration.probeInterval
         configuration.probeInterval = configuration.probeInterval * stretch
         probeInterval = configuration.probeInterval
-        // The suspect is let live again before it would be found dead.
+        // The suspicion must be long enough to revive the suspect before it is declared dead.
         configuration.suspicionFactor = 8
         configuration.exchangeInterval = .seconds(1_000)
         cluster = MembershipCluster(count: count, configuration: configuration, seed: seed)
@@ -223,7 +223,7 @@ struct Detection {
             if member == accused.member, state == .suspect { accused.isSuspected = true }
         }
         do {
-            // Members come at any time of a period: their probes are spread evenly.
+            // Stagger the joins, so that probes are spread evenly over a period.
             try cluster.form(spacing: .nanoseconds(period.nanoseconds * 37 / 100))
         } catch {
             preconditionFailure("the configuration is out of bounds: \(error)")
@@ -231,8 +231,8 @@ struct Detection {
         cluster.run(for: period * 10)
     }
 
-    /// Silences one member for as long as nobody suspects it, and counts the periods from then to
-    /// the probe that finds it out: that began one interval before it failed.
+    /// Silences one member until it is suspected, and counts the periods until the detecting probe
+    /// started, one interval before the suspicion.
     mutating func periods() -> Double? {
         cluster.run(for: period * 4 + random.duration(upTo: period * 4))
         let victim = random.index(below: cluster.count)

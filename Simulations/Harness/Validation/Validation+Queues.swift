@@ -1,6 +1,6 @@
 /// Queues in their steady state: the event queue, the generators, and the reference schedulers.
 extension Validation {
-    /// How much of a system is looked at.
+    /// How many runs and jobs are simulated.
     private struct Effort {
         var runs: Int
         /// Jobs per run that are not counted, since the system was empty at first.
@@ -8,7 +8,7 @@ extension Validation {
         var counted: Int
     }
 
-    /// From arrival to end, on average over the jobs of one run.
+    /// The mean time from arrival to end over the jobs of one run.
     private static func meanResponse(
         _ setting: QueueingSetting, by scheduler: some ReferenceScheduler, _ effort: Effort
     ) -> Double {
@@ -49,7 +49,7 @@ extension Validation {
         ErlangRow(name: "M/M/2, one line", workers: 2, load: 0.7, published: 1 / (1 - 0.49)) {
             setting, effort, _ in meanResponse(setting, by: CentralQueue(), effort)
         },
-        // A place in every line: whoever is free first takes the job that came first.
+        // With a reservation in every queue, the first free worker takes the oldest job.
         ErlangRow(
             name: "M/M/2, late binding to all", workers: 2, load: 0.7, published: 1 / (1 - 0.49)
         ) { setting, effort, mutation in
@@ -93,14 +93,14 @@ extension Validation {
         }
     }
 
-    // MARK: Systems of endless size
+    // MARK: Infinite systems
 
     private struct EndlessRow {
         var load: Double
         var published: Double
     }
 
-    /// Looks at a system of one size, or extrapolates from that and its double.
+    /// Measures one system size, or at full scale extrapolates from a size and its double.
     private static func endless(
         _ rows: [EndlessRow], _ scale: ValidationScale, seed: UInt64, name: String,
         _ measure: (_ workers: Int, _ load: Double, _ seed: UInt64, Effort) -> Double
@@ -112,7 +112,7 @@ extension Validation {
                 let effort = Effort(runs: 10, warmUp: 3_000, counted: 8_000)
                 ours = replicate(effort.runs, seed: seed) { measure(400, row.load, $0, effort) }
             } else {
-                // So long that the slowest of these systems forgets how it began, and again.
+                // The warm-up and the measurement each outlast the slowest system's start-up.
                 let span = row.load < 0.97 ? 600.0 : 3_000.0
                 let sizes = [500, 1_000].map { workers in
                     let jobs = Int(span * Double(workers))
@@ -130,7 +130,7 @@ extension Validation {
         }
     }
 
-    /// The nearer a load is to 1, the longer a system remembers, and the less a run says.
+    /// The allowed interval width; it grows near load 1, where samples are more correlated.
     private static func endlessWidthMax(_ scale: ValidationScale, load: Double) -> Double {
         if scale == .small { return 0.08 }
         return load < 0.93 ? 0.04 : load < 0.97 ? 0.05 : 0.11
@@ -152,8 +152,8 @@ extension Validation {
         }
     }
 
-    /// Of a finite system the published figures fit only choices of different queues: with
-    /// repetitions a job takes 0.4 % longer at n = 100 and load 0.5.
+    /// Samples distinct queues, as the published figures for a finite system need: with repetition
+    /// a job takes 0.4 % longer at n = 100 and load 0.5.
     private static func twoChoices(_ mutation: ModelMutation?) -> SampledPlacement {
         SampledPlacement(choices: mutation == .asksOne ? 1 : 2)
     }
@@ -229,9 +229,8 @@ extension Validation {
         },
     ]
 
-    /// As Sparrow's authors counted: the system is empty at first, the run ends when the tasks of
-    /// as many jobs as there are workers have all started, and of these the jobs count that
-    /// arrived after half a second.
+    /// Response times as Sparrow's authors measured them: start empty, stop when as many jobs as
+    /// there are workers have fully started, and count only jobs that arrived after half a second.
     private static func firstJobs(
         _ setting: QueueingSetting, by scheduler: some ReferenceScheduler
     ) -> [Double] {
@@ -255,7 +254,7 @@ extension Validation {
         // Smaller systems give other figures: a job's burst is a larger part of their load.
         guard scale == .full else { return [] }
         return sparrowRows.flatMap { row in
-            // The published figures are one run.
+            // The published figures come from a single run.
             let ours = replicateAll(20, seed: 51, runsCompared: 1) { seed in
                 var setting = QueueingSetting(workerCount: 10_000, load: 0.8, seed: seed)
                 setting.slotsPerWorker = 4

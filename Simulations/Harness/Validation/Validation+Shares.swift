@@ -1,6 +1,6 @@
 import Model
 
-/// Fair shares: the reference scheduler and the ideal that studies of users compare with.
+/// Validates the reference scheduler and the ideal shares used in multi-user studies.
 extension Validation {
     /// The paper's running example: a machine with 9 cores and 18 GB, user A with tasks of 1 core and
     /// 4 GB, and user B with tasks of 3 cores and 1 GB.

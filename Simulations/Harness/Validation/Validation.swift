@@ -1,6 +1,6 @@
 import Model
 
-/// How much is spent on a validation.
+/// How much computing time a validation gets.
 package enum ValidationScale: String, Hashable, Sendable, CaseIterable {
     /// Seconds, in a debug build: a part of the rows, with wide intervals.
     case small
@@ -8,23 +8,23 @@ package enum ValidationScale: String, Hashable, Sendable, CaseIterable {
     case full
 }
 
-/// Ways in which a model could be wrong; each must be noticed.
+/// Deliberate errors in a model; validation must catch each.
 package enum ModelMutation: String, Hashable, Sendable, CaseIterable {
     /// Run times do not vary.
     case servesEvenly
-    /// Who should ask several workers asks one.
+    /// Sampling probes one worker instead of several.
     case asksOne
-    /// Who runs empty leaves the others alone.
+    /// Idle workers never steal.
     case stealsNothing
-    /// A place in a line is a task at once.
+    /// Late binding is replaced by immediate placement.
     case bindsEarly
-    /// Nobody listens to what is answered.
+    /// Sites ignore the replies to their pushes.
     case hearsNothing
-    /// Nothing is lost where the price of a loss is looked at.
+    /// No message is lost in the case that measures the effect of a loss.
     case losesNothing
-    /// Everybody tells two others in a round.
+    /// Each member gossips to two others per round instead of one.
     case tellsTwo
-    /// Members are probed half as often as the periods say that are counted.
+    /// Members are probed every second period instead of every period.
     case probesLate
     /// A claim is seen after twice the latency.
     case seesLate
@@ -32,13 +32,13 @@ package enum ModelMutation: String, Hashable, Sendable, CaseIterable {
     case ignoresShares
 }
 
-/// One published figure, and what became of it here.
+/// One published figure, and our measurement of it.
 package struct ValidationRow: Sendable {
-    /// What came of the comparison.
+    /// How the measurement compares with the published figure.
     package enum Verdict: String, Sendable {
         /// The published figure lies in the interval.
         case met
-        /// It does not.
+        /// The published figure lies outside the interval.
         case missed
         /// The interval is too wide to say anything.
         case vague
@@ -48,12 +48,11 @@ package struct ValidationRow: Sendable {
     package var name: String
     /// The published figure.
     package var published: Double
-    /// By how much that may be off by itself: its rounding, or what a formula for endless systems
-    /// leaves out.
+    /// The published figure's own error: its rounding, or the error of an asymptotic formula.
     package var tolerance: Double
     /// What was measured.
     package var ours: Estimate
-    /// The largest half-width that says something, as a share of the published figure.
+    /// The largest half-width that is conclusive, as a share of the published figure.
     package var widthMax: Double
 
     /// Makes a row; `widthMax` is a twentieth unless given.
@@ -84,19 +83,19 @@ package struct ValidationRow: Sendable {
 
 /// Published figures that come from one model.
 package struct ValidationCase: Sendable {
-    /// What `--only` calls it.
+    /// The case's name for `--only`.
     package var name: String
     /// Who published the figures.
     package var source: String
-    /// What makes our figures: a part of the production core, or of the harness.
+    /// The part of the production core or harness that is measured.
     package var drives: String
     /// Measures; with a mutation the model is wrong on purpose.
     package var run: @Sendable (ValidationScale, ModelMutation?) -> [ValidationRow]
 }
 
-/// The harness' own proof: figures of the literature, made again.
+/// Validates the harness by reproducing published figures.
 package enum Validation {
-    /// How often an interval of ours holds the true figure: one right row in a thousand is missed.
+    /// The confidence level: one correct row in a thousand is reported as missed.
     package static let confidence = 0.999
 
     /// All cases, in the order of the table.
@@ -105,7 +104,7 @@ package enum Validation {
         detection, sparrow, claimRace, dominantResourceFairness,
     ]
 
-    /// One number from each of several runs with seeds of their own.
+    /// Estimates one number from `count` runs with different seeds.
     static func replicate(
         _ count: Int, seed: UInt64, runsCompared: Int? = nil, _ measure: (UInt64) -> Double
     ) -> Estimate {
@@ -115,7 +114,7 @@ package enum Validation {
             runsCompared: runsCompared)
     }
 
-    /// Several numbers from each of several runs with seeds of their own.
+    /// Estimates several numbers from `count` runs with different seeds.
     static func replicateAll(
         _ count: Int, seed: UInt64, runsCompared: Int? = nil, _ measure: (UInt64) -> [Double]
     ) -> [Estimate] {

@@ -1,12 +1,12 @@
-/// What came of a validation, as a table and as JSON.
+/// The results of a validation, as a table and as JSON.
 package struct ValidationReport: Sendable {
     /// What was measured for one case.
     package struct Part: Sendable {
-        /// The case.
+        /// The case's name.
         package var name: String
         /// Who published the figures.
         package var source: String
-        /// What makes ours.
+        /// The part of the production core or harness that is measured.
         package var drives: String
         /// The rows.
         package var rows: [ValidationRow]
@@ -20,7 +20,7 @@ package struct ValidationReport: Sendable {
         }
     }
 
-    /// How much was spent.
+    /// The scale at which the validation ran.
     package var scale: ValidationScale
     /// The cases, in order.
     package var parts: [Part]
@@ -75,7 +75,7 @@ package struct ValidationReport: Sendable {
         return line + "  " + (cells.last ?? "")
     }
 
-    /// So that four digits that mean something are shown.
+    /// The decimal places to show: fewer for larger values.
     private static func digits(for value: Double) -> Int {
         value.magnitude >= 100 ? 1 : value.magnitude >= 1 ? 4 : 5
     }

@@ -5,13 +5,13 @@ import Model
 enum ClientStep {
     /// Submits a task for the first time.
     case submit(Int)
-    /// Has waited long enough for an answer, and asks another node.
+    /// Resubmits a task that was not acknowledged in time.
     case retry(Int)
-    /// Wishes a task to end.
+    /// Cancels a task.
     case cancel(Int)
     /// Cancels a task again and again, until it has ended.
     case insist(Int)
-    /// Cancels one waiting member.
+    /// Cancels one waiting member of an array.
     case cancelMember(ChunkID)
     /// Cancels all tasks with a label.
     case cancelLabel(String)
@@ -19,7 +19,7 @@ enum ClientStep {
     case retryArray(Int)
     /// Reads a log or sends a signal, to see that it is answered.
     case meddle(Int)
-    /// Declares a node gone whose disk was lost; repeated, since its session must end first.
+    /// Declares a node with a lost disk gone; repeated, since its session must end first.
     case forget(NodeID)
     /// Forces a new quorum; repeated until a node accepts.
     case recoverLock
@@ -27,9 +27,9 @@ enum ClientStep {
     case changeLimits
     /// Imports an image, unless that was done.
     case importImage(Int)
-    /// Waits for the second copy of an image that a machine has named.
+    /// Waits for the second copy of an image imported on a machine.
     case copyImage(Int, machine: Int)
-    /// Takes a snapshot of a task, or reads what it has left.
+    /// Takes a snapshot of a task, or reads its outputs.
     case lookAtFiles(Int)
     /// Drains or resumes a node.
     case maintain
@@ -37,21 +37,21 @@ enum ClientStep {
 
 /// One task, as its client sees it.
 struct Job: Sendable {
-    /// The task's ID, drawn by the client so that it can repeat itself.
+    /// The task's ID, drawn by the client so that retries are idempotent.
     var id: TaskID
-    /// What is asked for.
+    /// The task's spec.
     var spec: TaskSpec
-    /// How many disks are to hold it before it is acknowledged.
+    /// How many disks must hold the task before it is acknowledged.
     var ack: AckLevel = .copies(2)
     /// When it was first submitted, in virtual nanoseconds.
     var submitted: Int64?
     /// Whether a node has acknowledged it.
     var isAcknowledged = false
-    /// Whether its end was wished.
+    /// Whether the client has requested a cancel.
     var isCancelWished = false
-    /// Whether a node has accepted that wish, or told that it came too late.
+    /// Whether a node has accepted the cancel, or refused it as too late.
     var isCancelSettled = false
-    /// The disk of the node that has accepted it: the wish holds as long as that is kept.
+    /// The disk of the node that accepted the cancel, which must hold while that disk survives.
     var cancelDisk: DiskIdentity?
     /// When a claim on it was first granted.
     var claimed: Int64?
@@ -59,18 +59,18 @@ struct Job: Sendable {
     var started: Int64?
     /// When its program last ended by itself.
     var ended: Int64?
-    /// Whether it may wait for a copy of a node that is gone for good: then it need not end.
+    /// Whether the task may wait for a stopped duplicate node, and so need not end.
     var mayWaitForCopy = false
     /// The machine that it was last submitted to.
     var machine: Int?
-    /// In a study, the machines that its inputs are put on; it is submitted to the first that is up.
+    /// In a study, the machines that get the inputs; the first one that is up gets the task.
     var homes: [Int] = []
     /// The disks that held it when it was acknowledged.
     var disks: Set<DiskIdentity> = []
-    /// Those of them that held it with fields that the current version does not know.
+    /// The disks that held the task with fields unknown to the current version.
     ///
-    /// Two nodes that can't hear each other may both acknowledge a task: what the newer of them wrote
-    /// is then on its own disk alone, however many others hold the task.
+    /// Two partitioned nodes may both acknowledge a task: the newer node's fields are then only on
+    /// its own disk, however many others hold the task.
     var newerDisks: Set<DiskIdentity> = []
 
     /// Whether its containers have a `/work`.
@@ -82,14 +82,14 @@ struct Job: Sendable {
             + (spec.software?.folders.map(\.tree) ?? [])
     }
 
-    /// Whether it has entries, or its attempts can leave files or a log in the blob store.
+    /// Whether the task has array entries, or can leave files or a log in the blob store.
     var leavesTrees: Bool {
         hasFiles || spec.array?.entries != nil || spec.command.last == Behaviour.verboseFlag
     }
 
-    /// Whether everybody must have what a newer version wrote of it.
+    /// Whether every node must have the fields that a newer version wrote to the task.
     ///
-    /// One disk that held it is enough: records only grow, and comparing them brings it to all.
+    /// One surviving disk is enough: records only grow, and anti-entropy spreads them.
     func mustShowNewerFields(unlessAway isAway: (DiskIdentity) -> Bool) -> Bool {
         !newerDisks.allSatisfy(isAway)
     }
@@ -101,9 +101,9 @@ struct DiskIdentity: Hashable {
     var incarnation: Int
 }
 
-/// The clients of a run, and all that they wait for.
+/// The clients of a run, and their pending requests.
 struct Clients {
-    /// Why something was asked.
+    /// The purpose of a request.
     enum Purpose: Equatable {
         case submit(Int)
         case cancel(Int)
@@ -134,24 +134,24 @@ struct Clients {
 
     var jobs: [Job] = []
     var random: SeededGenerator
-    /// Whether they ask again when no answer comes.
+    /// Whether clients resubmit when no reply comes.
     var retries = true
     /// How long nodes keep ended tasks.
     var retention: Duration = .seconds(3_600)
-    /// How many ended tasks nodes keep, and for how long all the same, where that is little.
+    /// A small cap on the number of ended tasks kept, and the minimum time they are kept anyway.
     var historyCap: (countMax: Int, keptAtLeast: Duration)?
     /// The share of tasks that may outlive a lease.
     var longTaskShare = 0.05
     private var numbers: [TaskID: Int] = [:]
     private(set) var pending: [RequestID: Pending] = [:]
-    /// Of how many tasks a program has ended by itself.
+    /// How many tasks have had a program exit by itself.
     private(set) var endedCount = 0
 
     init(seed: UInt64) {
         random = SeededGenerator(seed: seed)
     }
 
-    /// How long nodes keep every ended task.
+    /// The minimum time for which nodes keep an ended task.
     var shortestKeeping: Duration { historyCap?.keptAtLeast ?? retention }
 
     mutating func add(_ job: Job) -> Int {
@@ -162,7 +162,7 @@ struct Clients {
 
     func number(of task: TaskID) -> Int? { numbers[task] }
 
-    /// How often a task may be run, if its policy says so.
+    /// The most attempts that a task's restart policy allows; `nil` for no limit.
     func attemptsMax(of task: TaskID) -> Int? {
         guard let number = numbers[task] else { return nil }
         let spec = jobs[number].spec
@@ -189,23 +189,23 @@ struct Clients {
         pending[request] = entry
     }
 
-    /// An answer has come; `nil` when nobody waits for it.
+    /// Removes and returns the pending request that was answered; `nil` if there is none.
     mutating func answered(_ request: RequestID) -> Pending? {
         pending.removeValue(forKey: request)
     }
 
-    /// Whether a node was asked for this, and has not answered.
+    /// Whether a request with this purpose is pending.
     func isWaiting(for purpose: Purpose) -> Bool {
         pending.values.contains { $0.purpose == purpose }
     }
 
-    /// The oldest request up to `last` that waits for its answer; joining takes as long as it takes.
+    /// The oldest pending request up to `last`, except joins, which have no time limit.
     func unanswered(upTo last: RequestID) -> (request: RequestID, entry: Pending)? {
         pending.filter { $0.key <= last && $0.value.purpose != .join }
             .min { $0.key < $1.key }.map { ($0.key, $0.value) }
     }
 
-    /// A daemon is gone, with the connections of its clients.
+    /// Drops the pending requests to a daemon that has stopped.
     mutating func lost(_ machine: Machine) {
         for (request, entry) in pending where entry.machine == machine.index {
             pending[request] = nil

@@ -1,8 +1,8 @@
 /// What a run counts.
 package struct Counts: Sendable {
-    /// Events of the world.
+    /// Events that the simulator handled.
     package var events = 0
-    /// Events that nodes took in.
+    /// Events that nodes handled.
     package var nodeEvents = 0
     /// Datagrams that were sent.
     package var datagrams = 0
@@ -14,7 +14,7 @@ package struct Counts: Sendable {
     package var fetchedBytes: UInt64 = 0
     /// Requests to the lock for claims.
     package var claimRequests = 0
-    /// Tasks that were asked for in them.
+    /// Claims requested from the lock; one request may hold several.
     package var claims = 0
     /// Claims that were granted.
     package var grants = 0
@@ -22,7 +22,7 @@ package struct Counts: Sendable {
     package var denials = 0
     /// Committed entries of the lock that were compared.
     package var entries = 0
-    /// Acknowledgements of which the disks were counted.
+    /// Acknowledgements that were checked against the disks.
     package var acknowledgements = 0
     /// Second copies of images that were checked against the disks.
     package var imageCopies = 0
@@ -34,9 +34,9 @@ package struct Counts: Sendable {
     package var drainMoves = 0
     /// Limits against which a request for claims was checked.
     package var limitedClaims = 0
-    /// Containers that were made.
+    /// Containers that were created.
     package var creates = 0
-    /// Devices that containers were made with.
+    /// Devices that were assigned to containers.
     package var deviceAssignments = 0
     /// Changes of a running daemon's devices.
     package var deviceChanges = 0
@@ -52,11 +52,11 @@ package struct Counts: Sendable {
     package var upgrades = 0
     /// Leases that ended before they were renewed.
     package var lapses = 0
-    /// Minorities that stayed away while the rest had to go on.
+    /// Runs in which a minority stayed down while the rest had to make progress.
     package var minorities = 0
-    /// Daemons that stopped since another one had their key.
+    /// Daemons that stopped because a duplicate had their key.
     package var clonesStopped = 0
-    /// What went wrong, by kind.
+    /// Injected faults, by kind.
     package var incidents: [FaultKind: Int] = [:]
     /// What happened with files, by kind.
     package var files: [FileActivity: Int] = [:]
@@ -68,7 +68,7 @@ package struct Counts: Sendable {
     package var ranks: [RankActivity: Int] = [:]
     /// What happened to tasks that pause, by kind.
     package var pauses: [PauseActivity: Int] = [:]
-    /// What has happened with starts of parents, single members and excluded nodes.
+    /// What happened with dependencies on starts or single members, and with excluded nodes.
     package var members: Set<MemberActivity> = []
     /// What happened with clocks, start times and schedules, by kind.
     package var time: [TimeActivity: Int] = [:]

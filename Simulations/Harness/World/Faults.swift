@@ -10,21 +10,21 @@ package enum FaultKind: String, Sendable, CaseIterable {
     case delay
     /// Datagrams are held back, and overtaken by many that were sent after them.
     case reordering
-    /// Links hold back what is sent for a while, and let it through together.
+    /// Links hold packets for a while, and then deliver them in a burst.
     case clog
     /// The network splits into two halves that can't reach each other.
     case partition
-    /// Some machines are heard no more, though they still hear.
+    /// Some machines cannot send to the others, but still receive.
     case oneway
-    /// Connections break, with the frames that are under way.
+    /// Connections break, and lose the frames in flight.
     case reset
     /// Daemons are killed; their containers live on.
     case crash
     /// Machines stop, with everything that runs on them.
     case reboot
-    /// Daemons stand still for a while.
+    /// Daemons freeze for a while.
     case freeze
-    /// Whole machines stand still for a while.
+    /// Whole machines freeze for a while.
     case pause
     /// Disks take long to sync.
     case slowdisk
@@ -36,34 +36,34 @@ package enum FaultKind: String, Sendable, CaseIterable {
     case skew
     /// Monitors of containers die.
     case vanish
-    /// Guards are killed, and what hangs on them with them.
+    /// Guards are killed, along with the containers that depend on them.
     case guardkill
-    /// Guards stand still for a while.
+    /// Guards freeze for a while.
     case guardfreeze
     /// Containers take long to be made, started and killed.
     case slowruntime
-    /// Machines lose their disk, and join anew as another node.
+    /// Machines lose their disk, and rejoin as new nodes.
     case wipe
-    /// Old copies of disks come back, and their nodes know less than they have told.
+    /// Disks are restored from old backups, so nodes forget what they have sent.
     case rollback
     /// Daemons are stopped and started with a newer version, or with the older one again.
     case upgrade
-    /// A copy of a disk runs on another machine, while the original lives or is away.
+    /// A duplicate runs from a copy of a disk, while the original is up or down.
     case clone
-    /// A person shuts a node out; its machine comes back as another one.
+    /// An operator evicts a node; its machine rejoins as a new node.
     case evict
-    /// A node is asked to leave while tasks run; its machine gets a new disk, and joins anew.
+    /// A node is asked to leave while tasks run; its machine rejoins with a new disk.
     case leave
     /// The power fails: all machines stop at once, and start one after the other.
     case blackout
     /// Stored trees turn out to be damaged, and are removed.
     case damage
-    /// A majority of the voters lose their disks, and a person forces a new quorum.
+    /// A majority of the voters lose their disks, and an operator forces a new quorum.
     case recover
 }
 
 extension FaultKind {
-    /// Whether it holds all the time instead of happening now and then.
+    /// Whether the fault is continuous rather than a series of incidents.
     package var isSteady: Bool {
         switch self {
         case .loss, .duplication, .delay, .reordering, .drift, .skew, .slowruntime: true
@@ -74,7 +74,7 @@ extension FaultKind {
 
 /// What goes wrong in a run, and how badly.
 package struct Faults: Sendable {
-    /// What can happen; the order decides which draw means what.
+    /// The enabled faults; their order affects which one a random draw selects.
     package var kinds: [FaultKind]
     /// How the network behaves in the safety phase.
     package var conditions = NetworkConditions()
@@ -84,27 +84,27 @@ package struct Faults: Sendable {
     package var driftPartsPerBillionMax: Int64 = 0
     /// By how much wall clocks are off at most.
     package var wallSkewMax: Duration = .zero
-    /// Whether a majority of machines may be down or stand still at a time.
+    /// Whether a majority of machines may be down or frozen at once.
     package var isStorm = true
     /// The share of container steps that take long.
     package var slowStepShare = 0.0
-    /// Whether a minority stays away when the faults are over, and the rest must go on without it.
+    /// Whether a minority stays down after the faults, and the rest must make progress.
     package var leavesMinority = false
 
     /// Nothing goes wrong.
     package static let none = Faults(kinds: [])
 
-    /// What `all` stands for: everything that the promises hold against.
+    /// The faults that `all` selects: every kind that the invariants must withstand.
     package static let standardKinds = FaultKind.allCases
 
     private init(kinds: [FaultKind]) {
         self.kinds = kinds
     }
 
-    /// Draws how badly each of these goes wrong.
+    /// Draws the severity of each kind of fault.
     ///
-    /// With `isSwarm` each kind is left out now and then: what always goes wrong hides what goes
-    /// wrong without it (Groce et al., "Swarm Testing", ISSTA 2012).
+    /// With `isSwarm` each kind is sometimes left out, since one fault can mask bugs that occur
+    /// only without it (Groce et al., "Swarm Testing", ISSTA 2012).
     package init(
         drawnFrom kinds: [FaultKind], isSwarm: Bool, using random: inout SeededGenerator
     ) {
@@ -134,6 +134,6 @@ package struct Faults: Sendable {
         if has(.slowruntime) { slowStepShare = slowShare }
     }
 
-    /// Whether this kind of thing goes wrong.
+    /// Whether this kind of fault is enabled.
     package func has(_ kind: FaultKind) -> Bool { kinds.contains(kind) }
 }

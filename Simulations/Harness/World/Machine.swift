@@ -2,9 +2,9 @@ import Cluster
 import Gossip
 import Model
 
-/// A machine: disk and containers outlive the daemon, the disk outlives the machine's crash.
+/// A simulated machine: containers survive a daemon crash, and the disk survives a reboot.
 ///
-/// A class, so that its node changes in place; it never leaves its world.
+/// A class, so that its node changes in place; it is never shared outside its `World`.
 final class Machine {
     let index: Int
     /// The name under which the machine appears in traces.
@@ -18,68 +18,68 @@ final class Machine {
     var runtime: VirtualRuntime
     var images = VirtualImages()
     var blobs = VirtualBlobs()
-    /// The life of the daemon that was last told what the blob store holds.
+    /// The daemon instance that last received the blob store's inventory.
     var inventoryInstance: UInt64?
     /// The attempts whose programs have written a log that is still here.
     var logs: Set<ContainerID> = []
     var use = UseRecord()
-    /// What its daemon was last started with.
+    /// The resource counts and devices that the daemon was last started with.
     var offer: (counts: ResourceCounts, devices: [Device]) = (ResourceCounts(), [])
-    /// The copies that it keeps of others' logs.
+    /// This machine's copies of other nodes' logs.
     var logCopies: [ContainerID: LogChunk] = [:]
     /// The running daemon's core; `nil` while the daemon is down.
     var node: RunningNode?
-    /// Rises whenever the daemon starts or stops; what belongs to another life is void.
+    /// Rises whenever the daemon starts or stops; events for other instances are dropped.
     var instance: UInt64 = 0
     /// When its daemon last started.
     var startedAt: Int64 = 0
     /// How often the machine itself was started.
     var boots: UInt64 = 1
-    /// Until when the daemon stands still.
+    /// Until when the daemon is frozen.
     var frozenUntil: Int64 = 0
-    /// Until when everything on the machine stands still.
+    /// Until when the whole machine is frozen.
     var pausedUntil: Int64 = 0
-    /// The wake that counts; others are void.
+    /// The time of the current wake-up; other queued wake-ups are stale.
     var wakeAt: Int64 = .max
-    /// How often in a row the node wanted to be woken at once.
+    /// How often in a row the node's next deadline was already due.
     var spinCount = 0
-    /// The process that ends what hangs on the node's lease.
+    /// The guard, which kills containers when the node's lease ends.
     var guardian = VirtualGuard()
-    /// When the guard's timer is looked at next, or 0.
+    /// When the guard's timer is checked next, or 0.
     var guardWatchedUntil: Int64 = 0
-    /// The guard of the containers that pause, and when it is looked at next.
+    /// The guard of the containers that pause, and when its timer is checked next.
     var pauser = VirtualGuard()
     var pauserWatchedUntil: Int64 = 0
     /// How long syncs take at least; raised while the disk is slow.
     var syncMin: Duration = .microseconds(80)
     var syncMax: Duration = .microseconds(500)
-    /// No answer of the disk reaches the core before then: another one comes first.
+    /// The latest scheduled disk reply; later replies must not overtake it.
     var answersDue: Int64 = 0
-    /// Whether it says that it leads the lock's voters.
+    /// Whether the node last reported itself as the lock's leader.
     var isLeader = false
-    /// The life in which it said so: one that restarts without a vote never takes it back.
+    /// The instance that last set `isLeader`; a node that restarts as a non-voter never clears it.
     var instanceOfLeaderNews: UInt64 = 0
-    /// In which life it last measured each stage of an attempt.
+    /// The daemon instance that last measured each stage of an attempt.
     var stageInstances: [AttemptStage: [ContainerID: UInt64]] = [:]
     /// The log index whose table was last compared.
     var lockIndexSeen: UInt64 = 0
-    /// How far the committed entries of this life were compared.
+    /// How far this daemon instance's committed entries were compared.
     var committedSeen = FencingToken(generation: 0, index: 0)
-    /// Counts the disks that this machine has had; an old copy that comes back is another one.
+    /// Counts the disks that this machine has had; a restored backup counts as a new one.
     var incarnation = 0
-    /// A copy of the disk that may come back.
+    /// A backup of the disk, for a later rollback.
     var backup: (disk: VirtualDisk, blobs: VirtualBlobs)?
-    /// Whether its daemon is of the next version, which writes what this one does not know.
+    /// Whether the daemon runs the next version, which writes fields unknown to this one.
     var isNewer = false
     /// Whether its daemon has a lower feature level, and waits for its upgrade.
     var isOlder = false
-    /// Whether it was a copy, and its daemon has ended for good.
+    /// Whether this is a duplicate whose daemon has stopped for good.
     var isEnded = false
-    /// Whether a person has shut its node out, and the lock has agreed.
+    /// Whether the lock has committed the eviction of this machine's node.
     var isEvicted = false
-    /// Whether its node has left the cluster, and a person is about to make another one of it.
+    /// Whether the node has left the cluster, and the machine is about to rejoin as a new node.
     var hasLeft = false
-    /// When it ended.
+    /// When the duplicate's daemon stopped for good.
     var endedAt: Int64?
 
     init(

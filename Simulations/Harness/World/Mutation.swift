@@ -4,22 +4,22 @@ package import Gossip
 package import Lock
 package import Raft
 
-/// A rule that is broken on purpose, in whichever part: a run must notice.
+/// A deliberate bug in any component, which a run must catch.
 package enum Mutation: Hashable, Sendable {
     /// A rule of the lock.
     case lock(LockMutation)
-    /// A rule of the log below it.
+    /// A rule of the lock's Raft log.
     case raft(RaftMutation)
     /// A rule of the membership.
     case gossip(GossipMutation)
     /// A rule of the task table.
     case table(TableMutation)
-    /// A rule of the node that joins the parts.
+    /// A rule of `Node`, which connects the components.
     case node(NodeMutation)
     /// A rule of the driver.
     case driver(DriverMutation)
 
-    /// All of them.
+    /// All mutations of all components.
     package static let all: [Mutation] =
         LockMutation.allCases.map(lock) + RaftMutation.allCases.map(raft)
         + GossipMutation.allCases.map(gossip) + TableMutation.allCases.map(table)
@@ -43,7 +43,7 @@ package enum Mutation: Hashable, Sendable {
         self = known
     }
 
-    /// The part of it that concerns the driver.
+    /// The driver mutation, if this is one.
     var driver: DriverMutation? {
         if case .driver(let mutation) = self { mutation } else { nil }
     }

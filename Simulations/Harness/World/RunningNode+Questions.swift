@@ -4,7 +4,7 @@ import NodeInspection
 import ProtocolInspection
 import Raft
 
-/// What the world asks of its nodes.
+/// The simulator's queries of a node.
 extension RunningNode {
     var nextDeadline: Instant? { ask { $0.nextDeadline } }
     var isMember: Bool { ask { $0.isMember } }

@@ -2,17 +2,17 @@ package import Cluster
 import Lock
 package import Model
 
-/// What one simulated run is made of; with the seed it fixes every step.
+/// The parameters of one simulated run; with the seed they determine every step.
 package struct Scenario: Sendable {
     /// Which signatures packets carry.
     package enum Signatures: String, Sendable, CaseIterable {
         /// A cheap stand-in.
         case simulated
-        /// The real thing.
+        /// Real Ed25519 signatures.
         case ed25519
     }
 
-    /// Every random choice of the run descends from it.
+    /// The seed of all random choices in the run.
     package var seed: UInt64
     /// How many machines there are, 1 or more.
     package var nodeCount: Int
@@ -20,30 +20,30 @@ package struct Scenario: Sendable {
     package var taskCount: Int
     /// What may go wrong in the safety phase.
     package var faultKinds: [FaultKind] = Faults.standardKinds
-    /// Whether each seed leaves out some of the kinds.
+    /// Whether each seed leaves out some kinds of fault (swarm testing).
     package var isSwarm = true
     /// How long the safety phase lasts, in virtual time.
     package var safetyPhase: Duration = .seconds(30)
     /// How long the liveness phase may last, in virtual time.
     package var livenessLimit: Duration = .seconds(240)
-    /// How long an answer may take in the profile `local`, in virtual time: looking for a log's copies,
-    /// a full disk and a daemon that stands still take up to half a minute together.
+    /// The reply timeout in the profile `local`, in virtual time: a search for a log's copies, a
+    /// full disk and a frozen daemon add up to half a minute.
     package var answerMax: Duration = .seconds(45)
     /// Timing of the nodes.
     package var profile: TimingProfile = .local
     /// How many times rarer probes, lease renewals, repairs and housekeeping are than in the profile.
     package var probeScale = 1
-    /// When nodes claim.
+    /// The steal policy of all nodes.
     package var policy: StealPolicy = .proportional()
-    /// What each node gives to tasks.
+    /// The resources that each node offers to tasks.
     package var capacity = Resources(cpuMillis: 2_000, memoryBytes: 2 << 30)
-    /// Whether some tasks name no limits and use more than they reserve.
+    /// Whether some tasks set no resource limits and use more than they reserve.
     package var hasBusyTasks = true
-    /// Whether the other tasks and arrays name none either, so that all are under slow start.
+    /// Whether no task or array sets resource limits, so that all are under slow start.
     package var namesNoLimits = false
     /// Whether a dashboard polls each node for the measured use of all.
     package var hasDashboards = false
-    /// What each node gives to tasks, where they differ; `capacity` for those beyond the end.
+    /// Per-node capacities; nodes beyond the end of the list have `capacity`.
     package var capacities: [Resources] = []
     /// Whether all nodes allow the host network, which tasks on several nodes need.
     package var allowsHostNetwork = false
@@ -53,7 +53,7 @@ package struct Scenario: Sendable {
     package var longTaskShare: Double?
     /// The newest level that nodes have; at `initial` there are no files, stored logs or history cap.
     package var features = FeatureLevel.current
-    /// How many times the usual share of tasks has files or writes a log.
+    /// The factor on the default share of tasks that have files or write a log.
     package var fileScale = 1.0
     /// Whether nodes have so little room for trees that they evict some; `nil` draws it.
     package var isBudgetTight: Bool?
@@ -63,7 +63,7 @@ package struct Scenario: Sendable {
     package var isRollingUpgrade: Bool?
     /// Whether the run goes on until unneeded trees are gone; `nil` draws it.
     package var awaitsCleanup: Bool?
-    /// The share of tasks that chunks and dependents replace, 0…1; `nil` draws it.
+    /// The share of tasks replaced by array chunks and dependents, 0…1; `nil` draws it.
     package var arrayShare: Double?
     /// Whether an array has more chunks than one page of results holds; `nil` draws it.
     package var hasLargeArray: Bool?
@@ -79,9 +79,9 @@ package struct Scenario: Sendable {
     package var softwareChance = 0.0
     /// How likely it is that some tasks have checkpoints, 0…1.
     package var checkpointChance = 0.0
-    /// How many of the tasks have them then, 0…1.
+    /// The share of tasks with checkpoints, in a run that has any, 0…1.
     package var checkpointShare = 0.2
-    /// Whether the folders of some of those tasks are too large to be stored.
+    /// Whether some checkpoint folders are too large to be stored.
     package var hasOversizedCheckpoints = false
     /// How likely it is that an operator drains and resumes nodes during the faults, 0…1.
     package var drainChance = 0.0
@@ -93,11 +93,11 @@ package struct Scenario: Sendable {
     package var rankChance = 0.0
     /// How likely it is that many tasks pause in an outage, 0…1.
     package var pauseChance = 0.0
-    /// How likely it is that tasks wait for starts or single members, or exclude nodes, 0…1.
+    /// How likely it is that tasks depend on starts or array members, or exclude nodes, 0…1.
     package var memberChance = 0.0
-    /// Whether some programs leave processes behind, and some outputs have marks.
+    /// Whether some programs leave processes behind, and some outputs list deleted inputs.
     package var hasLeftovers = false
-    /// Whether the power may go between storing outputs and telling the node.
+    /// Whether power may fail between storing outputs and reporting them to the node.
     package var losesPowerWhileStoring = false
     /// Whether machines lose mounts, have outside users, and fail the members of a sweep.
     package var hasBadMachines = false
@@ -105,7 +105,7 @@ package struct Scenario: Sendable {
     package var mutation: Mutation?
     /// Which signatures packets carry.
     package var signatures: Signatures = .simulated
-    /// Whether containers die with their guard; without, one rule is broken on purpose.
+    /// Whether containers die with their guard; `false` injects a bug.
     package var hasGuard = true
 
     /// Makes a scenario with every other setting at its default.
@@ -115,11 +115,11 @@ package struct Scenario: Sendable {
         self.taskCount = taskCount
     }
 
-    /// The lease of the profile: what lasts longer can break the promises that hang on it.
+    /// The profile's lease length; only longer faults test the invariants that depend on it.
     var leaseLength: Duration { LockConfiguration(profile: profile).leaseLength }
 
-    /// How much longer absences last than in the profile `local`, for which they are given: some
-    /// of them must outlast a lease, whatever the profile.
+    /// The factor on fault durations, which are given for the profile `local`: some must outlast a
+    /// lease in every profile.
     package var absenceScale: Double {
         leaseLength / LockConfiguration(profile: .local).leaseLength
     }

@@ -1,13 +1,13 @@
 import Model
 
-/// What a study wants to know of a run: which program ran where and when, how long claims took.
+/// A study's log of a run: which program ran where and when, and how long claims took.
 struct StudyLog {
     private struct Execution {
         var node: Int
         var from: Int64
-        /// Since when it has run at the node's present speed.
+        /// Since when the program has run at the node's current speed.
         var since: Int64
-        /// How much it still had to do then, in nanoseconds at speed 1.
+        /// The work left at `since`, in nanoseconds at speed 1.
         var left: Double
     }
 
@@ -50,7 +50,7 @@ struct StudyLog {
         gatherings.ended(id.task)
     }
 
-    /// A node has changed its speed: what it runs, and how long each still takes.
+    /// Records a node's new speed; returns the remaining time of each of its containers.
     mutating func changed(
         _ node: Int, from old: Double, to new: Double, at now: Int64
     ) -> [(id: ContainerID, delay: Int64)] {

@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// What clients ask, and what they make of the answers.
+/// Simulated clients' requests, and the checks of the replies.
 extension World {
     /// Asks a node something on a client's behalf.
     func ask(_ machine: Machine, _ request: NodeRequest, for purpose: Clients.Purpose) {
@@ -60,12 +60,12 @@ extension World {
 
     private func submit(_ number: Int) {
         let job = clients.jobs[number]
-        // A dependent that is still refused once all has settled has lost a parent; its client gives up.
+        // A dependent still refused after settling has lost a parent; its client gives up.
         guard !job.isAcknowledged, auditStart == nil || job.spec.dependencies.isEmpty else {
             return
         }
         if checker.isCollected(job.id) {
-            // Its node was away for longer than ended tasks are kept: a repetition is another task.
+            // The task was collected while its node was down: a retry would be a new task.
             return clients.jobs[number].isAcknowledged = true
         }
         if clients.retries { queue.insert(.client(.retry(number)), at: now + 3_000_000_000) }
@@ -75,10 +75,10 @@ extension World {
         ask(machine, .submit(job.spec, id: job.id, ack: job.ack), for: .submit(number))
     }
 
-    /// Whom a submission is sent to.
+    /// The machine to send a submission to.
     ///
-    /// Where ended tasks are dropped after seconds, a client stays
-    /// with its node: a node that was away for longer would bring back what it had taken in.
+    /// With a retention of seconds, retries go to the same node: otherwise a node that was down for
+    /// longer would resurrect the task that it had accepted.
     private func submissionTarget(of job: Job) -> Machine? {
         if let home = job.homes.first(where: { machines[$0].node?.isMember == true }) {
             return machines[home]
@@ -114,7 +114,7 @@ extension World {
                 "\(machine.name) answered request \(request.value) twice", at: now)
         }
         let wait = now - entry.asked
-        // Who leaves waits for its tasks to end, and for a cut to be over.
+        // A leave has no time limit: it waits for tasks to end and partitions to heal.
         if wait > answerMax(for: entry.purpose), entry.purpose != .join, entry.purpose != .leave {
             checker.fail(
                 "\(machine.name) answered request \(request.value) (\(entry.purpose)) late, after "
@@ -123,7 +123,7 @@ extension World {
         checkFeatureGate(request, reply, by: machine)
         checkParentsKnown(request, reply, by: machine)
         checkLimit(on: request, reply, by: machine)
-        // What somebody says of whom nobody hears is good for nothing: the client asks others, too.
+        // Ignore an evicted node's reply, since no peer listens to it; the client asks others.
         guard !machine.isEvicted else { return }
         switch (entry.purpose, reply) {
         case (.submit(let number), .submitted(_, let copies)):
@@ -155,9 +155,9 @@ extension World {
             machine: machine.index, incarnation: machine.incarnation)
     }
 
-    /// A valid task is refused only for a reason that passes; the client then asks again.
+    /// Checks that a valid task is refused only for a transient reason; the client then retries.
     private func refused(_ job: Job, _ refusal: Refusal, by machine: Machine, asked: Int64) {
-        // A node may not have heard of an image yet.
+        // The image's name may not have reached the node yet.
         if refusal.code == .notFound, job.spec.rootfs != .host { return }
         if refusal.code == .notFound, lacksParent(of: job.spec, machine) { return }
         if refusal.code == .conflict, mayRefuse(job, by: machine, asked: asked) { return }
@@ -167,14 +167,13 @@ extension World {
         checker.fail("task \(job.id) was refused by \(machine.name): \(refusal.message)", at: now)
     }
 
-    /// An acknowledgement must be true: that many disks hold the task at this moment.
+    /// Checks that as many disks hold the task as its acknowledgement states.
     private func acknowledged(_ number: Int, copies: Int, by machine: Machine, asked: Int64) {
         let task = clients.jobs[number].id
         clients.jobs[number].isAcknowledged = true
         guard !isStudy else { return }
         let holders = disks.filter { $0.disk[.task, task.value.bytes] != nil }
-        // A disk that was lost since it was submitted may have been among them; what has ended may be
-        // gone.
+        // Skip the check after a disk loss, or if the task has ended and may be collected.
         let isChecked =
             clients.jobs[number].submitted ?? .min > lastLoss && checker.outcome(of: task) == nil
         if isChecked { counts.acknowledgements += 1 }

@@ -1,7 +1,7 @@
 import Cluster
 import Model
 
-/// Containers go their steps; what runs is watched.
+/// Advances the containers' lifecycles, and tracks which ones run.
 extension World {
     func schedule(_ steps: [VirtualRuntime.Step], on machine: Machine) {
         for step in steps { queue.insert(.step(machine.index, step), at: now + step.delay) }
@@ -28,7 +28,7 @@ extension World {
             earlyExits.insert(step.id)
             tell(machine, .container(step.id, .exitedBeforeStop))
         }
-        // In the runner's order: an earlier exit takes back the core's cause, and not this one.
+        // Same order as the runner: `exitedBeforeStop` clears the core's end cause, not this one.
         if let killedBecause { tell(machine, .container(step.id, .killed(because: killedBecause))) }
         if let event = outcome.event { tell(machine, .container(step.id, event)) }
     }
@@ -78,7 +78,7 @@ extension World {
         schedule(steps, on: machine)
     }
 
-    /// An attempt whose program had exited is not moved by the drain or preemption that came after that.
+    /// Checks that an attempt whose program had exited is not shown as drained or preempted.
     func checkEarlyExits(in status: TaskStatus, on machine: Machine) {
         for row in status.attempts
         where earlyExits.contains(ContainerID(task: status.id, token: row.token))

@@ -36,7 +36,7 @@ extension World {
                     boot: boot, configuration: configuration(of: machine), origin: origin,
                     at: machine.clock.local(at: now)))
         } catch {
-            // A person makes another node of it; a copy of what was shut out is shut out, too.
+            // An evicted key cannot start: the machine is replaced later, a duplicate ends now.
             guard !evicted.contains(machine.key.id) else {
                 if machine === impostor { end(machine) }
                 return
@@ -79,7 +79,7 @@ extension World {
         return configuration
     }
 
-    /// Makes rarer what a node sends only to show that it is there.
+    /// Lengthens the intervals of probes, lease renewals and leader quiescence.
     private func scaleProbes(in configuration: inout NodeConfiguration) {
         let (lock, scale) = (configuration.lock, scenario.probeScale)
         configuration.probeScale = scale
@@ -90,26 +90,26 @@ extension World {
             lock.raft.quiescenceInterval * scale, RaftMessage.quiescenceMax)
     }
 
-    /// Each copy runs on a machine that was there for no other.
+    /// A machine's ID; each duplicate gets one that was never used before.
     private func machineID(of machine: Machine) -> MachineID {
         let isCopy = machine.index >= machines.count
         return MachineID(UInt64(machine.index) + 1 + (isCopy ? UInt64(machine.incarnation) : 0))
     }
 
-    /// A copy has the configuration of its original, too.
+    /// A machine's node name; a duplicate has its original's name.
     private func nodeName(of machine: Machine) -> String {
         machines.first { $0.key.id == machine.key.id }?.name ?? machine.name
     }
 
-    /// What the daemons of a machine call their version.
+    /// The version string of a machine's daemon.
     func version(of machine: Machine) -> String {
         machine.isOlder ? World.olderVersion : machine.isNewer ? "next" : SoftwareVersion.text
     }
 
-    /// What a daemon with a lower feature level calls its version.
+    /// The version string of a daemon with a lower feature level.
     static let olderVersion = "previous"
 
-    /// What the daemons of a machine can do.
+    /// The feature level of a machine's daemon.
     func features(of machine: Machine) -> FeatureLevel {
         guard machine.isOlder else { return scenario.features }
         return files.isRollingUpgrade ? .initial : .files
@@ -133,10 +133,10 @@ extension World {
         return spec.files != nil && files.isRollingUpgrade
     }
 
-    /// What the next version writes into records, and this one does not know.
+    /// The extra fields that the next version writes into records.
     private static let newerFields = Array("of the next version".utf8)
 
-    /// Whether the bytes of a record hold them.
+    /// Whether an encoded record contains `newerFields`.
     static func holdsNewerFields(_ bytes: [UInt8]) -> Bool {
         let count = newerFields.count
         guard bytes.count >= count else { return false }
@@ -147,27 +147,27 @@ extension World {
 
     // MARK: Joining
 
-    /// Asks some member for a token; the answer leads on to `join(_:with:by:)`.
+    /// Asks some member for a token; the reply is handled by `join(_:with:by:)`.
     func join(_ machine: Machine) {
         guard let node = machine.node, !node.isMember else { return }
         queue.insert(
             .join(machine.index, instance: machine.instance),
             at: now + World.joinRetryInterval.nanoseconds)
-        // Nobody gives a newcomer the address of a machine that is known to be out of reach for good.
+        // Choose a sponsor on the joiner's side of a permanent partition.
         let members = machines.filter {
             $0.node?.isMember == true && $0.frozenUntil <= now
                 && absentees.contains($0.index) == absentees.contains(machine.index)
         }
         guard !members.isEmpty else { return }
-        // Newcomers spread over those that are there, but not over other newcomers.
+        // Spread joiners over the earlier machines, not over other joiners.
         let inviter = members[random.boots.index(below: min(members.count, machine.index + 1))]
         ask(inviter, .issueToken(lifetime: .seconds(3_600)), for: .token(joiner: machine.index))
     }
 
-    /// How long a newcomer waits before it asks for another token.
+    /// How long a joiner waits before it asks for another token.
     private static let joinRetryInterval: Duration = .seconds(10)
 
-    /// A member has made a token: the newcomer joins with it.
+    /// Makes a machine join with the token that a member has issued.
     func join(_ index: Int, with token: String, by inviter: Machine) {
         ask(place(index), .join(seeds: [inviter.address], token: token), for: .join)
     }
@@ -192,7 +192,7 @@ extension World {
         clients.lost(machine)
     }
 
-    /// Stops a machine: everything that runs on it ends, and its monotonic clock starts anew.
+    /// Stops a machine and all that runs on it, and resets its monotonic clock.
     func reboot(_ machine: Machine) {
         crash(machine)
         for id in machine.runtime.machineCrashed() { liveEnded(id, nil, on: machine) }

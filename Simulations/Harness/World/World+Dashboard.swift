@@ -3,13 +3,13 @@ import Model
 
 /// What the checker remembers to judge the measured use that nodes report of each other.
 struct ReportedUseChecker {
-    /// When a daemon last handled an event under each ID.
+    /// When a daemon last handled an event, by node ID.
     var lastActive: [NodeID: Int64] = [:]
-    /// Every total that was measured under each ID.
+    /// Every usage total that was measured, by node ID.
     var measured: [NodeID: Set<Resources>] = [:]
 }
 
-/// Open dashboards, and the rule that a node's use is either recent and true, or unknown.
+/// Simulates dashboards, and checks that reported usage is recent and true, or unknown.
 extension World {
     /// The age at which a reading must be gone, with room for clock drift.
     private static let readingAgeMax = Duration.seconds(11).nanoseconds
@@ -20,13 +20,13 @@ extension World {
             return
         }
         ask(machine, .nodeUse, for: .nodeUse)
-        // Each node in turn, without a draw that would change the rest of the run.
+        // Round-robin, since a random draw would change the rest of the run.
         let turn = Int(now / scenario.reportInterval.nanoseconds) % machines.count
         guard let shown = machines[turn].node?.id else { return }
         ask(machine, .useHistory(shown, UseQuery(container: nil)), for: .useHistory(shown))
     }
 
-    /// A history is in order, and shows no more than its own node has ever measured.
+    /// Checks that a usage history is ordered, and within what its node has measured.
     func check(_ series: TimeSeries<Resources>, of node: NodeID, by machine: Machine) {
         if node != machine.node?.id { counts.useSamples += series.samples.count }
         let measured = reportedUse.measured[node] ?? []
@@ -42,7 +42,7 @@ extension World {
         checker.fail("\(machine.name) reports a history that node \(node) never had", at: now)
     }
 
-    /// A node is about to handle an event.
+    /// Records a node's activity and usage measurements before it handles an event.
     func noteActivity(_ event: NodeEvent, of machine: Machine) {
         guard let id = machine.node?.id else { return }
         reportedUse.lastActive[id] = now

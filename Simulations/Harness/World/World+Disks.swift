@@ -1,9 +1,9 @@
 import Cluster
 import Model
 
-/// Disks sync, and drivers hear of it: the same queue as the daemon's says in which order.
+/// Simulates disk syncs, and reports them in the order of the daemon's `WriteQueue`.
 extension World {
-    /// Has a disk do what it can do now.
+    /// Starts a disk's next sync, and delivers the replies that are ready.
     func workDisk(of machine: Machine) {
         while let next = machine.disk.next() {
             switch next {
@@ -18,7 +18,7 @@ extension World {
         }
     }
 
-    /// How long it takes from a failed write to the core's hearing of it, while writes go on.
+    /// The longest delay before the core learns of a failed write, while other writes go on.
     private static let hopMax: Duration = .microseconds(300)
 
     func synced(_ machine: Machine, _ instance: UInt64) {
@@ -34,7 +34,7 @@ extension World {
         workDisk(of: machine)
     }
 
-    /// Answers reach the core in the order in which they were given.
+    /// Delivers a disk's reply to the core, keeping replies in order.
     private func tell(_ answer: WriteQueue.Answer, to machine: Machine, at due: Int64) {
         guard !answer.tickets.isEmpty else { return }
         let due = max(due, machine.answersDue)

@@ -2,27 +2,27 @@ package import Cluster
 import Gossip
 package import Model
 
-/// A copy of a machine's disk runs on another machine, with the original or in its absence.
+/// Simulates a duplicate: a second machine that runs from a copy of a node's disk.
 ///
-/// The cluster is to keep to the elder of the two, and the younger to stop; a person then ends what
-/// is left on its machine.
+/// The cluster must keep the daemon that has run longer, and the other must stop; an operator then
+/// cleans up its machine.
 extension World {
-    /// A machine by its number; the one behind the last is the copy's.
+    /// A machine by its index; the index after the last is the duplicate.
     func place(_ index: Int) -> Machine {
         guard index >= machines.count, let impostor else { return machines[index] }
         return impostor
     }
 
-    /// Whether the daemon of a copy runs, or is about to.
+    /// Whether a duplicate's daemon runs, or is about to.
     var isCopyAround: Bool { impostor?.isEnded == false }
 
-    /// Whether a copy's daemon runs, or has run so shortly before that its last answers may be on their
-    /// way: who hears them stops, and is started again.
+    /// Whether a duplicate runs, or stopped so recently that its packets may be in flight and still
+    /// stop another daemon.
     var wasCopyAround: Bool {
         isCopyAround || impostor?.endedAt.map { now - $0 < World.packetDelayMax } ?? false
     }
 
-    /// How long packets are on their way at most, connections that hang included, in nanoseconds.
+    /// The longest packet delay in nanoseconds, including stalled connections.
     private static let packetDelayMax: Int64 = 10_000_000_000
 
     /// Copies a disk, and starts a daemon with it.
@@ -40,7 +40,7 @@ extension World {
         copy.isOlder = original.isOlder
         copy.instance = (impostor?.instance ?? 0) + 1
         copy.incarnation = (impostor?.incarnation ?? 0) + 1
-        // The disk of the copy before is gone, with what it held.
+        // The previous duplicate's disk is lost.
         if impostor != nil { lastLoss = now }
         impostor = copy
         checker.forgets(copy.name)
@@ -58,7 +58,7 @@ extension World {
         return true
     }
 
-    /// The two can't reach each other, nor the copy some of the others.
+    /// Partitions a duplicate from its original and from some other machines.
     private func part(_ copy: Machine, from original: Machine) {
         let some = machines.indices.filter { $0 != original.index && random.incidents.happens(0.3) }
         let end = now + span(.milliseconds(100), .seconds(15))
@@ -66,7 +66,7 @@ extension World {
         cut(from: some + [original.index], to: [copy.index], until: end)
     }
 
-    /// Where the copy stands when the network splits.
+    /// Puts the duplicate on a random side of a partition.
     func addCopy(to group: inout [Int], or others: inout [Int]) {
         guard isCopyAround, let impostor else { return }
         if random.incidents.happens(0.5) {
@@ -76,9 +76,9 @@ extension World {
         }
     }
 
-    /// A daemon ends since another one has its key; there must be one.
+    /// Handles a daemon that stops itself, checking that a duplicate of it exists.
     ///
-    /// Or its disk has not kept that it joined: then a person lets it join again.
+    /// The other valid cause is a failure to persist its join; it is then restarted.
     func stopped(_ machine: Machine, _ reason: String) {
         if reason.contains("the disk refused") {
             crash(machine)
@@ -94,34 +94,33 @@ extension World {
             return checker.fail(
                 "\(machine.name) stopped because of another node's duplicate: \(reason)", at: now)
         }
-        // The copy has lived for longer: a person ends it, and starts the original again.
+        // The duplicate has run longer: an operator stops it, and restarts the original.
         crash(machine)
         restart(machine, after: span(.seconds(1), .seconds(4)))
         if isCopyAround { end(impostor) }
     }
 
-    /// The copy's daemon has ended for good; what it has started ends with its lease, or when a
-    /// person has removed it.
+    /// Stops a duplicate's daemon for good; its containers end with its lease or a purge.
     func end(_ copy: Machine) {
         noteWaiting(for: copy)
         copy.isEnded = true
         copy.endedAt = now
         crash(copy)
-        // What was to start it is void.
+        // Invalidate any pending start.
         copy.instance += 1
         queue.insert(
             .relief(.purge(copy.index, instance: copy.instance)),
             at: now + span(.milliseconds(1), .seconds(10)))
     }
 
-    /// A person removes what is left of an ended copy.
+    /// Removes the containers of a stopped duplicate, as an operator would.
     func purge(_ copy: Machine, _ instance: UInt64) {
         guard copy.instance == instance, copy.isEnded else { return }
         for id in copy.runtime.machineCrashed() { liveEnded(id, nil, on: copy) }
         copy.runtime = VirtualRuntime(seed: random.boots.next())
     }
 
-    /// A copy whose original stays away is found and ended by a person.
+    /// Stops a duplicate whose original stays down, as an operator would.
     func endCopy(of absentees: Set<Int>) {
         guard let impostor, isCopyAround,
             absentees.contains(where: { machines[$0].key.id == impostor.key.id })
@@ -130,7 +129,7 @@ extension World {
         purge(impostor, impostor.instance)
     }
 
-    /// Marks the tasks that may wait for a copy that goes now, until a person forgets its node.
+    /// Marks the tasks that may wait for a stopping duplicate until its node is forgotten.
     private func noteWaiting(for copy: Machine) {
         let members = copy.node?.nodes(at: copy.clock.local(at: now)) ?? []
         let evicted = Set(members.filter { $0.state == .evicted }.map(\.id))
@@ -153,10 +152,10 @@ extension World {
         }
     }
 
-    /// Whether a node may hold a task of which it knows this much.
+    /// Whether a node may hold a task, given the status that it knows.
     ///
-    /// The lock may have granted it what it has not heard of: whatever looked free to it, or in need
-    /// of somebody to close it. A task that still shows an evicted node is free.
+    /// The node may have an unreported grant for any task that looked free to it, or that needed
+    /// closing. A task that still shows an evicted node is free.
     package static func mayHold(_ status: TaskStatus, _ node: NodeID, evicted: Set<NodeID>) -> Bool
     {
         if status.state.isTerminal { return status.isUnconfirmed }

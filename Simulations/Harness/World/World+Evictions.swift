@@ -2,9 +2,9 @@ import Cluster
 import Gossip
 import Model
 
-/// Nodes that a person shuts out, wherever they stand at that moment.
+/// Simulates evictions of nodes, in whatever state they are.
 extension World {
-    /// Somebody asks a member to shut out a machine's node.
+    /// Asks another member to evict a machine's node.
     func evict(_ machine: Machine) -> Bool {
         guard mayLoseDisk, machines.allSatisfy({ !$0.isEvicted }) else { return false }
         let askers = machines.filter { $0 !== machine }
@@ -22,9 +22,9 @@ extension World {
         return true
     }
 
-    /// Some member knows that a node is shut out: the lock has agreed.
+    /// Records an eviction that the lock has committed.
     ///
-    /// The person knows, too, that what waits for the node may run twice from now on.
+    /// From now on, tasks that wait for this node may run twice, which the operator accepts.
     func noteEviction(_ node: NodeID) {
         guard let machine = machines.first(where: { $0.key.id == node }), !machine.isEvicted
         else { return }
@@ -37,14 +37,14 @@ extension World {
         queue.insert(.relief(.replace(machine.index)), at: now + span(.seconds(1), .seconds(20)))
     }
 
-    /// Whether a container may go on beside another one: its node is shut out, and it does not hang
-    /// on the lease.
+    /// Whether a container may run beside another attempt: its node is evicted, and it is not bound
+    /// to the lease.
     func isGivenUp(_ id: ContainerID, on machine: Machine) -> Bool {
         machine.isEvicted && !machine.isBound(id)
     }
 
-    /// A person stops the machine of a node that was shut out or has left, and lets it join as another
-    /// one; a copy of one is ended.
+    /// Wipes the machine of a node that was evicted or has left, and rejoins it as a new node; an
+    /// evicted duplicate is stopped.
     func replace(_ machine: Machine) {
         if machine === impostor {
             if isCopyAround, evicted.contains(machine.key.id) { end(machine) }
@@ -62,7 +62,7 @@ extension World {
         machine.hasLeft = false
         lastWipe = now
         for number in clients.jobs.indices where clients.jobs[number].isCancelWished {
-            // It may have been alone with that wish.
+            // The wiped node may have been the only one to know of the cancel.
             guard checker.outcome(of: clients.jobs[number].id) == nil else { continue }
             clients.jobs[number].isCancelSettled = false
             queue.insert(.client(.cancel(number)), at: now + 1_000_000_000)

@@ -3,7 +3,7 @@ import Model
 
 /// The guard of each machine kills what outlives the lease, whatever the daemon does.
 extension World {
-    /// The daemon's lease ends at another time.
+    /// Sets the guard's deadline to the new end of the lease.
     func arm(_ machine: Machine, until deadline: Instant) {
         if isSlowToShorten(machine), deadline < machine.guardian.deadline ?? deadline { return }
         machine.guardian.arm(until: deadline, at: now)
@@ -11,7 +11,7 @@ extension World {
         if pauses.isOn { armPauser(of: machine, until: deadline) }
     }
 
-    /// A guard that has its deadline says so.
+    /// Confirms the guard's deadline to the node, unless the guard is frozen or lagging.
     func confirmGuard(of machine: Machine, with answer: NodeEvent) {
         guard machine.guardian.frozenUntil <= now, machine.pauser.frozenUntil <= now,
             !isSlowToShorten(machine)
@@ -19,15 +19,15 @@ extension World {
         queue.insert(.tell(machine.index, instance: machine.instance, answer), at: now + 1_000_000)
     }
 
-    /// Whether a guard takes no earlier deadline yet, as one in two does not for the first minute.
+    /// Whether a guard ignores earlier deadlines, as half of the guards do in the first minute.
     ///
-    /// Leases are shortened as soon as the cluster has formed. This makes that last into the incidents.
+    /// Leases are shortened right after the cluster forms; this extends that into the fault phase.
     private func isSlowToShorten(_ machine: Machine) -> Bool {
         !isStudy && faults.has(.guardfreeze) && scenario.profile != .local && now < 60_000_000_000
             && (scenario.seed &+ UInt64(machine.index)) % 2 == 0
     }
 
-    /// Whether a container can be made; without a guard it must not.
+    /// Whether the guard is ready, which creating a container requires.
     func isGuarded(_ machine: Machine) -> Bool {
         guard machine.guardian.isReady(local: machine.clock.local(at: now), at: now) else {
             return false
@@ -44,7 +44,7 @@ extension World {
         queue.insert(.guardDue(machine.index), at: due)
     }
 
-    /// A guard's timer may have come.
+    /// Kills the guard if its deadline has passed, else checks again later.
     func guardDue(_ machine: Machine) {
         machine.guardWatchedUntil = 0
         guard machine.pausedUntil <= now else { return }
@@ -54,24 +54,24 @@ extension World {
         killGuard(of: machine)
     }
 
-    /// A guard ends, by its timer or by force, and the kernel ends what hung on it.
+    /// Ends a guard, by its timer or by force; the kernel then kills its containers.
     func killGuard(of machine: Machine) {
         machine.guardian.die()
         guard scenario.hasGuard else { return }
         schedule(machine.runtime.guardDied(), on: machine)
     }
 
-    /// Whether an incident of the guard also befalls the one that pauses, as half of them do.
+    /// Whether a guard fault also hits the guard of pausing containers, as half of them do.
     var hitsPauser: Bool { pauses.isOn && now % 2 == 0 }
 
-    /// A guard stands still; its timer does not.
+    /// Freezes a guard; its timer keeps running.
     func freezeGuard(of machine: Machine, until end: Int64) {
         machine.guardian.freeze(until: end)
         if hitsPauser { machine.pauser.freeze(until: end) }
         queue.insert(.relief(.thawGuard(machine.index)), at: end)
     }
 
-    /// A guard that has not been killed meanwhile reads what it was sent.
+    /// Thaws a guard that was not killed meanwhile, so that it reads its pending messages.
     func thawGuard(of machine: Machine) {
         thawPauser(of: machine)
         guard machine.guardian.frozenUntil <= now else { return }

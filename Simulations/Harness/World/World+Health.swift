@@ -1,9 +1,9 @@
 import Cluster
 import NodeInspection
 
-/// The rules that a node announces a full disk at once, and that no node shows it for ever.
+/// Checks that a node announces a full disk at once, and that the warning clears in the end.
 extension World {
-    /// The machine has just reported to its node.
+    /// Checks that a node advertises a full disk right after its machine's report.
     func checkAdvertisedDisk(of machine: Machine) {
         guard machine.disk.isFull, machine.frozenUntil <= now,
             machine.node?.advertisesFailingDisk == false
@@ -11,7 +11,7 @@ extension World {
         checker.fail("\(machine.name) does not tell its peers that its disk is full", at: now)
     }
 
-    /// What a node still shows of a member's disk, although all faults are over.
+    /// Describes a member's disk that a node still shows as failing after the faults, if any.
     func unsettledDisk(of member: NodeStatus, shownBy machine: Machine) -> String? {
         guard member.problems?.contains(.diskFailing) == true else { return nil }
         return "\(machine.name) shows the disk of \(member.name) as failing"

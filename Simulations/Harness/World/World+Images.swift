@@ -3,7 +3,7 @@ import Model
 
 /// Images: a few are imported on some machines, and tasks need them on any.
 extension World {
-    /// The node asks something of its machine's image store.
+    /// Performs a node's command on its machine's image store.
     func perform(_ command: ImageStoreCommand, of machine: Machine) {
         let event = machine.images.perform(
             command, library: library, isFull: machine.disk.isFull)
@@ -12,7 +12,7 @@ extension World {
             .tell(machine.index, instance: machine.instance, .image(event)), at: now + delay)
     }
 
-    /// Somebody imports all images, soon.
+    /// Schedules an import of every image.
     func importImages() {
         namedImages = []
         for number in library.images.indices {
@@ -20,12 +20,12 @@ extension World {
         }
     }
 
-    /// Imports an image on some machine, and again on others until one has said yes.
+    /// Imports an image on a random machine, retrying until one accepts.
     func importImage(_ number: Int) {
         guard !namedImages.contains(number) else { return }
         queue.insert(.client(.importImage(number)), at: now + 5_000_000_000)
         let machine = machines[clients.random.index(below: machines.count)]
-        // Nobody gets it from a machine that stays away.
+        // Other nodes could not fetch the image from a machine that stays down.
         guard machine.node?.isMember == true, !absentees.contains(machine.index) else { return }
         let image = library.images[number]
         machine.images.add(image)
@@ -35,7 +35,7 @@ extension World {
             for: .nameImage(number))
     }
 
-    /// The name is on the importing machine's disk: the import goes on to wait for a second copy.
+    /// Once the image's name is durable, makes the import wait for a second copy.
     func imageNamed(_ number: Int, by machine: Machine) {
         namedImages.insert(number)
         queue.insert(.client(.copyImage(number, machine: machine.index)), at: now)
@@ -47,9 +47,9 @@ extension World {
         ask(machine, .copyImage(library.images[number].name), for: .copyImage(number))
     }
 
-    /// An import's count of copies must be true: that many disks hold the image and its name.
+    /// Checks that as many disks hold an image and its name as the import reports.
     func checkCopies(ofImage number: Int, _ copies: Int, by machine: Machine, asked: Int64) {
-        // A disk that was lost meanwhile may have been among them.
+        // A disk that was lost meanwhile may have held a copy.
         guard asked > lastLoss, copies > 1 else { return }
         let image = library.images[number]
         let others = disks.count {
@@ -63,7 +63,7 @@ extension World {
                 + "disks hold it", at: now)
     }
 
-    /// Two upgraded nodes that have the same change of a name and differ about its owner, in words.
+    /// Describes upgraded nodes that agree on an image name's version but not its owner, if any.
     var unsettledImageOwners: String? {
         let upgraded = machines.filter {
             !absentees.contains($0.index) && features(of: $0) >= .schedules
@@ -80,7 +80,7 @@ extension World {
         return nil
     }
 
-    /// A container is made from an image only where all of it is.
+    /// Checks that a container is created only from an image that is complete on its machine.
     func checkImage(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         guard let digest = spec.rootfs.imageDigest, let image = library.image(digest),
             !machine.images.isComplete(image)

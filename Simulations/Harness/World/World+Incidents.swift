@@ -3,29 +3,29 @@ import Model
 
 /// What ends an incident.
 enum Relief {
-    /// A cut from one group to another is taken back.
+    /// A partition from one group to another heals.
     case mend(from: [Int], to: [Int])
-    /// A machine's disk is as it should be again.
+    /// A machine's disk is no longer slow or full.
     case disk(Int)
-    /// A machine that stood still goes on.
+    /// A frozen machine resumes.
     case resume(Int)
-    /// A guard that stood still goes on.
+    /// A frozen guard resumes.
     case thawGuard(Int)
-    /// A time in which nothing may go wrong is over.
+    /// A fault-free period ends.
     case calm
-    /// A person removes what a copy has left.
+    /// An operator removes a stopped duplicate's containers.
     case purge(Int, instance: UInt64)
-    /// A person makes another node of a machine whose node was shut out, or has left.
+    /// An operator rejoins the machine of an evicted or departed node as a new node.
     case replace(Int)
-    /// A person upgrades a daemon that is still older.
+    /// An operator upgrades a daemon that is still older.
     case upgrade(Int)
-    /// Voters that are to be lost have waited for the right moment.
+    /// Retries destroying the quorum, which must wait until all replicas are equal.
     case loseQuorum(looks: Int)
 }
 
-/// What goes wrong in the safety phase, and when it is over.
+/// Injects and ends the faults of the safety phase.
 extension World {
-    /// Something goes wrong, and the next incident is arranged.
+    /// Injects a random fault, and schedules the next incident.
     func incident() {
         guard isSafetyPhase else { return }
         let pause =
@@ -45,7 +45,7 @@ extension World {
         }
     }
 
-    /// How often each kind happens, in relation to the others; what is not here always holds.
+    /// The relative frequency of each kind of fault; unlisted kinds are continuous.
     private static let weights: [FaultKind: Int] = [
         .clog: 3, .partition: 4, .oneway: 3, .reset: 3, .crash: 6, .reboot: 3, .freeze: 4,
         .pause: 2, .slowdisk: 2, .fulldisk: 1, .vanish: 1, .wipe: 1,
@@ -96,7 +96,7 @@ extension World {
     }
 
     func span(_ least: Duration, _ most: Duration) -> Int64 {
-        // Many short ones, some long ones.
+        // Squaring makes most durations short and a few long.
         let share = random.incidents.fraction()
         let range = Double((most - least).nanoseconds) * scenario.absenceScale
         return least.nanoseconds + Int64(share * share * range)
@@ -170,7 +170,7 @@ extension World {
         }
         for victim in victims where victim.pausedUntil <= now && mayBeAbsent(victim) {
             if let id = victim.node?.ask({ $0.id }) {
-                // Its machine lives, and closes its streams: somebody has had one.
+                // The kernel closes a crashed daemon's streams, and one peer notices.
                 let peer = machines[(victim.index + 1) % machines.count]
                 queue.insert(.tell(peer.index, instance: peer.instance, .streamEnded(id)), at: now)
             }
@@ -192,15 +192,15 @@ extension World {
             reboot(machine)
             restart(machine, after: span(.seconds(1), .seconds(20)))
         }
-        // Until all are back nobody replaces a voter whose disk was lost.
+        // A voter whose disk was lost is not replaced until all machines are back.
         if lastWipe != nil { lastWipe = now + Int64(20e9 * scenario.absenceScale) }
         return true
     }
 
-    /// Whether one more machine may be down or stand still.
+    /// Whether one more machine may be down or frozen.
     ///
-    /// In a storm all of them may. Otherwise a majority is always there: only then tasks are
-    /// granted elsewhere while their holder is away, and the rules of leases are put to the test.
+    /// With `isStorm` all may be. Otherwise a majority stays up: only then are tasks granted
+    /// elsewhere while their holder is away, which tests the lease rules.
     func mayBeAbsent(_ machine: Machine) -> Bool {
         guard machine.node != nil else { return false }
         let absent = machines.count { other in
@@ -215,7 +215,7 @@ extension World {
         if wholly { pause(machine) }
     }
 
-    /// What runs on the machine stands still with it, and does no harm meanwhile.
+    /// Freezes a machine; the checker counts its containers as suspended meanwhile.
     private func pause(_ machine: Machine) {
         machine.pausedUntil = machine.frozenUntil
         for id in machine.runtime.ids where machine.runtime[id]?.phase == .running {
@@ -224,9 +224,9 @@ extension World {
         queue.insert(.relief(.resume(machine.index)), at: machine.pausedUntil)
     }
 
-    /// The guard's timer comes first: what outlived its lease does not go on.
+    /// Resumes a frozen machine; guard timers fire first, so containers past their lease die.
     private func resume(_ machine: Machine) {
-        // A machine that was replaced meanwhile has been running for long.
+        // Ignore a stale event, e.g. for a machine that was replaced meanwhile.
         guard machine.pausedUntil == now else { return }
         let local = machine.clock.local(at: now)
         let isOver = machine.guardian.isDue(local: local)
@@ -244,7 +244,7 @@ extension World {
         }
         pauserDue(machine)
         if isOver {
-            // The kernel's timers come first, and nothing of the rest has run yet.
+            // Kernel timers fire before any process runs again.
             machine.guardian.die()
             guard scenario.hasGuard else { return }
             for step in machine.runtime.guardDied() { advance(machine, step) }
@@ -264,7 +264,7 @@ extension World {
 
     private func troubleDisk(of machine: Machine, isFull: Bool) {
         if isFull {
-            // No room at all, or some for a while: then a write may fail and the next one not.
+            // Either all writes fail, or the disk is nearly full and half of them fail.
             let isFlaky = random.incidents.happens(0.5)
             machine.disk.isFull = !isFlaky
             machine.disk.failureShare = isFlaky ? 0.5 : 0

@@ -1,9 +1,9 @@
 import Cluster
 import Model
 
-/// Nodes that a person lets go while tasks run.
+/// Simulates nodes that leave the cluster while tasks run.
 extension World {
-    /// Whether a node is leaving, or has left and is there yet: then no disk is lost or copied.
+    /// Whether a node is leaving, or has left but still runs; no disk is lost or copied then.
     var isAnybodyLeaving: Bool {
         clients.isWaiting(for: .leave) || machines.contains { $0.hasLeft }
     }
@@ -18,13 +18,13 @@ extension World {
         return true
     }
 
-    /// A node says that it has left: its disk may go, and no task with it.
+    /// Handles a completed leave, checking that no task is only on that node's disk.
     func left(_ machine: Machine, asked: Int64) {
         trace.note("\(machine.name) has left", at: now)
         machine.hasLeft = true
         counts.departures += 1
         queue.insert(.relief(.replace(machine.index)), at: now + World.lastAnswerTime)
-        // A disk that was lost meanwhile may have been the one that had its tasks.
+        // A disk that was lost meanwhile may have held the other copy.
         guard asked > lastLoss else { return }
         for job in clients.jobs where job.isAcknowledged && checker.outcome(of: job.id) == nil {
             let holders = machines.filter { $0.disk[.task, job.id.value.bytes] != nil }

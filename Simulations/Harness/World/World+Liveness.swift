@@ -5,9 +5,9 @@ import NodeInspection
 import ProtocolInspection
 import Raft
 
-/// The faults end, first for a majority, then for all: whatever was promised must come true.
+/// The liveness phase: faults end for a majority, then for all, and the cluster must converge.
 extension World {
-    /// Mends what a connected majority needs, and demands that it goes on; then mends the rest.
+    /// Repairs a majority and requires it to converge; then repairs the rest.
     func runLivenessPhase() {
         guard checker.violation == nil else { return }
         absentees = drawAbsentees()
@@ -15,7 +15,7 @@ extension World {
         if !absentees.isEmpty {
             counts.minorities += 1
             run(until: now + World.changeMax)
-            // A change of voters that had begun may need those that just went away.
+            // A voter change in progress may need the machines that just went down.
             if isMajorityPresent { settle() }
             guard checker.violation == nil else { return }
             bringBack()
@@ -35,7 +35,7 @@ extension World {
         checkSettled()
     }
 
-    /// Links open, disks have room, daemons run; a minority stays cut off or dead.
+    /// Heals links and disks and restarts daemons, except that a minority stays cut off or down.
     private func endFaults() {
         isSafetyPhase = false
         lastRepair = now
@@ -60,7 +60,7 @@ extension World {
         where random.incidents.happens(0.5) && machines[index].pausedUntil <= now {
             trace.note("\(machines[index].name) stays away", at: now)
             reboot(machines[index])
-            // What was to start it again is void.
+            // Invalidate any pending restart.
             machines[index].instance += 1
         }
         for machine in machines where machine.node == nil && !absentees.contains(machine.index) {
@@ -87,8 +87,8 @@ extension World {
 
     // MARK: The minority
 
-    /// Some machines without which there is a majority of machines, and of every set of voters that
-    /// anybody believes in.
+    /// Picks machines to keep down, leaving a majority of all machines and of every voter set that
+    /// any node knows.
     private func drawAbsentees() -> Set<Int> {
         guard faults.leavesMinority, machines.count > 2, !isQuorumLost else { return [] }
         let sets = machines.flatMap(voterSets)
@@ -107,11 +107,11 @@ extension World {
         return chosen
     }
 
-    /// How long a change of voters that has begun may take to be written down, in nanoseconds: nobody
-    /// can have noticed before who is away.
+    /// How long a voter change in progress may take to persist, in nanoseconds; no node can detect
+    /// the absentees sooner.
     private static let changeMax: Int64 = 2_000_000_000
 
-    /// Whether a majority of every set of voters that a present node believes in is present.
+    /// Whether every voter set that a present node knows has a majority present.
     private var isMajorityPresent: Bool {
         let here = Set(present.map { machines[$0].key.id })
         return present.flatMap { voterSets(of: machines[$0]) }.allSatisfy { set in
@@ -119,7 +119,7 @@ extension World {
         }
     }
 
-    /// The voters as a machine knows them: its daemon, or else its disk.
+    /// A machine's voter sets, from its daemon or else from its disk.
     private func voterSets(of machine: Machine) -> [[NodeID]] {
         if let node = machine.node { return node.lockVoterSets }
         guard let image = try? RaftImage(restoring: machine.disk.image) else { return [] }

@@ -4,9 +4,9 @@ import Lock
 import Model
 import NodeInspection
 
-/// Disks that are lost, old copies of disks that come back, daemons of another version.
+/// Simulates lost disks, disk rollbacks, and changes of a daemon's version.
 extension World {
-    /// At most one disk is lost at a time, and the voters have time to replace it.
+    /// The minimum nanoseconds between disk losses, so that a lost voter can be replaced.
     private static let lossPause = 20e9
 
     var mayLoseDisk: Bool {
@@ -16,7 +16,7 @@ extension World {
             && areVotersSeated
     }
 
-    /// Whether the cluster has all its voters, and each of them knows it: then one can be lost.
+    /// Whether the voter set is complete and known to all its voters, so that one may be lost.
     private var areVotersSeated: Bool {
         let wanted = VoterChoice.voterCount(among: machines.count)
         let known = machines.map { ($0.key.id, $0.node?.lockVoterSets ?? []) }
@@ -36,7 +36,7 @@ extension World {
         return true
     }
 
-    /// A machine's disk is gone for good: it comes back as another node.
+    /// Wipes a machine's disk, and gives it a new node key.
     func lose(_ machine: Machine) {
         let old = machine.key.id
         // An older member holds back newer features wherever its leave message did not arrive.
@@ -57,10 +57,10 @@ extension World {
         trace.note("\(machine.name) loses its disk", at: now)
     }
 
-    /// An old copy of a disk comes back; when there is none, one is made.
+    /// Restores a machine's disk from its backup, or makes a backup if there is none.
     ///
-    /// The assumption that `Docs/Internals/Safety.md` names is kept: for a while nothing else goes wrong, so
-    /// that a voter hears from others what it has forgotten.
+    /// As `Docs/Internals/Safety.md` assumes, no other fault follows for a while, so that a voter
+    /// can relearn from its peers what it has forgotten.
     func rollBack(_ machine: Machine) -> Bool {
         guard let copy = machine.backup else {
             if machine.node?.isMember == true {
@@ -86,7 +86,7 @@ extension World {
         return true
     }
 
-    /// How long nothing goes wrong once an old copy is in use.
+    /// The fault-free time after a rollback, in nanoseconds.
     private static let calm = 3e9
 
     /// A daemon is stopped, and started with the other version.

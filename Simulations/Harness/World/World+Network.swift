@@ -71,7 +71,7 @@ extension World {
             if let next { queue.insert(.stream(link), at: next) }
             let target = place(network.ends(of: link).to)
             guard packet.receiverInstance == target.instance else {
-                // The receiver was restarted: its new life knows nothing of the connection.
+                // The receiver restarted, and its new instance does not know the connection.
                 return
             }
             receive(packet, by: target, via: .stream)
@@ -83,8 +83,8 @@ extension World {
         return "\(place(ends.from).name)→\(place(ends.to).name)"
     }
 
-    /// What a dying daemon had sent: none, some or all of it arrives yet, link by link in order,
-    /// but without any order towards what its next life sends.
+    /// Delivers a random prefix of a crashed daemon's frames on each link, in order, but unordered
+    /// relative to what its next instance sends.
     func flushStreams(of machine: Machine) {
         for (link, frames) in network.abandonStreams(from: machine.index) {
             let target = network.ends(of: link).to

@@ -5,7 +5,7 @@ import NodeInspection
 import ProtocolInspection
 import Raft
 
-/// What nodes tell people is what the checks look at.
+/// Checks the observations that nodes emit.
 extension World {
     func observe(_ observation: Observation, by machine: Machine) {
         switch observation {
@@ -44,7 +44,7 @@ extension World {
             checkRanks(of: task, on: machine)
             if !isStudy, ranks.owners[task] == nil { checkChange(of: task, on: machine) }
         case .stageEnded(let stage, let id, _):
-            // Sums over nodes would count it twice.
+            // A stage measured twice would be counted twice in cluster-wide sums.
             if !isStudy,
                 machine.stageInstances[stage, default: [:]].updateValue(
                     machine.instance, forKey: id)
@@ -68,7 +68,7 @@ extension World {
         case .memberChanged(let node, .evicted):
             noteEviction(node)
             if machine === impostor, node == machine.key.id {
-                // A person reads why it does nothing any more.
+                // An operator notices the evicted duplicate, and stops it.
                 queue.insert(
                     .relief(.replace(machine.index)), at: now + span(.seconds(1), .seconds(10)))
             }
@@ -77,7 +77,7 @@ extension World {
         }
     }
 
-    /// Looks at confirmed ends, and at tasks with files; the status of any other costs too much.
+    /// Checks a changed task if it has ended or has files; checking all would be too slow.
     private func checkChange(of task: TaskID, on machine: Machine) {
         let isChunk = chunk(task, on: machine) != nil
         guard let node = machine.node, let job = job(owning: task) else { return }
@@ -104,7 +104,7 @@ extension World {
             lackedInputs: treeChecker.lackedInputs(task), by: machine.name, at: now)
     }
 
-    /// The first node that collects a task has kept it for as long as the history's limits say.
+    /// Checks that the first node to collect a task kept it as long as the history limits require.
     private func checkCollection(of task: TaskID, by machine: Machine) {
         guard !checker.isCollected(task) else { return }
         var cap = clients.historyCap
@@ -122,7 +122,7 @@ extension World {
         }
     }
 
-    /// Nothing that was acknowledged leaves a disk before it has ended, nor comes back after.
+    /// Checks that an acknowledged task is not deleted before it ends, nor rewritten afterwards.
     func checkRecords(_ writes: [DurableWrite], by machine: Machine) {
         guard !isStudy else { return }
         for write in writes {
@@ -145,7 +145,7 @@ extension World {
         }
     }
 
-    /// No program is started of which its node knows that it is not wanted any more.
+    /// Checks that a node does not start a task that it knows is canceled.
     func checkStart(of id: ContainerID, on machine: Machine) {
         let owner = arrayChecker.chunk(of: id.task)?.array ?? id.task
         guard machine.node?.task(owner)?.isCancelRequested == true else { return }
@@ -153,7 +153,7 @@ extension World {
             "\(machine.name) started \(id) although it knew that the task was canceled", at: now)
     }
 
-    /// What waits in a node is bounded.
+    /// Checks that every queue in a node is within its bound.
     func checkQueues(of machine: Machine) {
         for queue in machine.node?.queues ?? [] where queue.count > queue.countMax {
             checker.fail(
@@ -162,8 +162,8 @@ extension World {
         }
     }
 
-    /// Which log indices have their tables compared: the encoding of a whole table is not free, and
-    /// the entries that make it are all compared.
+    /// Lock tables are compared only at multiples of this log index: encoding one is costly, and
+    /// all entries are compared anyway.
     private static let lockCheckInterval: UInt64 = 64
 
     /// Compares what a node knows to be committed with what all others knew before it.

@@ -4,17 +4,17 @@ import Model
 import NodeInspection
 import ProtocolInspection
 
-/// A majority of the voters is lost for good, and a person forces a new quorum.
+/// Simulates the permanent loss of most voters, after which an operator forces a new quorum.
 ///
-/// A forced quorum knows only what the task table knows. So the voters are lost at a moment when
-/// they know nothing that the others lack, and then every promise holds without an exception.
+/// A forced quorum is rebuilt from the task table alone. So the voters are lost only when they know
+/// nothing that the others lack; then every invariant must still hold.
 extension World {
-    /// How long to wait for such a moment between two looks, in nanoseconds.
+    /// The interval between checks for a safe moment to lose the quorum, in nanoseconds.
     private static let lookInterval: Int64 = 100_000_000
-    /// How often to look.
+    /// How often to check for a safe moment before giving up.
     private static let looksMax = 30
 
-    /// Destroys a majority of the voters, with the leader, as soon as the moment is right.
+    /// Destroys a majority of the voters, including the leader, once all tables are in sync.
     func loseQuorum(looks: Int = 0) {
         guard isSafetyPhase, mayLoseDisk, machines.allSatisfy({ !$0.isEvicted }) else { return }
         guard let leader = machines.first(where: \.isLeader), isEverythingShared,
@@ -50,7 +50,7 @@ extension World {
         return machines.dropFirst().allSatisfy { $0.node?.tableBytes() == table }
     }
 
-    /// The person tries one member after another; all but one refuse.
+    /// Asks one member after another to force a new quorum; all but one refuse.
     func recoverLock() {
         guard isQuorumLost else { return }
         queue.insert(.client(.recoverLock), at: now + 500_000_000)
@@ -58,7 +58,7 @@ extension World {
         ask(machine, .recoverLock, for: .recoverLock)
     }
 
-    /// A new quorum stands; faults go on when the other members have had time to follow it.
+    /// Records the new quorum; faults resume once the other members had time to follow it.
     func lockRecovered() {
         trace.note("the lock is recovered", at: now)
         isQuorumLost = false
@@ -69,7 +69,7 @@ extension World {
 }
 
 extension Machine {
-    /// Whether its node has entered a generation that it forces, but not yet begun that one's log.
+    /// Whether the node has forced a new generation, but still has the previous one's log.
     func hasFormerLog(_ committed: FencingToken) -> Bool {
         committed.generation != committedSeen.generation && committedSeen.index > 1
             && committed.index >= committedSeen.index

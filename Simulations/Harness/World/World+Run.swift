@@ -2,17 +2,17 @@ package import Cluster
 import Gossip
 package import Model
 
-/// What came of a run.
+/// The result of a run.
 package struct RunReport: Sendable {
     /// The seed.
     package var seed: UInt64
-    /// The first broken promise, if any.
+    /// The first violated invariant, if any.
     package var violation: Violation?
     /// The hash of all events and effects.
     package var traceHash: UInt64
     /// What was counted.
     package var counts: Counts
-    /// What went wrong in it.
+    /// The faults that were enabled.
     package var faults: Faults
     /// Virtual seconds from the beginning to the end.
     package var seconds: Double
@@ -37,8 +37,7 @@ extension World {
         return world.report
     }
 
-    /// Runs the scenario for what real nodes write: all packets that were sent, and the rows that are
-    /// on the disks in the end.
+    /// Runs the scenario to capture real encodings: all packets, and the final disk rows.
     package static func record(
         _ scenario: Scenario
     ) -> (packets: [[UInt8]], rows: [DurableImage.Row]) {
@@ -98,7 +97,7 @@ extension World {
 
     // MARK: Phases
 
-    /// The first machine founds, the others join it by token; nothing goes wrong yet.
+    /// Bootstraps the cluster on the first machine and joins the others, without faults.
     package func form(within limit: Duration = .seconds(120)) {
         start(machines[0], bootstrapping: true)
         run(until: now + 500_000_000)

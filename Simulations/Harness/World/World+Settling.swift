@@ -4,22 +4,21 @@ import Model
 import NodeInspection
 import ProtocolInspection
 
-/// What must hold once nothing goes wrong any more.
+/// The convergence checks after the faults have ended.
 extension World {
-    /// Whether every task has ended for good, nothing runs, and all nodes that are there know the
-    /// same.
+    /// Whether every task has ended for good, nothing runs, and all present nodes agree.
     var isSettled: Bool {
-        // What no node has shown as ended is not settled; this is much cheaper than asking all.
+        // Cheap first check: a task that no node has shown as ended is not settled.
         let isAnyOpen = clients.jobs.contains { job in
             checker.outcome(of: job.id) == nil && !job.mayWaitForCopy && !isExcused(job)
         }
         return !isAnyOpen && unsettled == nil
     }
 
-    /// The machines that must have settled: all, or those that the minority has left alone.
+    /// The machines that must settle: all except the absent minority.
     private var present: [Machine] { machines.filter { !absentees.contains($0.index) } }
 
-    /// What is not settled yet, in words; cheap checks come first.
+    /// Describes what is not settled yet, if anything; cheap checks come first.
     private var unsettled: String? {
         for machine in present {
             guard let node = machine.node else { return "\(machine.name) is down" }
@@ -48,7 +47,7 @@ extension World {
 
     private func unsettled(_ job: Job) -> String? {
         if isExcused(job) { return nil }
-        // Who has closed it as canceled need not say by whose wish.
+        // A task closed as canceled need not show the cancel request.
         if let disk = job.cancelDisk, !isAway(disk), checker.outcome(of: job.id) != .canceled {
             for machine in present {
                 guard let status = machine.node?.task(job.id), !status.isCancelRequested else {
@@ -79,8 +78,8 @@ extension World {
         return nil
     }
 
-    /// Whether there is nothing to be said against what a machine knows of a job; much cheaper than
-    /// to ask for all of it.
+    /// Whether a machine shows a job as ended, with nothing left to check; much cheaper than
+    /// fetching its status.
     private func isShownAsEnded(_ job: Job, by machine: Machine) -> Bool {
         !job.mustShowNewerFields(unlessAway: isAway) && machine.node?.hasEnded(job.id) == true
     }
@@ -88,20 +87,20 @@ extension World {
     /// Whether nodes drop ended tasks within this run.
     var isCollecting: Bool { clients.shortestKeeping < .seconds(600) }
 
-    /// Whether nobody who is there can be expected to bring the task to its end.
+    /// Whether the present nodes cannot be expected to finish the task.
     func isExcused(_ job: Job) -> Bool {
         if !job.disks.isEmpty, job.disks.allSatisfy({ isAway($0) }) { return true }
         if isExcusedByParent(job) { return true }
         guard !absentees.isEmpty else { return false }
-        // A task that waits for its node may wait for one that is away; a client that stays with
-        // its node may wait for it, too.
+        // A task with the `wait` policy may wait for an absent node, and so may a client that
+        // retries only on one node.
         if job.spec.onPartition == .wait { return true }
         if let count = job.spec.ranks?.count,
             count > RankWorkload.nodeCount(for: job.spec, among: present.count)
         {
             return true
         }
-        // The others may know an absent node as older, and then refuse what it lacks.
+        // Nodes may know an absent node as older, and refuse features that it lacks.
         if !job.isAcknowledged, isBeyondOlderNodes(job.spec) { return true }
         return !job.isAcknowledged && isCollecting
             && job.machine.map { absentees.contains($0) } ?? false
@@ -146,7 +145,7 @@ extension World {
         return unsettledImageOwners
     }
 
-    /// The first task about which two nodes disagree, in words.
+    /// Describes the first task about which two nodes disagree.
     private func difference(_ left: Machine, _ right: Machine) -> String {
         for job in clients.jobs {
             let here = left.node?.task(job.id)
@@ -159,7 +158,7 @@ extension World {
         return ", although every task has the same status"
     }
 
-    /// Fails with what is not settled.
+    /// Reports a violation if the cluster has not converged.
     func checkSettled() {
         guard checker.violation == nil, let unsettled else { return }
         let minority = absentees.sorted().map { machines[$0].name }.joined(separator: ", ")
@@ -168,7 +167,7 @@ extension World {
                 + unsettled, at: now)
     }
 
-    /// Goes on until everything that was asked so far is answered, and fails with what never is.
+    /// Runs until all requests so far are answered; one that times out is a violation.
     func checkAnswers() {
         let last = RequestID(lastRequest)
         let start = now
@@ -183,7 +182,7 @@ extension World {
         }
     }
 
-    /// How long an answer may take, in nanoseconds; some first wait for a tree, within a bound.
+    /// The reply timeout in nanoseconds; longer for requests that first wait for a file tree.
     func answerMax(for purpose: Clients.Purpose) -> Int64 {
         let treeWait: Duration =
             switch purpose {

@@ -4,7 +4,7 @@ import NodeInspection
 
 /// Submitters and priorities in the workload, and the check of the shares that nodes keep.
 ///
-/// That no task starves is checked with all others: each must end once the faults are over.
+/// Starvation is covered by the check that all tasks end after the faults.
 extension World {
     private static let submitters = ["ana", "ana", "ana", "ben", "cy", nil]
     private static let priorities: [Int32] = [0, 0, 0, 0, 1, -1, -1_000, 1_000]
@@ -19,7 +19,7 @@ extension World {
         job.spec.priority = World.priorities[random.index(below: World.priorities.count)]
     }
 
-    /// What a node has added up for each submitter is what its table shows.
+    /// Checks a node's running totals per submitter against a recount of its table.
     func checkShares(of machine: Machine) {
         guard let node = machine.node, node.hasLease else { return }
         let (kept, recounted) = node.reservationsBySubmitter

@@ -3,20 +3,20 @@ import Model
 
 /// What the checker remembers of the measurements that one daemon was given.
 struct UseRecord {
-    /// The daemon's life; the record is void in any other.
+    /// The daemon instance that this record is valid for.
     var instance: UInt64 = 0
     /// The containers that were last reported as using all the CPU of the node.
     var saturating: [ContainerID] = []
-    /// Whether one of them ran when the node last asked the lock.
+    /// Whether a saturating container ran when the node last requested claims.
     var wasBusyWhenAsking = false
-    /// Grants that came while the node was busy, for a request that it made while it was busy, and what
+    /// Claims both requested and granted while the node was busy, each with the containers that
     /// kept it busy.
     var grantedWhileBusy: [ContainerID: [ContainerID]] = [:]
-    /// When each claim was granted whose container has not been measured.
+    /// The grant time of each claim whose container has not been measured.
     var unmeasured: [ContainerID: Int64] = [:]
-    /// The containers that named no resources, by array or program.
+    /// The containers that set no resource limits, by array or program.
     var unsized: [String: Set<ContainerID>] = [:]
-    /// Whether a task was preemptible, in any life: a preemptor is not under slow start.
+    /// Whether any instance ran a preemptible task; preemptors are exempt from slow start.
     var hadPreemptible = false
 
     mutating func begin(instance: UInt64) {
@@ -32,7 +32,7 @@ extension World {
     func measureContainers(of machine: Machine) {
         let capacity = scenario.capacity(of: machine.index)
         let busy = machine.runtime.ids.filter { isBusy($0, on: machine) }
-        // Odd machines are like nodes that cannot measure.
+        // Odd-numbered machines model nodes that cannot measure.
         let idle = machine.runtime.ids.filter {
             scenario.namesNoLimits && machine.index.isMultiple(of: 2)
                 && machine.runtime[$0]?.phase == .running && !busy.contains($0)
@@ -42,7 +42,7 @@ extension World {
         }
         machine.use.begin(instance: machine.instance)
         let use = Resources(cpuMillis: capacity.cpuMillis, memoryBytes: capacity.memoryBytes / 2)
-        // The node counts only what it holds a claim for; it is killing the others.
+        // The node counts only containers whose claims it holds; it is killing the others.
         machine.use.saturating = busy.filter { machine.runtime[$0]?.endCause == nil }
         for id in busy + idle { machine.use.unmeasured[id] = nil }
         let uses = (busy + idle).map {
@@ -53,7 +53,7 @@ extension World {
         displaceOne(of: busy, using: use.memoryBytes, on: machine)
     }
 
-    /// Has a busy program give way to a task beside it that named its memory, in one attempt of four.
+    /// Kills a busy program for a neighbour with a memory limit, in one attempt of four.
     private func displaceOne(of busy: [ContainerID], using bytes: UInt64, on machine: Machine) {
         let hasNamed = machine.runtime.ids.contains {
             machine.runtime[$0]?.phase == .running && !busy.contains($0)
@@ -87,9 +87,9 @@ extension World {
         }
     }
 
-    /// A node that knows its CPU to be used up may claim a task to close it, but not to run it.
+    /// Checks that a node does not run a task that it claimed while its CPU was saturated.
     ///
-    /// The exception is a task that may preempt all that use the CPU, and it starts once they have ended.
+    /// The exception is a task that may preempt all busy tasks, and starts once they have ended.
     func checkRoom(for id: ContainerID, on machine: Machine) {
         guard let busy = machine.use.grantedWhileBusy[id],
             busy.contains(where: {
@@ -99,7 +99,7 @@ extension World {
         checker.fail("\(machine.name) took \(id) while its tasks use all its CPU", at: now)
     }
 
-    /// Slow start: a node has one new, unmeasured task for each core, and two for each earlier one of its kind.
+    /// Checks slow start: one new, unmeasured task per core, plus two per earlier task of its kind.
     func checkSlowStart(of spec: TaskSpec, _ id: ContainerID, on machine: Machine) {
         if spec.isPreemptible { machine.use.hadPreemptible = true }
         guard machine.use.instance == machine.instance, spec.unnamedLimits == .all,

@@ -6,28 +6,27 @@ import Model
 
 /// A cluster in virtual time: the production core on virtual networks, disks, clocks, containers.
 ///
-/// One thread; events are ordered by (time, sequence), and every choice descends from the seed.
-/// The world performs effects and decides nothing, like the daemon's driver.
+/// Single-threaded; events are ordered by (time, sequence), and the seed determines every choice.
+/// Like the daemon's driver, the world performs effects and decides nothing.
 package final class World {
-    /// What can happen.
     enum Event {
-        /// A node wants `.deadlineReached`.
+        /// A node's deadline is due.
         case wake(Int)
-        /// Something for a node's ears only, in one life of it.
+        /// Delivers an event to a node, unless its daemon has restarted since.
         case tell(Int, instance: UInt64, NodeEvent)
         /// A datagram arrives.
         case datagram(Packet, to: Int)
-        /// It is time to look at a link's stream.
+        /// A link's stream may have a frame to deliver.
         case stream(Int)
-        /// A frame of a connection that its sender did not outlive arrives.
+        /// A stream frame arrives after its sender has crashed.
         case orphan(Packet, to: Int)
         /// A disk has synced.
         case synced(Int, instance: UInt64)
-        /// The driver hears what became of writes.
+        /// The results of disk writes reach the driver.
         case answered(Int, instance: UInt64, WriteQueue.Answer)
-        /// A container goes a step further.
+        /// A container takes its next lifecycle step.
         case step(Int, VirtualRuntime.Step)
-        /// A blob store goes a step further.
+        /// A blob store operation takes its next step.
         indirect case blobs(Int, instance: UInt64, BlobStep)
         /// The driver's clock and pressure reports are due.
         case report(Int, instance: UInt64)
@@ -35,15 +34,15 @@ package final class World {
         case start(Int, instance: UInt64)
         /// A daemon without a cluster tries to join.
         case join(Int, instance: UInt64)
-        /// What is outside of an absent daemon looks after its lease.
+        /// The guard's deadline may be due.
         case guardDue(Int)
-        /// So does the guard that pauses.
+        /// The deadline of the guard of pausing containers may be due.
         case pauserDue(Int)
-        /// A daemon's runner asks that guard what it has frozen.
+        /// A daemon's runner asks the guard of pausing containers which ones it has frozen.
         case findFrozen(Int, instance: UInt64)
-        /// Something goes wrong.
+        /// A fault is injected.
         case incident
-        /// Something that went wrong is over.
+        /// A fault ends.
         case relief(Relief)
         /// A client does something.
         case client(ClientStep)
@@ -53,11 +52,11 @@ package final class World {
         case time(TimeWorkload.Step)
     }
 
-    /// What the run consists of.
+    /// The run's parameters.
     package let scenario: Scenario
-    /// The machine on which a copy of one of their disks runs, or did last.
+    /// The current or last duplicate: a machine that runs from a copy of another's disk.
     var impostor: Machine?
-    /// What goes wrong in it.
+    /// The run's faults and their severity.
     package internal(set) var faults: Faults
     /// Virtual time in nanoseconds.
     package internal(set) var now: Int64 = 0
@@ -65,7 +64,7 @@ package final class World {
     var machines: [Machine] = []
     var reportedUse = ReportedUseChecker()
     var network: VirtualNetwork
-    /// What must hold at every step.
+    /// Checks the invariants at every step.
     package internal(set) var checker = Checker()
     var outputChecker: OutputChecker
     var treeChecker = TreeChecker()
@@ -92,44 +91,43 @@ package final class World {
     /// The images that tasks may need.
     let library: ImageLibrary
     var namedImages: Set<Int> = []
-    /// The hash of everything that happened, and where its lines go.
+    /// The hash of all events and effects, and the sink for trace lines.
     package var trace = Trace()
     /// What the run counts.
     package internal(set) var counts = Counts()
     var random: WorldRandom
     var isSafetyPhase = false
     var lastRequest: UInt64 = 0
-    /// Whether the run is a study: then neither a trace is kept nor what tasks are said to be
-    /// checked, which other runs are for.
+    /// Whether the run is a study, which skips the trace and the checks of task statuses.
     var isStudy = false
-    /// What a study wants to know.
+    /// The measurements for a study.
     var log = StudyLog()
     /// Nodes that were lost with their disk.
     var lostNodes: [NodeID] = []
-    /// When a disk was last lost, an old copy of one came back, or somebody was to be evicted.
+    /// When a disk was last lost or rolled back, or a node was asked to leave or be evicted.
     var lastWipe: Int64?
-    /// When a disk last went, or went back, with what it held.
+    /// When data was last lost through a wiped or rolled-back disk.
     var lastLoss: Int64 = .min
     /// When the faults ended, or the absent machines came back.
     var lastRepair: Int64 = 0
     /// Since when every tree that has survived must be readable through any node.
     var auditStart: Int64?
-    /// Nothing goes wrong before then.
+    /// No fault is injected before this time.
     var calmUntil: Int64 = 0
-    /// Whether the lock waits for a person to force a new quorum; nothing else goes wrong meanwhile.
+    /// Whether the lock waits for an operator to force a new quorum; no faults occur meanwhile.
     var isQuorumLost = false
-    /// Who stays away in the first part of the liveness phase.
+    /// The machines that stay down or cut off in the first part of the liveness phase.
     var absentees: Set<Int> = []
-    /// The nodes that were shut out for good.
+    /// The evicted nodes.
     var evicted: Set<NodeID> = []
-    /// Every packet that was sent, when somebody wants them.
+    /// Every packet that was sent; `nil` unless recording.
     var recorded: [[UInt8]]?
-    /// Room for the effects of an event.
+    /// A reusable buffer for the effects of an event.
     private var effects: [NodeEffect] = []
 
     /// The machines' port for gossip.
     static let port: UInt16 = 7_946
-    /// How often in a row a node may ask to be woken at once.
+    /// How often in a row a node's next deadline may already be due.
     private static let spinMax = 1_000
 
     /// Builds the machines; nothing runs yet.
@@ -186,7 +184,7 @@ package final class World {
 
     // MARK: The loop
 
-    /// Handles events until `end`, or until a promise is broken, or `stop` says so.
+    /// Handles events until `end`, a violation, or `stop` returning true.
     package func run(until end: Int64, stop: () -> Bool = { false }) {
         while checker.violation == nil, let due = queue.firstTime, due <= end, !stop() {
             guard let (time, event) = queue.popFirst() else { break }
@@ -201,7 +199,7 @@ package final class World {
         switch event {
         case .wake(let index): wake(place(index))
         case .tell(let index, let instance, var event):
-            // A daemon reads its clock on its own thread, so no reading waits for it to thaw.
+            // The daemon reads its own clock, so a reading deferred by a freeze is taken anew.
             if case .wallClock = event { event = .wallClock(place(index).clock.wall(at: now)) }
             if place(index).instance == instance { tell(place(index), event) }
         case .datagram(let packet, let target):
@@ -234,9 +232,9 @@ package final class World {
         }
     }
 
-    // MARK: The node's ears
+    // MARK: Events
 
-    /// Hands an event to a node, performs its effects, and looks when it wants to be woken.
+    /// Hands an event to a node, performs its effects, and schedules its next deadline.
     func tell(_ machine: Machine, _ event: NodeEvent) {
         guard machine.node != nil else { return }
         if machine.frozenUntil > now {
@@ -257,7 +255,7 @@ package final class World {
             if case .stop(let reason) = effect { ending = reason }
             perform(effect, of: machine)
         }
-        // The room that they took is used again.
+        // Reuse the buffer.
         pending.removeAll(keepingCapacity: true)
         effects = pending
         if let ending, machine.node != nil { stopped(machine, ending) }
@@ -285,7 +283,7 @@ package final class World {
         queue.insert(.wake(machine.index), at: due)
     }
 
-    /// A real daemon would burn a core: a deadline that has come must be taken off.
+    /// Checks that a node advances a deadline that is due; a real daemon would busy-loop.
     private func checkSpin(_ machine: Machine, _ event: NodeEvent, _ deadline: Instant?) {
         guard case .deadlineReached = event, let deadline,
             deadline <= machine.clock.local(at: now)
@@ -300,7 +298,7 @@ package final class World {
         }
     }
 
-    // MARK: The node's hands
+    // MARK: Effects
 
     private func perform(_ effect: NodeEffect, of machine: Machine) {
         switch effect {
@@ -325,7 +323,7 @@ package final class World {
         case .logCopy(let container, let command):
             copyLog(container, command, on: machine)
         case .measure(let id, _):
-            // Nothing is used in this world.
+            // The simulator does not model this measurement.
             queue.insert(
                 .tell(machine.index, instance: machine.instance, .measured(id, nil)),
                 at: now + 1_000_000)
@@ -344,13 +342,13 @@ package final class World {
                 at: now + 1_000)
         case .checkSystemFiles(let paths): checkSystemFiles(paths, on: machine)
         case .keepKey:
-            break  // Nobody renews a key in this world.
+            break  // The simulator never rotates keys.
         case .reply(let request, let reply):
             replied(request, reply, by: machine)
         case .observe(let observation):
             observe(observation, by: machine)
         case .stop:
-            break  // As the daemon does it: once all that the event asked for is done.
+            break  // Handled after the event's other effects, as in the daemon.
         }
     }
 
@@ -380,7 +378,7 @@ package final class World {
     }
 }
 
-/// Independent sequences for independent choices, so that a change of one leaves the others.
+/// Separate generators per kind of choice, so that changing one leaves the others.
 struct WorldRandom {
     var boots: SeededGenerator
     var disks: SeededGenerator
@@ -396,7 +394,7 @@ struct WorldRandom {
 }
 
 extension Scenario {
-    /// What a node gives to tasks.
+    /// The resources that a node offers to tasks.
     func capacity(of index: Int) -> Resources {
         index < capacities.count ? capacities[index] : capacity
     }

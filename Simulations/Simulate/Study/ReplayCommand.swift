@@ -142,7 +142,7 @@ struct ReplayCommand: AsyncParsableCommand {
         String(URL(fileURLWithPath: file).lastPathComponent.prefix { $0 != "." })
     }
 
-    /// The cluster's size: what the options leave open follows from the header.
+    /// The cluster's size from the options, or else from the trace's header.
     private func size(of log: SWFLog) throws -> (nodes: Int, cores: Int) {
         func processors(per count: Int?) -> Int? {
             guard let all = log.processorCount, let count else { return nil }

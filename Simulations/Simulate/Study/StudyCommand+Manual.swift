@@ -1,7 +1,7 @@
 import SimulationHarness
 
 extension StudyCommand {
-    /// What `--help` says of study files.
+    /// The `--help` text on study files.
     static var manual: String {
         """
         Example: simulate study delay.yaml --set tasks=100 --seeds 1

@@ -3,7 +3,7 @@ import Foundation
 import Glibc
 import SimulationHarness
 
-/// `simulate study`: answers a question that a file asks.
+/// `simulate study`: runs the study that a YAML file describes.
 struct StudyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "study",
@@ -59,7 +59,7 @@ struct StudyCommand: AsyncParsableCommand {
         URL(fileURLWithPath: file).deletingPathExtension().lastPathComponent
     }
 
-    /// What the file asks for, with the changes of the command line.
+    /// The study file's plan, with the command line's overrides.
     private func plan() throws -> StudyPlan {
         do {
             let studyFile = StudyFile(path: file)

@@ -3,16 +3,16 @@ import SimulationHarness
 
 /// Reads a study file: YAML, as `Docs/Studies.md` describes it.
 struct StudyFile {
-    /// The file as it was named.
+    /// The file's path, as given.
     let path: String
 
     /// How large a file may be, in bytes.
     static let sizeBytesMax = 1 << 20
     /// How many plots a study asks for at most.
     static let plotsMax = 40
-    /// How many policies it compares at most.
+    /// How many policies a study compares at most.
     static let policiesMax = PlotStyle.seriesMax
-    /// How many parameters it sets, or varies, at most.
+    /// How many parameters a study sets, or sweeps, at most.
     static let parametersMax = 32
 
     private static let keys = [
@@ -52,9 +52,9 @@ struct StudyFile {
         return plan
     }
 
-    /// Reads what a plan names after the command line has changed it, and checks the whole again.
+    /// Reloads a plan's traces and validates it again, after command-line overrides.
     ///
-    /// - Throws: A `StudyFileError` that names the file; the plan is of no use then.
+    /// - Throws: A `StudyFileError` that names the file; the plan is unusable then.
     func complete(_ plan: inout StudyPlan) throws {
         plan.traces = try traces(of: plan)
         if let problem = StudyFile.problem(of: plan) {
@@ -62,7 +62,7 @@ struct StudyFile {
         }
     }
 
-    /// Recorded tasks, by the paths that name them: below the study's own folder.
+    /// The contents of the plan's trace files, by their paths relative to the study file.
     private func traces(of plan: StudyPlan) throws -> [String: String] {
         let named =
             plan.parameters.filter { $0.name == "trace" }.map(\.value)
@@ -94,13 +94,13 @@ struct StudyFile {
 
     // MARK: Parts
 
-    /// What tables show when a file does not say it.
+    /// The measures shown when a file lists none.
     static let usualMeasures: [Measure] = [
         .jain, .waitMean, .waitP50, .waitP99, .responseP95, .slowdownMean, .slowdownP99,
         .lockRequests, .claimsWasted, .messages,
     ]
 
-    /// Policies: each as it is, or with a name in front that the report uses.
+    /// Parses the policies, each optionally with a label for the report.
     private static func policies(_ node: StudyNode) throws -> [StudyPlan.Setting] {
         var policies: [StudyPlan.Setting] = []
         for part in try node.list(max: policiesMax) {
@@ -126,7 +126,7 @@ struct StudyFile {
         }
         return try entries.map { name, value in
             try checkName(name, value)
-            // A list in YAML is a list with commas to a parameter.
+            // A YAML list becomes a comma-separated parameter value.
             let text = try value.texts(max: StudyPlan.valuesMax).joined(separator: ",")
             try check(name, text, value)
             return StudyPlan.Setting(name: name, value: text)
@@ -178,7 +178,7 @@ struct StudyFile {
         }
     }
 
-    /// A value without variables is tried at once, so that the failure names its line.
+    /// Validates a value without variables right away, so that the error names its line.
     private static func check(_ name: String, _ value: String, _ node: StudyNode) throws {
         guard !value.contains("$") else { return }
         var study = FairnessStudy()
@@ -210,7 +210,7 @@ struct StudyFile {
         }
     }
 
-    /// What keeps a plan's runs from being made, in words; `nil` when nothing does.
+    /// Why a plan cannot be run; `nil` if it can.
     private static func problem(of plan: StudyPlan) -> String? {
         guard plan.runCount <= StudyPlan.runsMax else {
             return "needs more than \(StudyPlan.runsMax) runs; use fewer values, policies or seeds"

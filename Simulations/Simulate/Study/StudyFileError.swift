@@ -1,4 +1,4 @@
-/// What is wrong with a study file: where, what about, and what would be right.
+/// An error in a study file, with its location, cause and remedy.
 struct StudyFileError: Error, CustomStringConvertible {
     /// The file.
     var file: String

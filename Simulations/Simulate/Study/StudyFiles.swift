@@ -3,16 +3,16 @@ import SimulationHarness
 
 /// The files that a report consists of.
 struct StudyFiles {
-    /// Where they go.
+    /// The output folder.
     let folder: URL
 
-    /// Tells people where they are.
+    /// The message that lists the written files.
     static func written(to path: String) -> String {
         let folder = URL(fileURLWithPath: path).relativePath
         return "written: \(folder)/report.html, results.json, results.csv, plots/"
     }
 
-    /// Writes them all; plots of earlier reports are taken away.
+    /// Writes all files of a report, removing the plots of earlier reports.
     func write(_ report: StudyReport) throws {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .prettyPrinted, .withoutEscapingSlashes]

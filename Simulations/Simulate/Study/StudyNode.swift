@@ -1,16 +1,16 @@
 import Yams
 
-/// A part of a study file, which knows where it stands and what it is called.
+/// A YAML node of a study file, with its location and key path for error messages.
 struct StudyNode {
     /// The file.
     let file: String
-    /// What it is called: `plots[2].y`, say; nothing for the whole file.
+    /// The key path, such as `plots[2].y`; empty for the root.
     let subject: String
     private let node: Node
-    /// Where its key stands: a list or a mapping begins on the line after it.
+    /// The line of the node's key; a list or a mapping itself begins on the next line.
     private let keyLine: Int?
 
-    /// The whole of a file.
+    /// Parses a file's text into its root node.
     init(file: String, text: String) throws {
         let root: Node?
         do { root = try Yams.compose(yaml: text) } catch let error as YamlError {
@@ -29,7 +29,7 @@ struct StudyNode {
         self.keyLine = keyLine
     }
 
-    /// What is wrong here.
+    /// Makes an error located at this node.
     func failure(_ message: String) -> StudyFileError {
         StudyFileError(
             file: file, line: keyLine ?? node.mark?.line,
@@ -57,7 +57,7 @@ struct StudyNode {
         }
     }
 
-    /// The entries of a mapping that knows these names only.
+    /// The entries of a mapping, rejecting keys that are not in `allowed`.
     func entries(of allowed: [String]) throws -> [String: StudyNode] {
         let entries = try entries()
         for (name, value) in entries where !allowed.contains(name) {
@@ -71,9 +71,9 @@ struct StudyNode {
 
     // MARK: Lists and values
 
-    /// Tells whether it is a list.
+    /// Whether the node is a list.
     var isList: Bool { node.sequence != nil }
-    /// Tells whether it is a mapping.
+    /// Whether the node is a mapping.
     var isMapping: Bool { node.mapping != nil }
 
     /// The parts of a list, of which there is at least one.
@@ -97,7 +97,7 @@ struct StudyNode {
             throw failure("must be a single value")
         }
         let text = scalar.string
-        // What is written as '' is meant to be empty.
+        // A quoted '' is a valid empty value.
         let isQuoted = [.singleQuoted, .doubleQuoted].contains(scalar.style)
         guard isQuoted || (!text.allSatisfy(\.isWhitespace) && node.null == nil) else {
             throw failure("has no value")
@@ -120,7 +120,7 @@ struct StudyNode {
         return number
     }
 
-    /// A number from 0.
+    /// A non-negative number.
     func number() throws -> Double {
         let text = try text()
         guard let number = Double(text), number.isFinite, number >= 0 else {
@@ -129,7 +129,7 @@ struct StudyNode {
         return number
     }
 
-    /// One of a few words.
+    /// The meaning of the value, which must be one of `words`.
     func word<Word>(of words: [(name: String, meaning: Word)]) throws -> Word {
         let text = try text()
         guard let word = words.first(where: { $0.name == text }) else {
@@ -139,7 +139,7 @@ struct StudyNode {
         return word.meaning
     }
 
-    // MARK: Failures of the language
+    // MARK: YAML errors
 
     private static func failure(_ error: YamlError, in file: String) -> StudyFileError {
         switch error {

@@ -3,13 +3,13 @@ import SimulationHarness
 /// Reads one entry of a study file's `plots`.
 struct StudyPlotReader {
     let node: StudyNode
-    /// The rest of the file.
+    /// The plan read from the rest of the file.
     let plan: StudyPlan
 
     private enum Kind: String, CaseIterable {
         case lines, dots, distribution, imbalance, nodes, timeline
 
-        /// Which keys it takes besides those that all take.
+        /// The keys that this kind of plot accepts besides `commonKeys`.
         var keys: [String] {
             switch self {
             case .lines: ["x", "y", "series", "x-scale", "y-scale", "relative"]
@@ -85,7 +85,7 @@ struct StudyPlotReader {
         }
     }
 
-    /// Colours are policies, unless something else is asked for or policies are rows.
+    /// The default series: the policy, except for timelines and when policies are the rows.
     private func usualSeries(_ kind: StudyFigure.Kind) -> String? {
         switch kind {
         case .dots(let rows, _): rows == StudyPlan.policyName ? nil : StudyPlan.policyName
@@ -100,7 +100,7 @@ struct StudyPlotReader {
         try node.word(of: plan.dimensions.map { ($0.name, $0.name) })
     }
 
-    /// `slope`, or `slope / latency`.
+    /// Parses an x axis such as `slope` or `slope / latency`.
     private func quotient(_ node: StudyNode) throws -> StudyFigure.Quotient {
         let text = try node.text()
         let parts = text.split(separator: "/").map {

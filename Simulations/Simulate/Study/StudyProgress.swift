@@ -4,7 +4,7 @@ import Glibc
 import SimulationHarness
 import Synchronization
 
-/// How far a study is: a bar on a terminal, a line for each run elsewhere.
+/// Shows a study's progress: a bar on a terminal, otherwise a line per run.
 final class StudyProgress: @unchecked Sendable {
     private struct State {
         var runs = 0
@@ -12,7 +12,7 @@ final class StudyProgress: @unchecked Sendable {
     }
 
     private let isTerminal: Bool
-    /// Runs in all, and those that were there at the beginning.
+    /// The total number of runs, and how many were already stored.
     private let total: Int
     private let known: Int
     private let weight: Double
@@ -23,11 +23,11 @@ final class StudyProgress: @unchecked Sendable {
 
     private static let barWidth = 28
 
-    /// Begins to show.
+    /// Starts showing progress.
     ///
     /// - Parameters:
-    ///   - total: All runs of the study.
-    ///   - trials: Those that are still to be done.
+    ///   - total: The number of runs in the study.
+    ///   - trials: The runs still to be done.
     init(total: Int, trials: [StudyTrial]) {
         isTerminal = isatty(STDERR_FILENO) == 1
         self.total = total
@@ -51,7 +51,7 @@ final class StudyProgress: @unchecked Sendable {
         say("\(known + runs)/\(total)  \(words)\(rest.map { "  (\($0) left)" } ?? "")\n")
     }
 
-    /// Shows no more.
+    /// Stops and erases the progress bar.
     func end() {
         guard isTerminal else { return }
         timer?.cancel()
@@ -67,7 +67,7 @@ final class StudyProgress: @unchecked Sendable {
         say("\r\u{1B}[K\(bar)  \(runs)/\(total) runs\(rest.map { "  \($0) left" } ?? "")")
     }
 
-    /// The time left, if runs take as long as those before, by what they have to simulate.
+    /// The estimated time left, extrapolated from the weight of the finished runs.
     private var rest: String? {
         let done = state.withLock { $0.weight }
         guard done > 0, done < weight else { return nil }
@@ -77,8 +77,8 @@ final class StudyProgress: @unchecked Sendable {
         return "about \(Format.fixed(seconds / 3_600, 1)) h"
     }
 
-    /// About how long a run takes, in no unit: every node of the whole core hears of every task, and a
-    /// reference scheduler has no core.
+    /// A run's relative cost: in the whole core every node processes every task, while a reference
+    /// scheduler has no core.
     private static func weight(of trial: StudyTrial) -> Double {
         let tasks = Double(trial.study.drawnTaskCount)
         guard case .policy = trial.study.policy.kind else { return tasks * 0.03 }

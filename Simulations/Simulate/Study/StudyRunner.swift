@@ -4,7 +4,7 @@ import Foundation
 import Glibc
 import SimulationHarness
 
-/// Does what a study still lacks, over all cores.
+/// Performs a study's missing runs on all cores.
 struct StudyRunner {
     let plan: StudyPlan
     let folder: URL
@@ -29,17 +29,17 @@ struct StudyRunner {
         return report
     }
 
-    /// Runs all that is not in the results file yet.
+    /// Performs the runs that are not in the results file yet.
     ///
     /// - Returns: All runs of the study.
-    /// - Throws: A `StudyFileError` when the results file does not take them, a failure with exit
-    ///   code 1 when a run broke a promise.
+    /// - Throws: A `StudyFileError` if the results file cannot be written; exit code 1 if a run
+    ///   violates an invariant.
     func run() async throws -> StudyOutcome {
         for note in plan.traceNotes { say("\(note)\n") }
         let behaviour = StudyTrial.behaviour
         let store = try StudyStore(
             path: folder.appendingPathComponent(StudyRunner.fileName).relativePath)
-        // A policy may not care for what is varied: such runs are the same, and one is enough.
+        // A policy may not use a swept variable; such cells share one run.
         var cells: [String: [Int]] = [:]
         var records: [(cell: Int, record: StudyRecord)] = []
         var missing: [StudyTrial] = []
@@ -84,7 +84,7 @@ struct StudyRunner {
         return StudyOutcome(plan: plan, behaviour: behaviour, records: records)
     }
 
-    /// How the program behaves in runs like those of each cell; those that are alike are tried once.
+    /// A behaviour digest per cell, from a probe run; cells with equal probes share one.
     private func behaviours(of trials: [StudyTrial], _ common: UInt64) async -> [Int: UInt64] {
         var names: [Int: String] = [:]
         var probes: [String: StudyTrial] = [:]
@@ -100,7 +100,7 @@ struct StudyRunner {
         return names.compactMapValues { digests[$0] }
     }
 
-    /// Ctrl-C ends between two lines of the results file, and says how to go on.
+    /// Handles Ctrl-C: exits between two writes to the results file, and prints how to resume.
     private func interruption(
         of store: StudyStore, total: Int
     ) -> any DispatchSourceSignal {

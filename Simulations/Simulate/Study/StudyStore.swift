@@ -3,23 +3,23 @@ import Glibc
 import SimulationHarness
 import Synchronization
 
-/// The results file of a study: a line of JSON for each run that is finished, and never changed.
+/// A study's append-only results file, with a line of JSON for each finished run.
 ///
-/// A run that was cut off leaves at most half a line, which the next opening drops.
+/// An interrupted write leaves at most a partial line, which the next open removes.
 final class StudyStore: Sendable {
     /// The file.
     let path: String
-    /// What was there when it was opened, by its keys.
+    /// The records that the file held when it was opened, by key.
     let records: [String: StudyRecord]
     private let descriptor: Mutex<Int32>
 
     /// How long a line may be, in bytes.
     static let lineBytesMax = 4 << 20
 
-    /// Opens the file, or makes it.
+    /// Opens or creates the file.
     ///
-    /// - Throws: A `StudyFileError` when another process has it, when it can't be read or written,
-    ///   or when a line that is whole is none of ours; the file is unchanged then.
+    /// - Throws: A `StudyFileError` if another process has locked it, if it can't be read or
+    ///   written, or if a complete line is not a record; the file is unchanged then.
     init(path: String) throws {
         self.path = path
         let descriptor = open(path, O_RDWR | O_CREAT | O_APPEND | O_CLOEXEC, 0o644)
@@ -50,7 +50,7 @@ final class StudyStore: Sendable {
 
     deinit {
         descriptor.withLock {
-            // A program that is just being started has the file, too, until it begins.
+            // Unlock explicitly: a forked child shares the descriptor until it calls exec.
             flock($0, LOCK_UN)
             close($0)
         }
@@ -58,7 +58,7 @@ final class StudyStore: Sendable {
 
     /// Adds a run; it is on disk when this returns.
     ///
-    /// - Throws: A `StudyFileError` when the disk does not take it; the file is as it was before.
+    /// - Throws: A `StudyFileError` if the write fails; the file is unchanged then.
     func append(_ record: StudyRecord) throws {
         var line = try StudyStore.encoder.encode(record)
         line.append(UInt8(ascii: "\n"))
@@ -68,14 +68,14 @@ final class StudyStore: Sendable {
             guard written == line.count, fsync(descriptor) == 0 else {
                 let isCut = (0..<line.count).contains(written)
                 let cause = isCut ? "no space for a complete line" : StudyStore.cause
-                // The next line would go on where half a one ends.
+                // Remove the partial line, or the next record would be appended to it.
                 _ = ftruncate(descriptor, length)
                 throw StudyStore.failure(path, "cannot write to the file: \(cause)")
             }
         }
     }
 
-    /// Performs something between two runs' lines, never within one.
+    /// Performs `action` while no line is being written.
     func undisturbed(_ action: () -> Void) {
         descriptor.withLock { _ in action() }
     }

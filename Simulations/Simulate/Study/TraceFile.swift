@@ -3,12 +3,12 @@ import SimulationHarness
 
 /// Reads a file with recorded tasks, which gzip may have compressed.
 struct TraceFile {
-    /// Where it is.
+    /// The file's path.
     let path: String
-    /// How large it may be once it is decompressed, in bytes.
+    /// The largest allowed size after decompression, in bytes.
     var sizeBytesMax = 256 << 20
 
-    /// Its text.
+    /// Reads the file's text.
     ///
     /// - Throws: A `StudyFileError` that names the file.
     func text() throws -> String {
@@ -21,7 +21,7 @@ struct TraceFile {
             throw failure("is UTF-16; convert it with iconv -f UTF-16 -t UTF-8")
         }
         if let text = String(data: data, encoding: .utf8) { return text }
-        // Only the comments of that format have anything but numbers, and old ones are Latin-1.
+        // Tolerate invalid UTF-8 in SWF: only its comments have text, and old ones are Latin-1.
         let text = String(decoding: data, as: UTF8.self)
         guard SWFLog.describes(text, path: path) else { throw failure("is not valid UTF-8") }
         return text
@@ -49,7 +49,7 @@ struct TraceFile {
             "gzip cannot decompress it; is the file complete, and gzip installed?")
         guard (try? file.seek(toOffset: 0)) != nil, (try? gzip.run()) != nil else { throw problem }
         let data = Result { try content(of: output.fileHandleForReading) }
-        // This ends a gzip that has more to write.
+        // Closing the pipe ends a gzip that has more to write.
         try? output.fileHandleForReading.close()
         gzip.waitUntilExit()
         if case .success = data, gzip.terminationStatus != 0 { throw problem }

@@ -1,10 +1,7 @@
 /// One axis of a plot: which values it holds, and where they lie.
 struct Axis {
-    /// How an axis counts.
     enum Scale: Hashable {
-        /// Evenly.
         case linear
-        /// By powers of ten.
         case logarithmic
     }
 
@@ -17,24 +14,24 @@ struct Axis {
     /// The least value, and the greatest.
     let low: Double
     let high: Double
-    /// In rising order.
+    /// The ticks in ascending order.
     let ticks: [Tick]
     /// Where the least value lies in the drawing, and where the greatest does.
     let start: Double
     let end: Double
     private let scale: Scale
 
-    /// What counts as zero where zero has no place.
+    /// The stand-in for zero on a logarithmic axis.
     static let smallest = 1e-6
 
-    /// An axis that holds some values.
+    /// Makes an axis that covers `values`.
     ///
     /// - Parameters:
-    ///   - values: Those that are to be seen; others than finite ones are passed over.
-    ///   - scale: How it counts.
+    ///   - values: The values to show; non-finite ones are ignored.
+    ///   - scale: Linear or logarithmic.
     ///   - isTight: Whether the ends are the values themselves and not the ticks around them.
-    ///   - start: Where the least value lies.
-    ///   - end: Where the greatest lies.
+    ///   - start: The coordinate of the least value.
+    ///   - end: The coordinate of the greatest value.
     init(
         holding values: [Double], _ scale: Scale, isTight: Bool, from start: Double, to end: Double
     ) {
@@ -48,7 +45,7 @@ struct Axis {
         }
     }
 
-    /// Where a value lies; outside values lie at the ends.
+    /// A value's coordinate, clamped to the ends of the axis.
     func place(_ value: Double) -> Double {
         let kept = min(max(value, low), high)
         let share: Double
@@ -68,7 +65,7 @@ struct Axis {
         var high = values.max() ?? 1
         if !isTight, low >= 0, low < 0.6 * high { low = 0 }
         if high - low < max(high.magnitude, low.magnitude, smallest) * 1e-9 {
-            // A single value stands in the middle.
+            // Centre a single value.
             let room = max(high.magnitude * 0.1, 1e-3)
             (low, high) = (low - room, high + room)
         }
@@ -86,7 +83,7 @@ struct Axis {
         return (low, high, ticks)
     }
 
-    /// A round number that a span holds about five times.
+    /// A round tick step that divides `span` into about five parts.
     private static func step(over span: Double) -> Double {
         var decade = 1.0
         while decade * 10 <= span { decade *= 10 }
@@ -94,7 +91,7 @@ struct Axis {
         return [0.1, 0.2, 0.5, 1, 2].map { $0 * decade }.first { span / $0 <= 6.5 } ?? decade
     }
 
-    /// Powers of ten, with twos and fives between; where that would be too few, round numbers.
+    /// Ticks at 1, 2 and 5 times the powers of ten, or linear ticks for a narrow range.
     private static func logarithmic(_ values: [Double]) -> (Double, Double, [Tick]) {
         let positive = values.filter { $0 > 0 }
         let low = max(positive.min() ?? 1, smallest)
@@ -117,7 +114,7 @@ struct Axis {
         return (low, high, ticks)
     }
 
-    /// With as many digits as tell neighbours apart.
+    /// A tick's label, with enough digits to differ from its neighbours.
     private static func label(_ value: Double, step: Double) -> String {
         var digits = 0
         var scaled = step

@@ -1,7 +1,7 @@
 /// A plot of estimates, one row for each thing that was measured.
 ///
-/// Source: Cleveland, "The Elements of Graphing Data" (1985): places along a common line are read
-/// more exactly than lengths of bars.
+/// Source: Cleveland, "The Elements of Graphing Data" (1985): positions on a common scale are read
+/// more accurately than bar lengths.
 package struct DotPlot: Sendable {
     /// An estimate of one row.
     package struct Dot: Hashable, Sendable {
@@ -11,7 +11,7 @@ package struct DotPlot: Sendable {
         package var series: Int
         /// The estimate.
         package var value: Double
-        /// How far the true value may be from it; 0 when that is not known.
+        /// Half the width of the confidence interval; 0 if unknown.
         package var halfWidth: Double
 
         /// Makes a dot.
@@ -25,15 +25,15 @@ package struct DotPlot: Sendable {
 
     /// What the rows are called, from the top.
     package var rows: [String]
-    /// What the legend says, and the numbers of the colours.
+    /// Each series' legend label and colour index.
     package var series: [(name: String, style: Int)]
     /// The estimates.
     package var dots: [Dot]
     /// What is measured, with its unit.
     package var title: String
-    /// Whether it counts by powers of ten.
+    /// Whether the axis is logarithmic.
     package var isLogarithmic = false
-    /// Between which numbers estimates and intervals lie, whatever they say.
+    /// The range to which confidence intervals are clamped.
     package var bounds = -Double.greatestFiniteMagnitude ... .greatestFiniteMagnitude
 
     private static let rowHeight = 30.0
@@ -57,7 +57,7 @@ package struct DotPlot: Sendable {
             names: series, rowLabels: rows, depth: rowHeight * Double(max(1, rows.count)))
         let values = dots.flatMap { dot in
             let (low, high) = ends(of: dot)
-            // A margin may be many times the value: that can't be shown by powers of ten.
+            // On a log axis, limit the interval to a factor of ten around the value.
             return isLogarithmic
                 ? [max(low, dot.value / 10), min(high, 10 * dot.value)] : [low, high]
         }

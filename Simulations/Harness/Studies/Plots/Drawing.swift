@@ -1,10 +1,10 @@
-/// A drawing in SVG, for a page or for a file of its own.
+/// An SVG drawing, to embed in a page or to save as a file.
 package struct Drawing: Sendable {
-    /// Its size in units of the drawing; a page scales it to its column.
+    /// The size in SVG units; a page scales the drawing to its column.
     package var width: Double
     /// See `width`.
     package var height: Double
-    /// What it shows, for those who can't see it.
+    /// The description for screen readers.
     package var label: String
     /// Its elements.
     package var elements: [String] = []
@@ -14,7 +14,7 @@ package struct Drawing: Sendable {
         "<svg \(attributes)>\n\(elements.joined(separator: "\n"))\n</svg>"
     }
 
-    /// A file that brings its style along.
+    /// A standalone SVG file with its style embedded.
     package var file: String {
         """
         <svg xmlns="http://www.w3.org/2000/svg" \(attributes)>
@@ -51,13 +51,13 @@ package struct Drawing: Sendable {
                 + "\(Markup.escaped(text))</text>")
     }
 
-    /// A number with one digit behind the point, or none.
+    /// Formats a number with at most one decimal place.
     static func number(_ value: Double) -> String {
         let text = Format.fixed(value, 1)
         return text.hasSuffix(".0") ? String(text.dropLast(2)) : text
     }
 
-    /// About how wide a text is in the page's font at this size; rather too much.
+    /// A generous estimate of a text's width in the page's font at this size.
     static func width(of text: String, size: Double) -> Double {
         Double(text.count) * size * 0.62
     }
@@ -65,7 +65,7 @@ package struct Drawing: Sendable {
 
 /// Text within HTML and SVG.
 enum Markup {
-    /// A text with what would be markup taken for text.
+    /// Escapes the characters that have a meaning in markup.
     static func escaped(_ text: String) -> String {
         var escaped = ""
         for character in text {

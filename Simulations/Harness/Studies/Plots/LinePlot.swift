@@ -2,11 +2,11 @@
 package struct LinePlot: Sendable {
     /// A point of a line.
     package struct Point: Hashable, Sendable {
-        /// Where it lies.
+        /// The horizontal value.
         package var x: Double
-        /// How high it lies.
+        /// The vertical value.
         package var y: Double
-        /// How far the true height may be from it; 0 when that is not known or not worth showing.
+        /// Half the width of the confidence interval of `y`; 0 if unknown or not shown.
         package var halfWidth: Double = 0
 
         /// Makes a point.
@@ -40,16 +40,16 @@ package struct LinePlot: Sendable {
     package var xTitle: String
     /// What y means, with its unit.
     package var yTitle: String
-    /// Whether x counts by powers of ten.
+    /// Whether the x axis is logarithmic.
     package var isLogarithmicX = false
-    /// Whether y does.
+    /// Whether the y axis is logarithmic.
     package var isLogarithmicY = false
-    /// Between which heights points and bands lie, whatever they say.
+    /// The y range to which the bands are clamped.
     package var bounds = -Double.greatestFiniteMagnitude ... .greatestFiniteMagnitude
-    /// A height that the y axis is to hold, besides those of the points.
+    /// Values that the y axis must cover besides the points.
     package var yExtra: [Double] = []
 
-    /// The most points that a line is marked at; more of them are a curve.
+    /// Lines with more points than this are drawn without markers.
     private static let markersMax = 12
     private static let depth = 270.0
 
@@ -69,7 +69,7 @@ package struct LinePlot: Sendable {
             from: frame.left, to: frame.right)
         let heights = points.flatMap { point in
             let (low, high) = ends(of: point)
-            // A margin may be many times the value: that can't be shown by powers of ten.
+            // On a log axis, limit the interval to a factor of ten around the value.
             return isLogarithmicY
                 ? [max(low, point.y / 10), min(high, 10 * point.y)] : [low, high]
         }

@@ -8,7 +8,7 @@ struct PlotFrame {
     private static let rowHeight = 20.0
     private static let sampleWidth = 26.0
 
-    /// The area of the marks.
+    /// The edges of the plot area.
     let left: Double
     let right = PlotFrame.width - 18
     let top: Double
@@ -17,12 +17,12 @@ struct PlotFrame {
     let height: Double
     private let legend: [(name: String, style: Int, x: Double, y: Double)]
 
-    /// Room for marks.
+    /// Lays out the frame around a plot area.
     ///
     /// - Parameters:
-    ///   - names: What the legend says, with the number of each style; none with one name alone.
+    ///   - names: The legend's labels and style indices; a single name gets no legend.
     ///   - rowLabels: Labels at the left that need more room than numbers do.
-    ///   - depth: The height of the area of the marks.
+    ///   - depth: The height of the plot area.
     init(names: [(name: String, style: Int)], rowLabels: [String] = [], depth: Double) {
         let widest = rowLabels.map { Drawing.width(of: $0, size: PlotFrame.nameSize) }.max()
         left = widest.map { min($0 + 20, 260) } ?? 70

@@ -3,13 +3,13 @@ package enum PlotStyle {
     /// How many series a plot tells apart.
     package static let seriesMax = 12
 
-    /// Colours on light paper, after Paul Tol's and Okabe and Ito's for all kinds of eyes.
+    /// Colour-blind-safe colours for the light theme, after Paul Tol, and Okabe and Ito.
     private static let light = [
         "#0b6fb8", "#d1495b", "#2e8b57", "#a86f00", "#7a4fb5", "#008299", "#b3478f", "#7d5a3c",
         "#5a6570", "#4c6b00", "#c2541b", "#3f51b5",
     ]
 
-    /// The same on dark paper.
+    /// The series colours for the dark theme.
     private static let dark = [
         "#5db3ee", "#f2808e", "#6fce98", "#e2b64f", "#b795ea", "#4fc6d8", "#e88fc8", "#c9a27f",
         "#a9b4c0", "#a8c957", "#f29a66", "#98a5f0",
@@ -17,7 +17,7 @@ package enum PlotStyle {
 
     private static let dashes = ["", "7 3", "2 3", "10 3 2 3", "14 3", "5 2 1 2"]
 
-    /// Variables for paper, ink and series.
+    /// The CSS variables for background, text and series colours.
     package static var variables: String {
         """
         :root { color-scheme: light dark; \(lightVariables) }
@@ -36,7 +36,7 @@ package enum PlotStyle {
         colours.enumerated().map { "--c\($0): \($1);" }.joined(separator: " ")
     }
 
-    /// The rules of marks and texts.
+    /// The CSS rules for marks and text.
     package static var rules: String {
         let series = light.indices.map { number in
             let dash = dashes[number / 2 % dashes.count]
@@ -55,7 +55,7 @@ package enum PlotStyle {
             """
     }
 
-    /// All that a file of its own needs.
+    /// The complete CSS for a standalone SVG file.
     static var file: String {
         variables + "\ntext { font-family: system-ui, 'DejaVu Sans', sans-serif; }\n"
             + ".paper { fill: var(--paper); }\n" + rules

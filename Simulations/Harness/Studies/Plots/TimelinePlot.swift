@@ -12,7 +12,7 @@ package struct TimelinePlot: Sendable {
         package var end: Double
         /// The number of its colour.
         package var style: Int
-        /// What is shown when it is pointed at.
+        /// The tooltip.
         package var title: String
     }
 
@@ -65,7 +65,7 @@ package struct TimelinePlot: Sendable {
         return drawing
     }
 
-    /// The names that fit: with many nodes every second one, or fewer.
+    /// The row labels, thinned out to fit when there are many nodes.
     private func labels(lane: Double, gap: Double) -> [String] {
         let height = lane * Double(lanes.reduce(0, +)) / Double(max(1, rows.count)) + gap
         let every = max(1, Int((13 / height).rounded(.up)))

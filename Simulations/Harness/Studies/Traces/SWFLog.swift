@@ -10,7 +10,7 @@ package struct SWFLog: Sendable {
     struct Record: Sendable {
         var submitted: Double?
         var runTime: Double?
-        /// Those that it was given, else those that it asked for.
+        /// The allocated processors, or else the requested ones.
         var processors: Int?
         var requestedTime: Double?
         var kibibytesPerProcessor: Double?
@@ -33,7 +33,7 @@ package struct SWFLog: Sendable {
     package static let processorsMax = 100_000_000
     /// The largest number in any field; a submit time may be Unix time.
     private static let numberMax = 1e15
-    /// How much of a field an error repeats, in bytes.
+    /// How much of a field an error message quotes, in bytes.
     private static let quoteSizeBytesMax = 40
 
     private static let fieldNames = [
@@ -84,7 +84,7 @@ package struct SWFLog: Sendable {
         1_024 * (records.lazy.compactMap(\.kibibytesPerProcessor).max() ?? 0)
     }
 
-    /// Takes the machine's size from a header line; any other comment is for people.
+    /// Reads the machine's size from a header line, and ignores other comments.
     private mutating func read(comment: Bytes) throws(StudyError) {
         let parts = comment.split(separator: UInt8(ascii: ":"), maxSplits: 1)
         guard parts.count == 2 else { return }

@@ -1,12 +1,12 @@
 package import Model
 
-/// Tasks that somebody has recorded, as text.
+/// A recorded workload, parsed from text.
 ///
-/// Beside the Standard Workload Format (`SWFLog`), two are known.
-/// CSV: `submit,cpu,memory,duration,user`, a task each line: seconds, cores,
-/// bytes (or with K, M, G, T), seconds, a name; a first line with these words may stand before them.
-/// Sparrow's: `submit n mean t1 … tn`, a job each line: seconds, how many tasks, seconds on average,
-/// seconds each. Empty lines and lines that begin with `#` are passed over.
+/// Besides the Standard Workload Format (`SWFLog`), two formats are supported. CSV has an optional
+/// header and one task per line, `submit,cpu,memory,duration,user`: seconds, cores, bytes (or with
+/// K, M, G, T), seconds, a name. Sparrow's has one job per line, `submit n mean t1 … tn`: seconds,
+/// task count, mean seconds, seconds per task. Empty lines and lines that begin with `#` are
+/// skipped.
 package struct StudyTrace: Sendable {
     /// A line: tasks that are submitted together.
     package struct Job: Hashable, Sendable {
@@ -14,13 +14,13 @@ package struct StudyTrace: Sendable {
         package var submitted: Int64
         /// How long its tasks run, in nanoseconds.
         package var services: [Int64]
-        /// What each of its tasks asks for; `nil` for what the study says.
+        /// What each of the job's tasks asks for; `nil` uses the study's value.
         package var demand: Resources?
         /// Who submits it; empty when nobody is named.
         package var user: String
         /// How long its tasks may run, in nanoseconds, if that was recorded.
         package var timeout: Int64?
-        /// On how many nodes each of its tasks runs; `nil` for what the study says.
+        /// On how many nodes each of the job's tasks runs; `nil` uses the study's value.
         package var nodeCount: Int?
 
         /// Makes a job.
@@ -34,9 +34,9 @@ package struct StudyTrace: Sendable {
 
     /// The jobs in the order of their submission.
     package private(set) var jobs: [Job] = []
-    /// How many tasks they have together.
+    /// The number of tasks in all jobs.
     package private(set) var taskCount = 0
-    /// For people: how much is replayed, and what was left out or changed.
+    /// Notes for the report: how much is replayed, and what was left out or changed.
     package private(set) var notes: [String] = []
 
     /// How many tasks a trace may have.
@@ -103,7 +103,7 @@ package struct StudyTrace: Sendable {
         try keep(taken, of: jobs.count, changes)
     }
 
-    /// Makes these sorted jobs the trace's, timed from the first.
+    /// Stores the sorted jobs, with times relative to the first.
     private mutating func keep(
         _ taken: [Job], of count: Int, _ changes: TraceChanges
     ) throws(StudyError) {

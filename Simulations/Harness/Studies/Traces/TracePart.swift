@@ -2,9 +2,9 @@ import Model
 
 /// The part of a trace that a study replays.
 package struct TracePart: Hashable, Sendable {
-    /// How long after the trace's first submission it begins.
+    /// The part's start, counted from the trace's first submission.
     package var start = Duration.zero
-    /// For how long jobs are submitted in it; zero for up to the end.
+    /// The part's length; zero extends to the end of the trace.
     package var length = Duration.zero
     /// How many jobs it has at most; 0 for all.
     package var jobCountMax = 0
@@ -12,7 +12,7 @@ package struct TracePart: Hashable, Sendable {
     /// Makes the part that is the whole trace.
     package init() {}
 
-    /// Whether a job belongs to it.
+    /// Whether a job belongs to the part.
     ///
     /// - Parameters:
     ///   - offset: When the job is submitted, after the trace's first.
@@ -26,11 +26,11 @@ package struct TracePart: Hashable, Sendable {
 
 /// What becomes of a recorded job that had more cores than a node has.
 package enum WideJobs: String, CaseIterable, Sendable, StudyValue {
-    /// It becomes the fewest equal tasks that fit; they need not run at the same time.
+    /// Split the job into the fewest equal tasks that fit, which run independently.
     case split
-    /// It becomes one task on the fewest nodes that it fits.
+    /// Run the job as one task on the fewest nodes that it fits.
     case ranks
-    /// It is left out.
+    /// Leave the job out.
     case drop
 
     /// `split`, `ranks` or `drop`.
