@@ -18,14 +18,14 @@ extension Node {
         membership.members.map { ($0.id, $0.name) }
     }
 
-    /// The membership view, in order of node IDs.
+    /// The member list, in order of node IDs.
     package func nodes(at now: Instant) -> [NodeStatus] {
         StatusReport.members(
             membership, lock, dispatcher.scheduler.holders, isActive: lifecycle.takesWork,
             ownTroubles: troubles(at: now))
     }
 
-    /// Who is at the other end of a stream, by the ID of the key that it has proven.
+    /// The membership status of a stream's peer, by the ID of its authenticated key.
     package func standing(ofKey key: NodeID) -> StreamStanding { membership.standing(ofKey: key) }
 
     /// The join tokens that this node has issued and that have not expired.
@@ -48,16 +48,16 @@ extension Node {
         }?.name
     }
 
-    /// Whether every member has a level of features.
+    /// Whether every member supports a feature level.
     package func isOpen(_ level: FeatureLevel) -> Bool { content.features.isOpen(level) }
 
-    /// Whether every program of this node has ended, and what it has left is stored and copied.
+    /// Whether all of this node's programs have ended, and their results are stored and copied.
     package var hasSavedAll: Bool { executor.supervisor.isAllSaved }
 
     /// Whether the lock has confirmed that this node holds no task.
     package var holdsNothing: Bool { executor.supervisor.isEmpty && !lock.hasClaims }
 
-    /// Why the cluster takes no tasks that need a level; `nil` when it does.
+    /// Why the cluster rejects tasks that need a feature level; `nil` if it accepts them.
     package func refusal(of level: FeatureLevel) -> Refusal? { content.features.refusal(of: level) }
 
     // MARK: Tasks
@@ -71,7 +71,7 @@ extension Node {
         return waits(at: nil).status(of: record)
     }
 
-    /// What was asked for; far cheaper than `task`.
+    /// A task's spec; far cheaper than `task`.
     package func spec(of id: TaskID) -> TaskSpec? { table.record(id)?.spec }
 
     /// The spec of a container's task, unless its attempt has ended or was replaced.
@@ -82,9 +82,9 @@ extension Node {
         return record.spec
     }
 
-    /// The tasks in some states among the next `listedMax` of all, in order of submission.
+    /// Scans the next `listedMax` tasks in order of submission for those in `states`.
     ///
-    /// - Returns: These, and where to look next; `nil` when there are no more tasks.
+    /// - Returns: The matches, and the next page's first ID, which is `nil` after the last page.
     package func tasks(from first: TaskID?, in states: Set<TaskState>) -> (
         found: [TaskStatus], next: TaskID?
     ) {
@@ -101,8 +101,8 @@ extension Node {
 
     /// Whether the lock has committed the task's end, as far as this node knows.
     ///
-    /// An array has ended once this node also has all its results: `endedChunks` is final then. So has
-    /// a task with ranks.
+    /// For an array or a task with ranks, this node must also have all results. `endedChunks` is
+    /// then final.
     package func hasEnded(_ id: TaskID) -> Bool {
         dispatcher.arrays.report(id)?.hasEnded
             ?? (table.record(id).map { $0.outcome != nil && table.hasRankResults(of: $0) } == true)
@@ -166,7 +166,7 @@ extension Node {
 
     // MARK: Arrays
 
-    /// A chunk, by its row or by what the array keeps of it; `nil` when there is no such chunk.
+    /// A chunk's status, from its row or else the array's results; `nil` if there is no such chunk.
     package func chunk(_ id: ChunkID) -> TaskStatus? { table.chunk(id).map(waits(at: nil).status) }
 
     /// The first of an array's open members whose last checkpoint was not stored, and why.
@@ -187,10 +187,10 @@ extension Node {
         dispatcher.arrays.report(array)?.endedChunks ?? []
     }
 
-    /// How many members the arrays that have not ended have in each state.
+    /// The member counts of all unfinished arrays, by state.
     package var arrayMemberCounts: [TaskState: Int] { dispatcher.arrays.openMemberCounts }
 
-    /// The members of an array that are in some states.
+    /// The members of an array that are in one of `states`.
     package func members(of array: TaskID, in states: Set<TaskState>) -> MemberIndices {
         dispatcher.arrays.report(array)?.members(in: states) ?? MemberIndices()
     }
@@ -215,7 +215,7 @@ extension Node {
         content.images.catalog.refusal(ofChanging: name, by: author)
     }
 
-    /// Those of the store's images that it must not evict to make room.
+    /// The stored images that must not be evicted.
     package func needed(of stored: [ImageDigest]) -> Set<ImageDigest> {
         ImageRetention.needed(of: stored, content.images, executor.supervisor, table)
     }

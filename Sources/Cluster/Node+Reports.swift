@@ -1,13 +1,13 @@
 package import Model
 
-/// Gives each report the parts that it reads.
+/// Builds the reports from the node's components.
 extension Node {
     /// How long a daemon that has had no lease yet counts as ready without a quorum.
     ///
     /// A script that starts a whole cluster may wait for each node before it starts the next.
     static let startGrace: Duration = .seconds(60)
 
-    /// Why tasks wait at this moment; without a time, the report names no time left.
+    /// Why tasks are waiting; if `now` is `nil`, the report omits remaining times.
     package func waits(at now: Instant?) -> WaitReport {
         WaitReport(
             configuration, membership, lock, table, content, dispatcher, clock,
@@ -15,7 +15,7 @@ extension Node {
             stuckCount: executor.supervisor.stuckCount, frozen: executor.supervisor.frozen, at: now)
     }
 
-    /// Examines this node's view of its cluster.
+    /// Checks the cluster's health as this node sees it.
     package func health(at now: Instant) -> ClusterHealth {
         let checks = HealthChecks(
             configuration, membership, lock, table, content.features, dispatcher.scheduler, clock,
@@ -49,7 +49,7 @@ extension Node {
         )
     }
 
-    /// The limits, and what counts against them.
+    /// The submitters' limits, and their usage.
     package var limitReport: LimitReport { LimitReport(dispatcher, table) }
 
     /// The task table at this moment.
@@ -60,7 +60,7 @@ extension Node {
             names: Dictionary(memberNames) { first, _ in first })
     }
 
-    /// What each submitter has at this moment; no single task is visited.
+    /// Each submitter's current share, computed without scanning the tasks.
     package var submitterShares: SubmitterShares {
         var queued: [TaskID: Int] = [:]
         for id in dispatcher.arrays.openIDs {
@@ -97,7 +97,7 @@ extension Node {
         { $1 }
     }
 
-    /// Lets a scan read the next part of the table.
+    /// Advances a usage scan over the next part of the table.
     package func advance(_ scan: inout UsageScan) {
         scan.step(over: table, dispatcher.arrays.report)
     }

@@ -15,10 +15,10 @@ package import Model
 ///     container ─exited─▶ executor ─▶ content (outputs), table (row), lock (close)
 ///     lock ─closed─▶ table (outcome)
 package struct Node: Sendable {
-    /// What its operator set, with the devices that it has now.
+    /// The operator's settings, with the current devices.
     package internal(set) var configuration: NodeConfiguration
 
-    // The targets' parts.
+    // The targets' components.
     var membership: Membership
     var lock: LockNode
     var replica: TableReplica
@@ -30,7 +30,7 @@ package struct Node: Sendable {
     var warnings: OperatorWarnings
     var troubleWatch = TroubleWatch()
 
-    // What the parts share, and what connects them.
+    // Shared state, and the routing between components.
     var clock: NodeClock
     var timers = TimerHeap<NodeTimer>()
     var random: SeededGenerator
@@ -38,21 +38,21 @@ package struct Node: Sendable {
     var tickets = DiskTickets()
     var effects = EffectQueue()
     var feed = MembershipFeed()
-    /// The time of the event that is being handled; queries bring their own.
+    /// The time of the event being handled; queries pass their own time.
     private(set) var now: Instant
     private var outbox: [NodeEffect] = []
 
     var wallTime: WallTime { clock.wall.time(at: now) }
 
-    /// What components read of the task table; lent, since a copy would retain each of its parts.
+    /// The task table, borrowed because a copy would retain each of its fields.
     ///
-    /// A call that changes another part still gets a copy, so frequent ones name `replica.table`.
+    /// Passing it to a mutating call still copies it, so hot paths use `replica.table`.
     var table: TaskTable { _read { yield replica.table } }
 
     /// Restores a node from its disk, or makes a new one.
     ///
-    /// - Throws: `Refusal` when disk and origin contradict each other (`conflict`), or the disk's
-    ///   records can't be read (`storage`); nothing was changed.
+    /// - Throws: `Refusal` if the disk contradicts `origin` (`conflict`) or is unreadable
+    ///   (`storage`); nothing was changed.
     package init(
         boot: NodeBoot, configuration: NodeConfiguration, origin: NodeOrigin, at now: Instant
     ) throws(Refusal) {
@@ -93,12 +93,12 @@ package struct Node: Sendable {
         adoptLimits()
     }
 
-    /// Takes in one event; hands every effect to `emit`, in the order in which to perform them.
+    /// Handles one event, and passes each effect to `emit` in the order in which to perform them.
     mutating func handle(_ event: NodeEvent, at now: Instant, emit: (NodeEffect) -> Void) {
         act(at: now, emit: emit) { $0.step(event) }
     }
 
-    /// Lets something happen at this time, and hands out the effects afterwards.
+    /// Runs `body` at this time, and then emits its effects.
     mutating func act(at now: Instant, emit: (NodeEffect) -> Void, _ body: (inout Node) -> Void) {
         self.now = now
         body(&self)
@@ -129,7 +129,7 @@ package struct Node: Sendable {
         while content.folders.hasWork, isRunning, !isSuspended {
             perform(content.reviewFolders(replica.table, at: now))
         }
-        // Claims end in many ways; only here are all of them accounted for.
+        // Claims end in many ways, so check after every event.
         if lifecycle.isHandingOver { continueLeaving() }
         if lifecycle.drain.hasWork, !isSuspended { continueDraining() }
     }
@@ -219,7 +219,7 @@ package struct Node: Sendable {
 
     private mutating func keepHouse() {
         tickets.watch(at: now)
-        // Nothing is measured while nothing runs.
+        // An idle node gets no measurements, so record an empty one.
         if executor.supervisor.claims(where: { $0.phase == .running }).isEmpty {
             executor.queries.history.record([], at: wallTime)
         }
@@ -251,7 +251,7 @@ package struct Node: Sendable {
         }
     }
 
-    /// Hands out, schedules and advertises by the new offer; containers keep what they have.
+    /// Allocates, schedules and advertises by the new devices; running containers keep theirs.
     private mutating func devicesChanged(_ offer: DeviceOffer) {
         configuration.capacity.counts = offer.counts
         configuration.devices = offer.devices
@@ -266,7 +266,7 @@ package struct Node: Sendable {
     private mutating func reconfigure() {
         dispatcher.scheduler.reconfigure(configuration)
         let announcement = lifecycle.drain.advertise(configuration.metadata, in: membership)
-        // A node that has left signs nothing more.
+        // A node that has left must not sign new metadata.
         if membership.member(id)?.state != .left { perform(announcement) }
     }
 
@@ -277,7 +277,7 @@ package struct Node: Sendable {
     }
 
     private mutating func announceTroubles() {
-        // A node that has said goodbye signs nothing more.
+        // A node that has sent its leave message must not sign new metadata.
         guard lifecycle.phase == .active || lifecycle.isHandingOver, !membership.isProving,
             let own = membership.member(id), own.state == .alive
         else { return }
@@ -302,8 +302,7 @@ package struct Node: Sendable {
             emit(.persist(rows, tickets.issue(for: .admin(.membership(nil)))))
         }
         if table.damagedRows > 0 { perform(.damagedRows(table.damagedRows)) }
-        // Before any task is offered, since its delay depends on this node's rank among the peers;
-        // and before any row is written, since it is pushed to them.
+        // Set the peers first: rank delays depend on them, and written rows are pushed to them.
         let peers = membership.reachablePeers
         dispatcher.scheduler.peersChanged(peers)
         table(.peers(peers))

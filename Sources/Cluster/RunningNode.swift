@@ -1,15 +1,15 @@
 package import Model
 
-/// The core of a running daemon; a class, since asking a value that lies in an optional copies it first.
+/// The core of a running daemon; a class, since querying a struct in an optional copies it.
 ///
-/// Reading a property through a class copies the whole value as well, so questions go through an
-/// `inout`, like changes. Such copies were a quarter of the simulator's time.
+/// Reading a property through a class copies the whole value as well, so queries use `inout`, like
+/// changes. Such copies were a quarter of the simulator's time.
 package final class RunningNode {
     private var core: Node
-    /// The identity; it never changes.
+    /// The node's ID, which never changes.
     package let id: NodeID
 
-    /// Takes over a node that was just brought to life.
+    /// Wraps a newly started node.
     package init(_ core: Node) {
         self.core = core
         id = core.id
@@ -20,6 +20,6 @@ package final class RunningNode {
         core.handle(event, at: now, emit: emit)
     }
 
-    /// Asks the node something, and changes nothing.
+    /// Runs a read-only query on the node.
     package func ask<Value>(_ question: (inout Node) -> Value) -> Value { question(&core) }
 }

@@ -22,7 +22,7 @@ package enum Action: TargetAction {
     case outputCopied(ContainerID, BlobDigest)
     /// This many nodes store an attempt's periodic checkpoint.
     case checkpointCopied(ContainerID, copies: Int)
-    /// Note in the table what has become of some results.
+    /// Record in the table that results were fetched, discarded or removed.
     indirect case markResults(ResultMarking)
     /// Note in the table that this node keeps an attempt's folder, or has ceased to.
     indirect case noteFolder(TaskID, KeptFolders.Entry)
@@ -30,11 +30,11 @@ package enum Action: TargetAction {
     case replyHolders(RequestID, [NodeID])
 }
 
-/// The deadlines of those components.
+/// The timers of the components for file trees.
 package enum ContentTimer: Sendable {
     case trees(TreeService.Timer)
     /// A query for a snapshot is to be repeated, or has taken too long.
     case snapshot(SnapshotID)
-    /// The members have had their time to say how full their stores are.
+    /// The timeout of a query for the members' store usage.
     case survey(UInt64)
 }

@@ -13,9 +13,9 @@ package struct ContentService: Sendable {
     package var snapshots: Snapshots
     /// The folders that ended attempts have left here.
     package var folders: FolderKeeper
-    /// Questions about the members' stores.
+    /// Queries for the members' store usage.
     package var survey = StoreSurvey()
-    /// What every member understands.
+    /// The feature levels that the members support.
     package var features: FeatureGate
 
     /// Starts from the images, the features and the table that are on disk.
@@ -31,7 +31,7 @@ package struct ContentService: Sendable {
         folders = FolderKeeper(timing: timing, mutation: mutation)
     }
 
-    /// Decides about the kept folders that have changed, or whose tasks have.
+    /// Decides whether to delete the kept folders that have changed, or whose tasks have.
     package mutating func reviewFolders(_ table: TaskTable, at now: Instant) -> [Action] {
         folders.review(trees, table, at: now)
     }
@@ -64,7 +64,7 @@ package struct ContentService: Sendable {
         return trees.peersChanged(features.peers, at: now) + news
     }
 
-    /// The command that has a tree copied from this node, if there is room for it.
+    /// The command to copy a tree to other nodes; throws if too many copies are pending.
     package func copy(_ tree: BlobDigest, for owner: TreeCopies.Owner, copies: Int) throws(Refusal)
         -> TreeService.Command
     {
@@ -76,7 +76,7 @@ package struct ContentService: Sendable {
         return .copy(tree, for: owner, copies: copies)
     }
 
-    /// The command that finds a tree's holders, if there is room for it.
+    /// The command to find a tree's holders; throws if too many searches are pending.
     package func locate(_ tree: BlobDigest, for owner: TreeSearches.Owner) throws(Refusal)
         -> TreeService.Command
     {
@@ -84,7 +84,7 @@ package struct ContentService: Sendable {
         return .locate(tree, for: owner)
     }
 
-    /// The command that counts the copies of trees, if there is room for it.
+    /// The command to count the copies of trees; throws if too many searches are pending.
     package func count(_ digests: [BlobDigest], for request: RequestID) throws(Refusal)
         -> TreeService.Command
     {

@@ -9,7 +9,7 @@ package import Model
 package struct FeatureGate: Sendable {
     /// The first byte of the keys of forgotten members in `DurableSpace.identity`.
     private static let keyPrefix: UInt8 = 16
-    /// The key there of the mark that the cluster has had a task that pauses.
+    /// The storage key of the flag that the cluster has had a task that pauses.
     private static let pauseKey: [UInt8] = [18]
     /// How many members a refusal names.
     private static let namesMax = 16
@@ -20,14 +20,14 @@ package struct FeatureGate: Sendable {
     private var older: [MemberInfo] = []
     /// The highest level that every member has.
     private var commonLevel: FeatureLevel
-    /// The incarnation at which each older member was forgotten; one that returns has a higher one.
+    /// The incarnation at which each older member was forgotten; a returning member's is higher.
     private var forgotten: [NodeID: UInt64] = [:]
     /// The reachable peers that have `FeatureLevel.files`, in order of IDs.
     private(set) var peers: [NodeID] = []
-    /// The level below which no node may join any more, whatever the table has now.
+    /// The minimum feature level for joining nodes, even after the tasks that raised it are gone.
     package private(set) var floor = FeatureLevel.initial
 
-    /// Restores whom an operator has forgotten.
+    /// Restores the forgotten members and the minimum level from disk.
     package init(level: FeatureLevel, restored: DurableImage) {
         self.level = level
         commonLevel = level
@@ -40,10 +40,10 @@ package struct FeatureGate: Sendable {
         }
     }
 
-    /// Whether this node has `FeatureLevel.files`, and so speaks about trees and forgotten members.
+    /// Whether this node has `FeatureLevel.files`, and so exchanges `BlobMessage`s.
     package var isEnabled: Bool { level >= .files }
 
-    /// Whether every member has a level.
+    /// Whether every member supports a feature level.
     package func isOpen(_ level: FeatureLevel) -> Bool { commonLevel >= level }
 
     /// The reachable peers that have a level; none when this node lacks it.
@@ -53,7 +53,7 @@ package struct FeatureGate: Sendable {
         return peers.filter { !lacking.contains($0) }
     }
 
-    /// Why tasks that need a level are refused, or another `action`; `nil` when they are not.
+    /// The refusal of a task or `action` that needs a level; `nil` if all members have it.
     package func refusal(of level: FeatureLevel, to action: String? = nil) -> Refusal? {
         guard !isOpen(level) else { return nil }
         let names = older.filter { $0.metadata.features < level && !isForgotten($0) }
@@ -75,7 +75,7 @@ package struct FeatureGate: Sendable {
                 + "gone permanently")
     }
 
-    /// Reads the members, and tells peers that have come into reach whom an operator has forgotten.
+    /// Reads the members' levels, and sends the forgotten members to newly reachable peers.
     mutating func update(_ membership: Membership, reachable: [NodeID]) -> [Action] {
         older = membership.members(below: .current).filter {
             $0.state != .left && $0.state != .evicted
@@ -94,7 +94,7 @@ package struct FeatureGate: Sendable {
         }
     }
 
-    /// The table has this task; one that pauses may leave entries in the lock's log for good.
+    /// Raises `floor` for a task that pauses, which may leave permanent entries in the lock.
     package mutating func note(_ spec: TaskSpec) -> [Action] {
         guard spec.onPartition == .pause, floor < .release5 else { return [] }
         floor = .release5

@@ -2,7 +2,7 @@ import Console
 import Glibc
 import OperatingSystem
 
-/// A program that is talked to in lines; it keeps the terminal, at which `ssh` asks its questions.
+/// A child process with a line-based protocol; it keeps the terminal, so that `ssh` can prompt.
 final class ChildProcess {
     private let name: String
     private let child: Child
@@ -12,7 +12,7 @@ final class ChildProcess {
     private var unread: [UInt8] = []
     private var errorBytes: [UInt8] = []
 
-    /// Longer than any step of an agent that has a bound of its own.
+    /// The I/O timeout; longer than any timeout in the agent's own steps.
     static let silenceMax: Duration = .seconds(600)
     private static let lineSizeBytesMax = 16 << 20
     private static let errorSizeBytesMax = 8 << 10
@@ -55,7 +55,7 @@ final class ChildProcess {
         return line
     }
 
-    /// `nil` if the time is up first.
+    /// Reads a line; `nil` on timeout.
     func line(until deadline: ContinuousClock.Instant) throws -> String? {
         while true {
             if let end = unread.firstIndex(of: UInt8(ascii: "\n")) {
@@ -70,7 +70,7 @@ final class ChildProcess {
         }
     }
 
-    /// Ends a program that has been silent for too long.
+    /// Terminates the process after a timeout.
     func abandon(after time: Duration, waitingFor subject: String? = nil) -> ClientFailure {
         kill(child.id, SIGTERM)
         let detail = subject.map { ", while waiting for \($0)" } ?? ""
@@ -80,7 +80,7 @@ final class ChildProcess {
     /// The end of its standard error.
     var said: String { String(decoding: errorBytes, as: UTF8.self) }
 
-    /// Explains its end by its last words.
+    /// An error from the last lines of standard error.
     private func failure() -> ClientFailure {
         let deadline = ContinuousClock.now + .seconds(1)
         while .now < deadline, errors?.awaitInput(until: deadline) == true { readErrors() }

@@ -18,7 +18,7 @@ package struct ClusterCommand: ParsableCommand {
     package init() {}
 }
 
-/// Which hosts a command is about, and how it gets in.
+/// The arguments that select hosts and how to log in to them.
 struct HostArguments: ParsableArguments {
     @Argument(
         help: ArgumentHelp(

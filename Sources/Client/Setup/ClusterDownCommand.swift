@@ -58,7 +58,7 @@ struct ClusterDownCommand: ParsableCommand {
         if !rest.isEmpty { Output.line("the cluster goes on with \(rest.joined(separator: ", "))") }
     }
 
-    /// A forgotten host name must not cost the whole cluster.
+    /// Asks before deleting the whole cluster, in case the user forgot to name a host.
     private static func confirm(_ hosts: [SSHHost]) throws {
         guard isatty(STDIN_FILENO) != 0 else { return }
         let names = hosts.map(\.description).joined(separator: ", ")
@@ -80,7 +80,7 @@ struct ClusterDownCommand: ParsableCommand {
     private func delete(_ hosts: HostGroup) throws {
         hosts.filter { $0.report != nil }.each { try $0.ask(.delete) }
         hosts.filter { $0.isRoot == true }.each { try $0.uninstall() }
-        // The last of the hosts that share a home folder takes the programs with it.
+        // One at a time: of hosts that share a home folder, the last removes the programs.
         hosts.filter { $0.isRoot == false }.each(width: 1) { try $0.uninstall() }
         for session in hosts where session.facts == nil {
             session.say(

@@ -4,15 +4,15 @@ import ControlAPI
 /// What is known about a host.
 enum HostState {
     case inspected(HostReport)
-    /// It has answered and has no node, but cannot get one.
+    /// The host answered and has no node, but cannot run one.
     case unfit(String)
-    /// It may have a node.
+    /// Not inspected; the host may have a node.
     case unknown(String)
 
     var report: HostReport? { if case .inspected(let report) = self { report } else { nil } }
 }
 
-/// What `up` does to each host; a pure function of what the hosts have said.
+/// What `up` does to each host; a pure function of the hosts' reports.
 struct ClusterPlan {
     enum Step: Equatable {
         case keep
@@ -33,8 +33,8 @@ struct ClusterPlan {
 
     /// Plans for `hosts`.
     ///
-    /// `others` are hosts of the saved cluster, which stay as they are. `isSeparate` is the user's word
-    /// that no node of an unnamed host matters.
+    /// `others` are hosts of the saved cluster, which stay as they are. `isSeparate` means that the
+    /// user wants a new cluster even if unnamed hosts have nodes.
     init(_ hosts: [Host], others: [Host] = [], build: BuildStamp, isSeparate: Bool = false) throws {
         let members = (hosts + others).filter { $0.state.report?.cluster != nil }
         try Self.check(members, build)
@@ -69,9 +69,9 @@ struct ClusterPlan {
         return Set(others.map(\.name)).sorted()
     }
 
-    /// Whether nodes that go down must hand their work and votes over, since others go on.
+    /// Whether a stopping node must hand over its work and vote, because other members remain.
     ///
-    /// `silentCount` more hosts are to go down, but have not said which members they are.
+    /// `silentCount` is the number of further hosts to stop whose node IDs are unknown.
     static func leaves(_ report: HostReport, among going: [HostReport], silentCount: Int = 0)
         -> Bool
     {

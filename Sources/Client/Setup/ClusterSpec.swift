@@ -15,9 +15,9 @@ struct ClusterSpec {
     }
 
     private(set) var hosts: [SSHHost] = []
-    /// Later ones win, and those of one host win over those of all.
+    /// Later settings win, and per-host settings win over global ones.
     private(set) var settings: [Setting] = []
-    /// The values of `--set NAME+=VALUE`, which each host gets beside those that it has.
+    /// The values of `--set NAME+=VALUE`, which are appended to each host's existing values.
     private(set) var additions: HostOptions = [:]
     var isRootless = false
 
@@ -69,7 +69,7 @@ struct ClusterSpec {
         }
     }
 
-    /// Gives a host those of the options that nothing else sets.
+    /// Applies `defaults` for the host's options that are not set otherwise.
     mutating func add(defaults: HostOptions, for host: SSHHost) {
         let given = options(of: host)
         settings += defaults.filter { given[$0.key] == nil }.map {
@@ -77,7 +77,7 @@ struct ClusterSpec {
         }
     }
 
-    /// Turns the additions into settings of a host that has the `present` options.
+    /// Appends the `+=` values to the host's settings, or else to its `present` options.
     mutating func extend(_ present: HostOptions, of host: SSHHost) {
         for (option, added) in additions {
             let old = options(of: host)[option] ?? present[option] ?? []
@@ -86,7 +86,7 @@ struct ClusterSpec {
         }
     }
 
-    /// Checks each setting; `objection` is the daemon's verdict.
+    /// Validates each setting; `objection` returns the daemon's error for it, if any.
     func check(by objection: (Setting) throws -> String?) throws {
         // With the values doubled, the daemon refuses an option that is no list.
         let added = additions.map { Setting(option: $0, values: $1 + $1, place: "--set") }

@@ -2,7 +2,7 @@ import Console
 import ControlAPI
 import Foundation
 
-/// The table with which `up` ends, and that `status` shows.
+/// The table of hosts that `up` and `status` print.
 struct ClusterTable {
     /// One host; also its form in JSON.
     struct Row: Encodable {
@@ -26,7 +26,7 @@ struct ClusterTable {
     private let health: HealthView?
     private let unlisted: [String]
 
-    /// `isWhole` is set if the user takes these hosts for the whole cluster.
+    /// `isWhole` means that the user expects these hosts to be the whole cluster.
     init(_ hosts: HostGroup, isWhole: Bool) {
         unlisted =
             isWhole && !hosts.haveFailed
@@ -95,7 +95,7 @@ struct ClusterTable {
         return Array(parts.joined(separator: [""]))
     }
 
-    /// Each text once, behind the hosts that have it.
+    /// Each distinct text, prefixed by the hosts that have it.
     private func grouped(_ texts: (Row) -> [String]) -> [String] {
         var seen: Set<String> = []
         return rows.flatMap(texts).filter { seen.insert($0).inserted }.map { text in

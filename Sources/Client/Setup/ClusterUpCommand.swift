@@ -100,7 +100,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
         return spec
     }
 
-    /// Remedies name a node, whose host may be saved with a user, a port or another name.
+    /// Finds a node's saved host, which may have a user, a port or another name than the node.
     private static func savedHost(ofNode name: String) async throws -> SSHHost? {
         let saved = try SavedCluster().hosts()
         guard (try? SSHHost(name))?.host == name, !saved.contains(where: { "\($0)" == name })
@@ -117,7 +117,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
         return nil
     }
 
-    /// Of the hosts that seem to share a home folder, one goes first; the others then find its copy.
+    /// Installs first on one host per shared home folder, so that the others find its copy.
     private func install(_ build: ShippedBuild, on hosts: HostGroup) {
         guard !dryRun else { return hosts.each { try $0.install(build, keeps: false) } }
         var homes: Set<String?> = []
@@ -153,7 +153,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
                 + "input, and MPICH or srun steps between nodes")
     }
 
-    /// A virtual environment on the system's Python runs only on nodes that have the same version.
+    /// Warns of hosts that lack this machine's Python version, which its virtual environments need.
     private static func warnOfPython(_ hosts: HostGroup) {
         guard let found = Programs.locate("python3"), case let path = Files.realPath(found),
             let python = SystemPython(path: path)
@@ -167,7 +167,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
         )
     }
 
-    /// `MAGPIE_NODE` and a daemon on this machine come before the saved cluster.
+    /// Warns if `MAGPIE_NODE` or a local daemon takes precedence over the saved cluster.
     private static func warnIfHidden(_ hosts: HostGroup) async {
         let environment = ProcessInfo.processInfo.environment
         if let chosen = environment["MAGPIE_NODE"], !chosen.isEmpty {
@@ -183,7 +183,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
                 + "-N \(member.host.node)")
     }
 
-    /// Saves the members of this cluster, and those saved hosts that may be.
+    /// Saves this cluster's members, and keeps saved hosts that may still be members.
     private static func save(_ hosts: HostGroup) throws {
         guard let cluster = hosts.lazy.compactMap({ $0.report?.cluster }).first else { return }
         let saved = SavedCluster()
@@ -191,7 +191,7 @@ struct ClusterUpCommand: AsyncParsableCommand {
         let members = hosts.filter { $0.report?.cluster == cluster }.map(\.host.node)
         let isSame = former.contains(where: members.contains)
         let kept = former.filter { node in
-            // One that was not asked is a named host under another name, which replaces it if it works.
+            // A saved host without a session is an alias: drop it unless some host failed.
             let session = hosts.first { $0.host.node == node }
             let isUnknown =
                 session.map { $0.report == nil && $0.failure != nil } ?? hosts.haveFailed

@@ -4,7 +4,7 @@ import ControlAPI
 import Foundation
 import Secrets
 
-/// Logs in to hosts, and gets the rights that their nodes have or are to have.
+/// Logs in to hosts, and gets the privileges (root or not) that their nodes need.
 struct HostAccess {
     private let wantsRootless: Bool
     /// The password for sudo that came on standard input.
@@ -19,8 +19,7 @@ struct HostAccess {
         givenPassword = readsPassword ? try SecretInput.password(prompt: "sudo password: ") : nil
     }
 
-    /// `installs` is set for the hosts that are to get a build; those that are `known` under
-    /// another name are left out.
+    /// Logs in to `hosts`, skipping aliases of `known` ones; with `installs`, they get a build.
     func open(
         _ hosts: [SSHHost], installs: Bool, onlyLooks: Bool = false, beside known: HostGroup = []
     ) throws -> HostGroup {
@@ -59,7 +58,7 @@ struct HostAccess {
         return group
     }
 
-    /// In a shared home folder, only the host name keeps two nodes' files apart.
+    /// Rejects hosts with the same name and home folder, since their nodes' files would collide.
     private static func checkNames(_ group: HostGroup) throws {
         let places = Dictionary(grouping: group.filter { $0.isRoot == false }) {
             $0.facts.map { "\($0.hostName) \($0.home)" }

@@ -1,12 +1,12 @@
 import ControlAPI
 
-/// What a host's shell says, before any of our programs has run there.
+/// Facts that a host's shell reports before any Magpie program has run there.
 struct HostFacts {
-    /// How a node is to get its rights.
+    /// The privileges that a node runs with.
     enum Rights: Equatable {
         case root
         case rootless
-        /// Through sudo; without it, the node is rootless unless root's is `required`.
+        /// Root through sudo; if sudo is denied, rootless unless `required`.
         case sudo(required: Bool)
     }
 
@@ -19,22 +19,22 @@ struct HostFacts {
     init(_ lines: [String]) { values = Dictionary(lines.compactMap(\.keyAndValue)) { $1 } }
 
     var user: String { values["user"] ?? "" }
-    /// The address at which ssh has reached it.
+    /// The host's address that ssh connected to.
     var address: String {
         String(values["connection"]?.split(separator: " ").dropFirst(2).first ?? "")
     }
-    /// The same for two names of one host.
+    /// Equal for two names of one machine.
     var machine: String { values["machine"] ?? "" }
     var hostName: Substring { machine.prefix { $0 != " " } }
-    /// The same for hosts that share the home folder, and for a few others.
+    /// Identifies the home folder; equal for hosts that share it, and rarely for others.
     var home: String { values["home"] ?? "" }
-    /// The paths of its own Python interpreters.
+    /// The paths of the host's system Python interpreters.
     var pythons: [String] { (values["pythons"] ?? "").fields(separatedBy: " ") }
     var hasRootNode: Bool { values["root-node"] != nil }
     var hasOwnNode: Bool { values["own-node"] != nil }
     var mayHaveNode: Bool { hasRootNode || hasOwnNode || values["home-node"] != nil }
 
-    /// Why the portable build does not run there.
+    /// Why the portable build cannot run on the host.
     var obstacle: String? {
         guard values["system"] == Self.system else {
             return "it runs \(values["system"] ?? "an unknown system"), and needs \(Self.system)"
@@ -46,7 +46,7 @@ struct HostFacts {
             + "2.34, as in Debian 12, Ubuntu 22.04 or RHEL 9"
     }
 
-    /// A node keeps the rights that it has; `isForNewNode` disregards what a failed `up` has left.
+    /// Keeps an existing node's privileges; `isForNewNode` ignores files left by a failed `up`.
     func rights(wantsRootless: Bool, isForNewNode: Bool) -> Rights {
         if values["uid"] == "0" { return .root }
         if wantsRootless || hasOwnNode { return .rootless }

@@ -2,7 +2,7 @@ import Console
 import ControlAPI
 import Foundation
 
-/// Hosts that are worked on side by side.
+/// Hosts that are processed in parallel.
 typealias HostGroup = [HostSession]
 
 extension HostGroup {
@@ -38,14 +38,14 @@ extension HostGroup {
     func inspect(for spec: ClusterSpec = ClusterSpec(), locks: Bool) {
         let ready = filter(\.hasAgent)
         if locks {
-            // In one order, so that two runs never wait for each other.
+            // Lock in a fixed order, so that two runs cannot deadlock.
             ready.sorted { $0.facts?.machine ?? "" < $1.facts?.machine ?? "" }
                 .each(width: 1) { try $0.ask(.lock) }
         }
         ready.each { try $0.inspect(spec.options(of: $0.host)) }
     }
 
-    /// The same without copying a build.
+    /// Inspects each host with the build that it already has.
     func inspectInstalled(locks: Bool, checksFitness: Bool = true) {
         each { try $0.startInstalledAgent(checksFitness: checksFitness) }
         inspect(locks: locks)

@@ -2,13 +2,13 @@ import APIClient
 import Console
 import Glibc
 
-/// Logs in to hosts: side by side where ssh asks nothing, and in turn where it does.
+/// Logs in to hosts: in parallel where ssh does not prompt, and one at a time where it does.
 ///
-/// A jump host sees one login before the others, so that a refusal is not repeated for each host.
+/// One login goes through each jump host first, so that a refusal is not repeated for each host.
 final class HostLogins {
     private var shared: [Gateway: SharedGateway] = [:]
 
-    /// By default a jump host's sshd drops connections from the tenth that has not logged in yet.
+    /// By default, a jump host's sshd starts to drop connections at ten pending logins.
     private static let loginsMax = 8
 
     func connect(_ group: HostGroup) {
@@ -32,7 +32,7 @@ final class HostLogins {
         }
     }
 
-    /// Logs in once to a jump host that asks; if that cannot be shared, each host will ask for itself.
+    /// Logs in once to a jump host that prompts; if that cannot be shared, each host prompts.
     private func pass(gatewayOf scout: HostSession, among group: HostGroup) {
         guard let gateway = scout.gateway, let refusal = scout.refusal else { return }
         let behind = group.filter { $0.gateway == gateway }

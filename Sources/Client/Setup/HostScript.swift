@@ -1,8 +1,8 @@
 import ControlAPI
 
-/// All shell text that runs on hosts: what must happen before `daemon host` is there, or after it.
+/// The shell scripts that run on hosts before `daemon host` is installed, or after it exits.
 ///
-/// Each text becomes one line for a POSIX `sh`. Only numbers and a build's name are put in unquoted.
+/// Each becomes one line for a POSIX `sh`. Only numbers and a build's name are inserted unquoted.
 enum HostScript {
     /// Precedes each command, so that a password which sudo has not read is never run.
     static let tag = "magpie-run:"
@@ -30,9 +30,9 @@ enum HostScript {
         [ ! -e ~/.local/lib/magpie/hosts/\#(hostName) ] || echo own-files=yes
         """#
 
-    /// Succeeds if sudo needs no password; else `-v` tells whether one would help.
+    /// Succeeds if sudo needs no password; otherwise `-v` shows whether a password would work.
     static let sudoState = "sudo -n sh -c : 2>/dev/null || { sudo -n -v; false; }"
-    /// Tries the password on the next line; `printf` is part of the shell, and so in no command line.
+    /// Tests the password on the next line; the builtin `printf` keeps it off command lines.
     static let sudoTrial =
         #"(IFS= read -r word; printf '%s\n' "$word" | sudo -k -S -p '' sh -c :)"#
 
@@ -40,7 +40,7 @@ enum HostScript {
         "exec sudo \(hasPassword ? "-k -S -p ''" : "-n") \(shell)"
     }
 
-    /// Sets the variables of the texts below, as the daemon's `HostLayout` has them.
+    /// Sets the path variables for the other scripts, to match the daemon's `HostLayout`.
     static func places(isRoot: Bool) -> String {
         "export LC_ALL=C; umask 022; cd /; "
             + (isRoot
@@ -53,7 +53,7 @@ enum HostScript {
         #"build=$base/builds/\#(build); [ -e "$build/BUILD" ]"#
     }
 
-    /// Succeeds if the host has any build; its node's comes first.
+    /// Succeeds if the host has any build, and prefers the one that its node runs.
     static let chooseAny = #"""
         for build in "$base/hosts/$host/build" "$base"/builds/*; do
             [ ! -e "$build/BUILD" ] || break;
@@ -61,7 +61,7 @@ enum HostScript {
         [ -e "$build/BUILD" ]
         """#
 
-    /// Succeeds if root's node has a build that knows `observe`; the agent of an older one fails.
+    /// Succeeds if the build of root's node supports `observe`; an older agent fails.
     static let chooseObserver = #"""
         build=/opt/magpie/hosts/local/build; echo '{"dial":{"_0":[]}}' | "$build/daemon" host agent
         """#
@@ -73,13 +73,13 @@ enum HostScript {
         fi
         """#
 
-    /// Removes copies that were cut short, and prints the line of `df` for the next one.
+    /// Removes incomplete copies of builds, and prints `df` for the builds folder.
     static let room = #"""
         for part in "$base/hosts/$host"/part.*; do [ -e "/proc/${part##*.}" ] || rm -rf "$part"; done;
         mkdir -p "$base/builds" "$base/hosts/$host" && df -Pk "$base/builds"
         """#
 
-    /// Unpacks the bytes that follow; it reads them all, so that none is taken for a command.
+    /// Unpacks an archive from standard input, consuming all of it so that none runs as a command.
     static func unpack(sizeBytes: Int, isCompressed: Bool) -> String {
         #"""
         part=$base/hosts/$host/part.$$;
@@ -90,23 +90,23 @@ enum HostScript {
         """#
     }
 
-    /// Makes what was unpacked the chosen build, unless another host with this home folder was faster.
+    /// Moves the unpacked build into place, unless a host that shares the home folder already did.
     static let publish = #"""
         find "$part" -type f -exec sync {} + &&
             { [ -e "$build/BUILD" ] || { rm -rf "$build"; mv -T "$part" "$build"; }; };
         rm -rf "$part"; [ -e "$build/BUILD" ]
         """#
 
-    /// Chooses it where no other run will find it.
+    /// Selects the unpacked build where no other run finds it.
     static let chooseUnpacked = "build=$part"
 
-    /// Removes that, and the folders that held nothing else.
+    /// Removes the temporary build, and any folders that are then empty.
     static let discard = #"""
         rm -rf "$base/hosts/$host/part.$$"; rmdir "$base/hosts/$host" && rmdir "$base/hosts" &&
             rmdir "$base/builds" "$base"
         """#
 
-    /// Agents before 0.6.0 ignore the third word.
+    /// Starts the agent; those before 0.6.0 ignore `no-doctor`.
     static func agent(_ facts: HostFacts, checksFitness: Bool) -> String {
         let words = ([facts.user, facts.address] + (checksFitness ? [] : ["no-doctor"]))
             .map { "'\($0.replacing("'", with: #"'\''"#))'" }

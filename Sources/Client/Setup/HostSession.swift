@@ -2,27 +2,27 @@ import APIClient
 import Console
 import ControlAPI
 
-/// One host for the length of one command: its connection, and what has been learned about it.
+/// A host's connection and known state during one command.
 ///
-/// `HostGroup` gives it to one thread at a time.
+/// `HostGroup` uses it from one thread at a time.
 final class HostSession: @unchecked Sendable {
     let host: SSHHost
     private(set) var facts: HostFacts?
-    /// `nil` until the shell has the rights of the node.
+    /// `nil` until the shell has the privileges that the node needs.
     private(set) var isRoot: Bool?
     private(set) var hasAgent = false
     private(set) var report: HostReport?
-    /// Why nothing more is done to this host.
+    /// The error after which this host is skipped.
     var failure: String?
     /// Why the latest login was refused, while a prompt may still help.
     var refusal: SSHRefusal?
-    /// `nil` too where it was not looked up.
+    /// The jump host or proxy; also `nil` if it was not looked up.
     var gateway: Gateway?
     private var connection: HostShell?
     /// Whether it is certain, without a report, that the host has no node.
     private var isEmpty = false
 
-    /// What must stay free beside a new build, for the node's first data.
+    /// The disk space that must stay free after installing, for the node's first data.
     private static let spareSizeBytes = 128 << 20
 
     init(_ host: SSHHost) { self.host = host }
@@ -50,7 +50,7 @@ final class HostSession: @unchecked Sendable {
         isEmpty = facts?.mayHaveNode == false
     }
 
-    /// Takes these rights, unless sudo wants a password; with `mayObserve`, a look at root's node needs none.
+    /// Gets these privileges unless sudo needs a password; `mayObserve` accepts read-only access.
     func take(_ rights: HostFacts.Rights, mayObserve: Bool = false) throws {
         guard case .sudo(let isRequired) = rights else {
             return try settle(isRoot: rights == .root)
@@ -71,7 +71,7 @@ final class HostSession: @unchecked Sendable {
         try settle(isRoot: false)
     }
 
-    /// Gets a user's report of root's node; returns whether its build can give one.
+    /// Inspects root's node without privileges; returns whether its build supports that.
     private func observe() throws -> Bool {
         guard try shell.run(HostScript.chooseObserver).succeeded else { return false }
         isRoot = true
@@ -114,7 +114,7 @@ final class HostSession: @unchecked Sendable {
         .required(to: "store the programs")
     }
 
-    /// Removes a build that was not to be kept.
+    /// Removes a build that was copied only for a dry run.
     func discardCopy() throws {
         guard isRoot != nil else { return }
         if hasAgent { try shell.endAgent() }
@@ -137,7 +137,7 @@ final class HostSession: @unchecked Sendable {
         (hasAgent, isEmpty) = (true, false)
     }
 
-    /// The same with a build that is there already, if there is one.
+    /// Starts the agent of an already installed build, if there is one.
     func startInstalledAgent(checksFitness: Bool) throws {
         if try shell.run(HostScript.chooseAny).succeeded {
             return try startAgent(checksFitness: checksFitness)

@@ -2,9 +2,9 @@ import APIClient
 import Console
 import ControlAPI
 
-/// One ssh connection to a host's `sh`, and to the agent that this starts.
+/// An ssh connection to a host's `sh`, and to the agent that the shell starts.
 struct HostShell {
-    /// What a command has left, with its errors among its lines.
+    /// A command's status and output, including its standard error.
     struct Outcome {
         let succeeded: Bool
         let lines: [String]
@@ -21,14 +21,14 @@ struct HostShell {
     private let ssh: ChildProcess
 
     private static let end = "magpie-end:"
-    /// A host that is off, or goes off, costs at most a minute.
+    /// ssh options that detect an unreachable host within a minute.
     private static let options = [
         "ConnectTimeout=20", "ServerAliveInterval=20", "ControlMaster=no",
     ]
     private static let loginTimeMax: Duration = .seconds(60)
     private static let linesMax = 1_000
 
-    /// Logs in; `settings` of ssh take the place of the usual ones.
+    /// Logs in; `settings` override the default ssh options.
     ///
     /// - Throws: `SSHRefusal` where a prompt might have helped.
     init(_ host: SSHHost, _ prompts: SSHPrompts, settings: [String]) throws {
@@ -47,7 +47,7 @@ struct HostShell {
         }
     }
 
-    /// `subject` is what the user is told that a slow script waits for.
+    /// Runs a script; if it is slow, the user sees "waiting for" and `subject`.
     func run(_ script: String, input: [UInt8] = [], awaiting subject: String = "its shell") throws
         -> Outcome
     {
@@ -62,7 +62,7 @@ struct HostShell {
         if let password { try ssh.send(password) }
     }
 
-    /// Starts a command that goes on to read requests.
+    /// Sends a command without waiting for it to end.
     func begin(_ script: String) throws {
         let line = script.replacing("\n", with: " ")
         try ssh.send("\(HostScript.tag) \(line); printf '\\n\(Self.end)%s\\n' $?")
@@ -75,7 +75,7 @@ struct HostShell {
             let line = try line(&notice)
             if let step: String = HostLine.decode(line) { notice = WaitNotice(for: step) }
             if let reply: HostReply = HostLine.decode(line) { return reply }
-            // The agent has died. The shell follows it, and the next read throws their last words.
+            // The agent died. Exit the shell, so that the next read throws their error output.
             if line.hasPrefix(Self.end) { try ssh.send("\(HostScript.tag) exit") }
         }
     }
@@ -85,7 +85,7 @@ struct HostShell {
         _ = try outcome(awaiting: "its agent to end")
     }
 
-    /// The next line; meanwhile the user is told what takes so long.
+    /// Reads the next line, and prints wait notices meanwhile.
     private func line(_ notice: inout WaitNotice?, within time: Duration = ChildProcess.silenceMax)
         throws -> String
     {
@@ -101,7 +101,7 @@ struct HostShell {
         }
     }
 
-    /// Without a subject nothing is shown, since ssh may be asking.
+    /// Waits for the command; a `nil` subject prints nothing, as ssh may be prompting.
     private func outcome(awaiting subject: String?, within time: Duration = ChildProcess.silenceMax)
         throws -> Outcome
     {
@@ -117,7 +117,7 @@ struct HostShell {
 }
 
 extension HostRequest {
-    /// What its answer waits for, until the agent names a step.
+    /// The text after "waiting for" in notices, until the agent reports a step.
     fileprivate var subject: String {
         switch self {
         case .lock: "another 'client cluster' to end there"

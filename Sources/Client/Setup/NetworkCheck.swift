@@ -3,14 +3,14 @@ import Console
 import ControlAPI
 import Synchronization
 
-/// Has the hosts connect to each other's nodes, since "up" must mean that results can come back.
+/// Checks that the hosts can connect to each other's nodes, so that results can come back.
 struct NetworkCheck {
     /// The hosts whose agents are of this build.
     let hosts: HostGroup
 
     private static let codes: Set = ["port_closed", "rank_ports_closed"]
 
-    /// Has each node dialled from the next host; returns whether each ID was found closed, and on which ports.
+    /// Dials each node from another host; maps each tested node ID to its closed ports, or `nil`.
     func closedPorts() -> [String: String?] {
         let running = hosts.filter { $0.failure == nil && $0.report?.node != nil }
         let targets = running.compactMap(\.report)
@@ -33,7 +33,7 @@ struct NetworkCheck {
         return found.withLock { $0 }
     }
 
-    /// Whether the nodes have found the same, and so place tasks accordingly.
+    /// Whether the nodes have detected the same closed ports, and so place tasks accordingly.
     static func agree(_ reports: [HostReport], with closed: [String: String?]) -> Bool {
         reports.allSatisfy { report in
             report.members.allSatisfy { member in

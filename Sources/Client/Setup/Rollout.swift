@@ -1,7 +1,7 @@
 import Console
 import ControlAPI
 
-/// Carries a `ClusterPlan` out: nodes that are down first, then restarts in turn, then new nodes.
+/// Executes a `ClusterPlan`: starts stopped nodes, restarts others in turn, then adds new ones.
 struct Rollout {
     let hosts: HostGroup
     /// Members that stay as they are, and can admit new nodes.
@@ -47,12 +47,12 @@ struct Rollout {
         session.report.map { $0.isCurrent && $0.changes.isEmpty } ?? false
     }
 
-    /// Returns the host whose failure ends the rollout.
+    /// Starts, restarts or bootstraps members; returns the host whose failure ends the rollout.
     private func changeMembers() async throws -> HostSession? {
         let changing = due(.start).filter {
             $0.report?.changes.isEmpty == false || $0.report?.build != plan.build
         }
-        // Side by side, since they may need each other for a quorum.
+        // Start in parallel, since the nodes may need each other for a quorum.
         let hasQuorum = (hosts + others).contains { $0.report?.hasQuorum == true }
         start(due(.start), "starting", .resume(needsQuorum: hasQuorum))
         if let failed = changing.first(where: { $0.failure != nil }) { return failed }
@@ -68,7 +68,7 @@ struct Rollout {
     private func addNodes() {
         let joiners = due(.join)
         guard !joiners.isEmpty else { return }
-        // The founder may have taken a data directory that they share with it.
+        // The bootstrap node may have taken a data directory that the joiners share with it.
         joiners.inspect(for: spec, locks: false)
         let members = (hosts + others).filter { $0.report?.hasQuorum == true }
         for sponsor in members.filter({ $0.report?.node.map(NetworkCheck.isClosed) == false })
@@ -99,7 +99,7 @@ struct Rollout {
         }
     }
 
-    /// Renews the reports until they meet a condition, or the time is up.
+    /// Refreshes the reports until they meet a condition, or the time is up.
     private func renewReports(until isDone: ([HostReport]) -> Bool) async throws {
         let deadline = ContinuousClock.now + Self.meetingTimeMax
         while true {

@@ -5,11 +5,11 @@ import OperatingSystem
 
 /// One login to a jump host, which carries the connections to all hosts behind it.
 ///
-/// It is a control master of ssh, and ends soon after the last of them.
+/// It is an ssh control master, and exits soon after the last connection closes.
 final class SharedGateway {
     private let folder: String
 
-    /// How long the master stays without a connection; other hosts may be asking meanwhile.
+    /// The control master's idle timeout; other hosts may be prompting meanwhile.
     private static let idleSecondsMax = 60
 
     /// Logs in, with prompts; `nil` for a `ProxyCommand`, and where the user has a master of their own.
@@ -30,7 +30,7 @@ final class SharedGateway {
                 "ServerAliveInterval=20",
             ],
             flags: ["-f", "-N", "-S", socket] + (before.isEmpty ? [] : ["-J", before]))
-        // A second factor comes with instructions.
+        // Show ssh's instructions for a second factor.
         ssh.errors = .errors
         guard try ssh.start().wait().code == 0 else {
             throw ClientFailure("the login to its jump host \(last) has failed.")
@@ -44,7 +44,7 @@ final class SharedGateway {
         Files.remove(folder)
     }
 
-    /// What makes a host's ssh use it; if the master is gone, nothing logs in again.
+    /// The ssh options for using the master; if it is gone, ssh fails instead of logging in.
     var settings: [String] {
         [
             "ProxyCommand=ssh -S \(socket) -o ControlMaster=no -o ProxyCommand=false -W '[%h]:%p' jump"

@@ -56,7 +56,7 @@ final class ShippedBuild: Sendable {
             if packed.isEmpty {
                 packed = try [
                     "./helpers/zstd ./lib*.so*",
-                    // Side by side and with a long window, client and daemon send their libraries once.
+                    // Sorting and a long window deduplicate the libraries in client and daemon.
                     "--sort=name -I './helpers/zstd -T0 --long=27' "
                         + "--exclude=./helpers/zstd --exclude='./lib*.so*' .",
                 ].map(pack)

@@ -1,6 +1,6 @@
-/// Decides when to tell the user what a host's answer waits for.
+/// Decides when to print a "waiting for" notice about a slow host.
 struct WaitNotice {
-    /// What is waited for, to follow "waiting for".
+    /// The text after "waiting for".
     let subject: String
     /// When the next line is due.
     private(set) var due: ContinuousClock.Instant

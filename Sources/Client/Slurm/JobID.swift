@@ -10,19 +10,19 @@ import Model
 /// task has one.
 struct JobID: Hashable, Sendable {
     let number: Int
-    /// The members that are meant; `nil` for all.
+    /// The selected array members; `nil` for all.
     private(set) var members: MemberIndices?
 
-    /// The numbers of new jobs: short, and unlike the beginning of any task's ID until the year 2109.
+    /// The range of new job numbers: short, and never a prefix of a task ID before the year 2109.
     private static let drawn = 0x040_0000...9_999_999
-    /// How often a number is drawn before the node is taken to be at fault.
+    /// How many random numbers are tried before giving up.
     private static let drawsMax = 32
 
     init(number: Int) { self.number = number }
 
     /// Reads what a user wrote; a step, as in `81234.batch`, stands for its job.
     init(_ text: String) throws {
-        // Only the member itself knows whose its own `SLURM_JOB_ID` is.
+        // Only inside a member can its own `SLURM_JOB_ID` be mapped to its array.
         let text =
             JobSite.current.flatMap {
                 $0.id == text && $0.variables["SLURM_ARRAY_JOB_ID"] != text ? $0.memberName : nil
@@ -44,7 +44,7 @@ struct JobID: Hashable, Sendable {
         try SlurmText.items(of: words.joined(separator: ",")).map(JobID.init)
     }
 
-    /// The ID for a new task, with a number that the node does not know.
+    /// The ID for a new task, with a job number that is not in use.
     static func newTask(_ connection: Connection) async throws -> String {
         for _ in 0..<drawsMax {
             let job = JobID(number: .random(in: drawn))
@@ -59,7 +59,7 @@ struct JobID: Hashable, Sendable {
     /// - Throws: `ServerError` that names the tasks, if there are several.
     func task(_ connection: Connection) async throws -> TaskView? {
         guard suffix.count == JobNumber.digitCount else { return nil }
-        // The node also takes the digits for the beginning of an ID.
+        // The node also matches the digits as an ID prefix.
         return try await connection.task(ifKept: suffix).flatMap {
             JobNumber.of($0.id) == number ? $0 : nil
         }
@@ -70,14 +70,14 @@ struct JobID: Hashable, Sendable {
     }
 }
 
-/// The labels in which a task keeps what Slurm's commands show of it; a list has no specs.
+/// The task labels that store the fields Slurm's commands show, since task lists omit specs.
 enum JobLabel: String {
     case name, partition, cpus, tasks, memory, minutes, gpus, account, comment, dependency
     case folder, script, output, error, throttle
 
     var key: String { "slurm.\(rawValue)" }
 
-    /// The label with a value; one that no label can hold is shown shortened.
+    /// The label as `KEY=VALUE`, truncated to the size limit.
     func setting(_ value: String) -> String {
         "\(key)=\(TerminalText.escaped(value))".cut(toBytes: TaskFilter.labelSizeBytesMax)
     }

@@ -34,7 +34,6 @@ extension NodeView {
     /// The key of the labels that `--constraint` names.
     static let featureKey = "feature"
 
-    /// The values of its labels with a key.
     func values(of key: String) -> [String] {
         labels.compactMap(\.keyAndValue).filter { $0.key == key }.map(\.value)
     }

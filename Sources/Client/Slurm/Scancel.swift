@@ -28,7 +28,7 @@ struct Scancel: SlurmProgram {
             throw ClientFailure("the step \(step) is not supported: name the whole job")
         }
         ids = try JobID.list(arguments.operands)
-        // What a script's unset variable leaves must not widen the choice to all jobs.
+        // An unset variable in a script must not select all jobs.
         guard !ids.isEmpty || arguments.operands.isEmpty else {
             throw ClientFailure("Invalid job id: it is empty")
         }
@@ -61,7 +61,7 @@ struct Scancel: SlurmProgram {
             failures = ids.filter { !known.contains($0.number) }
                 .map { ("\($0.number)", "Invalid job id specified") }
         }
-        // Children first, and those that wait before those that run: none starts because another ends.
+        // Children first, and queued before running, so that no cancel lets another job start.
         for task in tasks.reversed().sorted(by: { $0.state == .queued && $1.state != .queued }) {
             let isWhole =
                 signal == nil && filter.members(of: task) == nil && filter.nodes.isEmpty
@@ -82,7 +82,7 @@ struct Scancel: SlurmProgram {
         guard failures.isEmpty else { throw ClientExit(1) }
     }
 
-    /// The chosen jobs of a task; a cancel of all that is left of an array is one of the array.
+    /// A task's selected jobs; canceling all remaining members cancels the whole array.
     private func selection(in task: TaskView, _ filter: JobFilter, _ list: JobList) async throws
         -> [Job]
     {
@@ -109,7 +109,7 @@ struct Scancel: SlurmProgram {
                     "fewer than \(ArraySpec.failureLimits.upperBound) members can be canceled "
                         + "without their array; cancel that with: scancel \(job.number)")
             }
-            // The last first: under a limit on parallel members, each cancel lets a later one start.
+            // Highest index first: under a parallel limit, each cancel lets a later member start.
             _ = try await Connection.each(Array(indices.reversed())) { index -> UInt32? in
                 try await cancel(waiting: index, of: job, connection)
                 return index

@@ -5,9 +5,8 @@ import Model
 
 /// One of Slurm's commands, as the client provides it.
 protocol SlurmProgram {
-    /// Its options.
     static var options: [SlurmOption] { get }
-    /// Whether its options end at the first other word, since that begins the job's own.
+    /// Whether option parsing stops at the first operand, which starts the job's command.
     static var takesCommand: Bool { get }
     /// Reads a command line.
     init(_ arguments: SlurmArguments) throws
@@ -19,7 +18,7 @@ extension SlurmProgram {
 }
 
 extension SlurmTool {
-    /// The release of Slurm whose formats and exit codes these follow.
+    /// The Slurm release whose formats and exit codes these tools follow.
     static let release = "22.05.8"
 
     private var program: any SlurmProgram.Type {
@@ -36,7 +35,7 @@ extension SlurmTool {
         }
     }
 
-    /// The tool that a whole command line calls, by a link of its name or as `client slurm NAME`.
+    /// The tool that a command line invokes, through a symlink or as `client slurm NAME`.
     package static func called(by line: [String]) -> (tool: SlurmTool, words: [String])? {
         if let tool = line.first.flatMap({ LocalPath($0).names.last }).flatMap(Self.init) {
             return (tool, Array(line.dropFirst()))
@@ -50,7 +49,7 @@ extension SlurmTool {
     /// Runs the tool, and returns its exit code.
     package func run(_ words: [String], check: () throws -> Void) async -> Int32 {
         do {
-            // A step takes its command as bytes.
+            // A step's command need not be UTF-8.
             if self != .srun || JobSite.current == nil { try check() }
             try await reporting { try await perform(words) }
         } catch let ending as ClientExit { return ending.code } catch let failure as ClientFailure {

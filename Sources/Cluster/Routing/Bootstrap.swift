@@ -39,14 +39,14 @@ extension Membership {
 }
 
 extension NodeOrigin {
-    /// Whether the node founds its cluster with this start.
+    /// Whether this start bootstraps a new cluster.
     package var isBootstrapping: Bool {
         if case .bootstrap = self { true } else { false }
     }
 }
 
 extension NodeConfiguration {
-    /// What the node tells about itself.
+    /// What the node advertises to its peers.
     package var metadata: NodeMetadata {
         var metadata = NodeMetadata(
             name: name, version: version, capacity: capacity, labels: labels,
@@ -58,8 +58,8 @@ extension NodeConfiguration {
             metadata.report?.options = nil
         }
         if !metadata.isWithinBounds { metadata.report?.grants = nil }
-        // Labels that fitted without the feature level must still fit. The profile takes more room than
-        // the level, and only serves a warning.
+        // Labels that fit without the feature level must still fit. Drop the profile first: it is
+        // larger than the level, and only serves a warning.
         if !metadata.isWithinBounds { metadata.profile = nil }
         if !metadata.isWithinBounds { metadata.report = nil }
         for fault in faults where features >= .release5 { metadata.add(fault) }

@@ -1,9 +1,9 @@
 import Lock
 import Model
 
-/// Remembers who waits for each disk write.
+/// Tracks which component waits for each disk write.
 struct DiskTickets: Sendable {
-    /// Who is told the result of a write.
+    /// The component that gets a write's result.
     enum Owner: Sendable {
         case table(TableTicket)
         case lock(LockTicket)
@@ -14,7 +14,7 @@ struct DiskTickets: Sendable {
 
     private var owners: [PersistTicket: Owner] = [:]
     private var last = PersistTicket(0)
-    /// A write that the disk has not answered, and when it was first seen to be open.
+    /// A pending write, and when `watch` first saw it.
     private(set) var awaited: (ticket: PersistTicket, since: Instant)?
 
     /// Issues the ticket for a write; the owner is `nil` when nobody waits for it.
@@ -24,13 +24,13 @@ struct DiskTickets: Sendable {
         return last
     }
 
-    /// Returns a ticket's owner, once.
+    /// Removes a ticket, and returns its owner.
     mutating func redeem(_ ticket: PersistTicket) -> Owner? {
         if awaited?.ticket == ticket { awaited = nil }
         return owners.removeValue(forKey: ticket)
     }
 
-    /// Starts to time an open write, so that a disk that hangs shows; call it every few seconds.
+    /// Starts timing the oldest pending write, to detect a hung disk; call it every few seconds.
     mutating func watch(at now: Instant) {
         if awaited == nil { awaited = owners.keys.min().map { ($0, now) } }
     }

@@ -2,9 +2,9 @@ import Gossip
 import Lock
 import Model
 
-/// Tracks what membership and the other parts last told each other, so that only changes are passed on.
+/// Remembers what membership and other components last exchanged, to pass on only changes.
 struct MembershipFeed: Sendable {
-    /// The members as the other parts need them.
+    /// The member list in the form that other components need.
     struct Update {
         /// Every member, for the lock's choice of voters.
         let members: [LockMember]
@@ -45,10 +45,10 @@ struct MembershipFeed: Sendable {
 }
 
 extension LockMember {
-    /// The label by which an operator says what fails together.
+    /// The label with which an operator names a failure domain.
     private static let zoneLabel = "zone="
 
-    /// What the choice of voters needs to know of a member, its zone from its label.
+    /// Describes a member for voter selection; the zone comes from its labels.
     init(
         _ member: NodeID, _ state: MembershipState, since: Instant, labels: [String]
     ) {

@@ -86,7 +86,7 @@ extension Node {
         perform(actions)
     }
 
-    /// A member and its address, for the driver.
+    /// A member's ID and address, for the driver's blob transfers.
     package func blobPeer(_ node: NodeID) -> BlobPeer? {
         membership.member(node).map { BlobPeer(node: node, address: $0.address) }
     }

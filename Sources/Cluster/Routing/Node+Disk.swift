@@ -2,7 +2,7 @@ import Gossip
 import Lock
 import Model
 
-/// Tells those who wait for a write what has come of it.
+/// Routes each disk write's result to the component that waits for it.
 extension Node {
     mutating func persisted(_ ticket: PersistTicket) {
         switch tickets.redeem(ticket) {

@@ -29,7 +29,7 @@ extension Node {
             content.trees.setInTouch(true, at: now)
             sessionOpened(keeping: kept)
             perform(executor.lease.leaseExtended(until: leaseEnd, executor.supervisor))
-            // If it has kept a forfeited claim, that container's end no longer asks for the next one.
+            // If the session kept a forfeited claim, its container's end no longer triggers this.
             openSessionIfSafe()
         case .leaseExtended(let session, let leaseEnd):
             content.trees.setInTouch(true, at: now)
@@ -47,7 +47,7 @@ extension Node {
             gossip(.voters(voters))
             emit(.observe(.votersChanged(voters)))
         case .leaderChanged(let leader):
-            // A node that can't take part in the log leads nobody.
+            // Do not report this node as leader if it cannot take part in the log.
             emit(.observe(.lockLeader(leader == id && !lock.isLeader ? nil : leader)))
             if lock.isLeader { reportCollected() }
         case .leftVoters: gossip(.leave)
@@ -104,7 +104,7 @@ extension Node {
         case .closed(let outcome, let token): recordOutcome(outcome, of: task, token)
         case .collected:
             dispatcher.scheduler.withdraw(task)
-            // Perhaps under a birth that this node does not know.
+            // The task's birth dot may be unknown to this node.
             let event = dispatcher.arrays.collectedInLock(task, wall: wallTime, at: now)
             table(event)
         }
@@ -120,10 +120,10 @@ extension Node {
         table(dispatcher.arrays.closedInLock(task, outcome, token, wall: wall, at: now))
     }
 
-    /// Tells the lock which of its ended tasks the table has collected.
+    /// Reports to the lock which of its ended tasks the table has collected.
     ///
-    /// A task keeps its entry if no leader noticed the collection. So a new leader asks, and so does
-    /// one that was told of more than it can remember, or whose `CollectionSweep` is due.
+    /// The lock keeps a task's entry if no leader noticed the collection. So this runs on a new
+    /// leader, after the leader's backlog overflowed, and when `CollectionSweep` is due.
     mutating func reportCollected() {
         let ended = lock.endedBirths.filter { table.collected.contains($0.dot) }
         let births = ended + dispatcher.schedules.skippedBirths(table, lock)
@@ -132,7 +132,7 @@ extension Node {
 
     // MARK: This node's session
 
-    /// The node has no usable session, and opens one as soon as it may.
+    /// Marks the session as unusable, and opens a new one as soon as that is safe.
     mutating func requireSession() {
         executor.lease.requireSession()
         lifecycle.sessionLost(table)
@@ -173,7 +173,7 @@ extension Node {
 
     // MARK: Other nodes' sessions
 
-    /// A node's session has expired; only voters see that, so the leader tells everybody.
+    /// Handles a node's expired session; only voters see the expiry, so the leader broadcasts it.
     private mutating func sessionExpired(of node: NodeID, _ claims: [(TaskID, FencingToken)]) {
         guard let highest = claims.map(\.1).max() else { return }
         perform(dispatcher.scheduler.sessionExpired(of: node, upTo: highest, membership))
@@ -196,7 +196,7 @@ extension Node {
         perform(ReleasedClaims.dropped(claim, table, membership, lock))
     }
 
-    /// The tasks that waited for a node are free; peers ask for those rarely, so they are told.
+    /// Frees a forgotten node's tasks, and broadcasts that, since peers rarely retry those claims.
     private mutating func forgotten(_ node: NodeID) {
         perform(content.features.forget(node))
         let tasks = dispatcher.scheduler.holders.tasks(of: node)

@@ -82,13 +82,13 @@ extension Node {
     private mutating func memberChanged(_ member: MemberInfo) {
         let notices = warnings.memberChanged(member, admittedCount: membership.admittedCount)
         perform(notices)
-        // A full view changes many members at once, and is shared only once.
+        // A full member list changes many members at once; share the result only once.
         if !feed.isCurrent(membership.revision) { shareMembers() }
         perform(dispatcher.scheduler.memberChanged(member))
         emit(.observe(.memberChanged(member.id, MemberState(member.state))))
     }
 
-    /// Tells the other parts who the members are.
+    /// Passes the member list to the other components.
     mutating func shareMembers() {
         let update = feed.update(from: membership)
         shareFeatures(feed.peers ?? [])
@@ -104,13 +104,13 @@ extension Node {
         perform(executor.logs.peersChanged(running: running, at: now))
     }
 
-    /// Tells the parts that speak only with newer versions which of the reachable peers those are.
+    /// Gives each component the reachable peers that have the feature level it needs.
     mutating func shareFeatures(_ peers: [NodeID]) {
         perform(content.peersChanged(peers, membership, at: now))
         perform(dispatcher.limits.peersChanged(content.features.peers(with: .release3), at: now))
     }
 
-    /// The lowest level with which a node may join: an older one would ignore limits, too.
+    /// The lowest feature level that may join; it includes limits, which older nodes would ignore.
     var requiredFeatures: FeatureLevel {
         let needed = max(
             dispatcher.ledger.limits.isInForce ? .release3 : .initial,
@@ -132,7 +132,7 @@ extension Node {
         }
     }
 
-    /// In simulations of upgrades, sends what a later version might; it must do peers no harm.
+    /// In upgrade simulations, sends messages of a future version, which peers must tolerate.
     mutating func sendFutureMessages() {
         guard !configuration.newerFields.isEmpty else { return }
         broadcast(PeerMessage.fromFutureVersion(configuration.newerFields))

@@ -2,7 +2,7 @@ import Gossip
 import Lock
 import Model
 
-/// Routes what decides which task starts, and where.
+/// Routes scheduling actions.
 extension Node {
     @inline(never) mutating func perform(_ actions: [Scheduling.Action]) {
         for action in actions {
@@ -44,7 +44,7 @@ extension Node {
         }
     }
 
-    /// Shows a task to the components that act on it, after anything about it has changed.
+    /// Re-evaluates a task in every component that acts on it, after any change.
     mutating func reconsider(_ task: TaskID) {
         let record = table.record(task)
         perform(dispatcher.track(task, record, replica.table, at: now))
@@ -54,7 +54,7 @@ extension Node {
             if record.isCancelRequested || dispatcher.arrays.isCanceled(record) {
                 supervisor(.end(claim, because: .canceled))
             }
-            // Even if it looks queued: a copy of this node may have reported the attempt as lost.
+            // Even if the task looks queued: a duplicate of this node may have reported it lost.
             if executor.supervisor.answersFor(claim) { return dispatcher.scheduler.withdraw(task) }
             if let row = executor.lease.lostAttempt(of: record) {
                 return table(.writeAttempt(task, row))
@@ -108,7 +108,6 @@ extension Node {
         perform(round.request)
     }
 
-    /// Moves this node's ranks on.
     @inline(never) mutating func advanceRanks() {
         for _ in 0..<TaskRanks.stepsMax where dispatcher.ranks.hasWork {
             let actions = dispatcher.stepRanks(
@@ -133,7 +132,7 @@ extension Node {
         adoptLimits()
         dispatcher.scheduler.wake()
         guard isRunning else { return }
-        // The tasks of lost nodes may belong into another line now.
+        // The tasks of lost nodes may now belong in another line of the queue.
         for task in dispatcher.scheduler.holders.nodes.flatMap(dispatcher.scheduler.holders.tasks)
         where dispatcher.scheduler.stealer.knows(task) { reconsider(task) }
     }

@@ -43,7 +43,7 @@ extension Node {
         }
     }
 
-    /// The table has dropped an ended task: every part drops what it has of it.
+    /// Removes a collected task's state from every component.
     private mutating func collected(_ task: TaskID, births: [BirthDot], attempts: [FencingToken]) {
         dispatcher.scheduler.trackHolder(of: task, nil, at: now)
         perform(dispatcher.arrays.collected(task, at: now))
@@ -60,7 +60,7 @@ extension Node {
         emit(.observe(.taskChanged(task)))
     }
 
-    /// Keeps named trees, logs, verdicts and the versions that may join in step with a task's record.
+    /// Updates the indexes of trees, logs, verdicts and required features from a task's record.
     private mutating func index(_ task: TaskID) {
         perform(content.trees.taskChanged(task, replica.table, at: now))
         content.folders.taskChanged(task, replica.table)

@@ -8,28 +8,27 @@ package struct NodeBoot: Sendable {
     var image: DurableImage
     /// Its Ed25519 key pair; the driver draws it once and keeps it.
     var key: NodeKey
-    /// The key that was to take its place when the node last ran, if there is one; the disk tells
-    /// whether it has.
+    /// The new key of a rotation begun in the last run; the disk records whether it finished.
     package var nextKey: NodeKey?
-    /// Drawn anew at each start, never loaded.
+    /// Random at each start, and never loaded from disk.
     package var bootID: BootID
-    /// The seed of all the randomness in this life of the core, drawn anew at each start.
+    /// The seed of all the core's randomness, new at each start.
     var seed: UInt64
-    /// Containers of an earlier life, found by the runner.
+    /// The containers that the runner found from an earlier process instance.
     package var containers: [AdoptedContainer]
-    /// The machine and the place on it: another one for each copy of the data directory.
+    /// Identifies the machine and data directory; it differs for each copy of the directory.
     var machine: MachineID
-    /// The machine's own start: `Instant`s on disk mean something as long as it is the same.
+    /// Identifies the machine's boot; stored `Instant`s are valid only within the same boot.
     var machineBoot: MachineBoot
-    /// What the wall clock shows.
+    /// The wall-clock time at the start.
     var wallTime: WallTime
-    /// Whether a part of what the lock had written is gone: the node can't vote any more, since it
-    /// does not know what it has promised.
+    /// Whether some of the lock's stored state is lost; the node then cannot vote, since it may
+    /// contradict its earlier votes.
     package var hasLostLock = false
-    /// Whether the key was drawn for this very start: nobody can know the node yet.
+    /// Whether the key was generated at this start, so that no peer knows the node yet.
     package var isKeyNew = false
 
-    /// Makes a start.
+    /// Creates the boot state.
     package init(
         image: DurableImage, key: NodeKey, bootID: BootID, seed: UInt64,
         containers: [AdoptedContainer] = [], machine: MachineID = .unknown,
@@ -46,9 +45,9 @@ package struct NodeBoot: Sendable {
     }
 }
 
-/// How a node begins its life in a cluster.
+/// How a node enters its cluster at startup.
 package enum NodeOrigin: Hashable, Sendable {
-    /// Found a new cluster; allowed with an empty disk only.
+    /// Bootstrap a new cluster; allowed with an empty disk only.
     case bootstrap(nonce: UInt64)
     /// Go on as the member that the disk describes.
     case resume
@@ -66,11 +65,11 @@ package struct NodeConfiguration: ReportSettings {
     package var capacity: Resources
     /// The devices behind some of the capacity's counts, one for each unit.
     package var devices: [Device] = []
-    /// What the machine lacks at the moment, the gravest first.
+    /// The machine's current faults, the most severe first.
     package var faults: [MachineFault] = []
     /// Labels `K=V`, sorted.
     package var labels: [String] = []
-    /// The machine, as `uname -m` prints it; `nil` takes software for any.
+    /// The architecture, as `uname -m` prints it; `nil` accepts software built for any.
     package var architecture: String?
     /// Timing of membership and lock.
     package var profile: TimingProfile = .lan {
@@ -82,11 +81,11 @@ package struct NodeConfiguration: ReportSettings {
     package var preemption = PreemptionTiming()
     /// How long an ended task is kept before it may be collected, unless it has its own retention.
     ///
-    /// One that is set holds for tasks with unfetched results too.
+    /// An explicitly set value also applies to tasks with unfetched results.
     package var retention = HistoryLimits.defaultRetention {
         didSet { history.awaitedRetention = nil }
     }
-    /// What removes ended tasks before their retention is over.
+    /// The limits that remove ended tasks before their retention is over.
     package var history = HistoryLimits()
     /// How long a submission waits for other nodes' disks before it settles for fewer.
     package var ackWait: Duration = .seconds(2)
@@ -94,7 +93,7 @@ package struct NodeConfiguration: ReportSettings {
     package var logCopies: Int = 2
     /// The version of this software.
     package var version: String = SoftwareVersion.text
-    /// What this node tells its peers that it can do; simulations lower it to play an older version.
+    /// The advertised feature level; simulations lower it to act as an older version.
     package var features = FeatureLevel.current
     /// Directories below which tasks may have volumes and root file systems; used for `why`.
     package var volumesAllowed: [String] = []
@@ -106,11 +105,11 @@ package struct NodeConfiguration: ReportSettings {
     package var allowsOutboundNetwork: Bool = false
     /// The network of tasks that are submitted through this node and name none.
     package var defaultNetwork = NetworkMode.none
-    /// The policy of tasks that are submitted through this node and name none.
+    /// The partition policy of tasks that are submitted through this node and name none.
     package var defaultOnPartition = PartitionPolicy.pause
     /// Whether the node can freeze containers.
     package var canPause = true
-    /// What `health` compares with other nodes; `nil` without a daemon.
+    /// The options that `health` compares between nodes; `nil` without a daemon.
     package var options: NodeOptions?
     /// Whether the node can limit what tasks write to disk.
     package var limitsDisk: Bool = false
@@ -118,22 +117,22 @@ package struct NodeConfiguration: ReportSettings {
     package var limitsResources: Bool = true
     /// Whether tasks can have other users than root.
     package var hasOtherUsers: Bool = true
-    /// Whether tasks can have users of their own, who are nobody on the node.
+    /// Whether tasks can run in private user namespaces, with no privileges on the node.
     package var hasUsersToGive: Bool = true
     /// Whether this node takes tasks at all (it has a container runtime).
     package var takesTasks: Bool = true
-    /// The numbers of the lock; those that suit the profile unless a test sets others.
+    /// The lock's settings; derived from the profile unless a test sets others.
     package var lock: LockConfiguration
-    /// How many times rarer probes and the table's repairs are than the profile says.
+    /// A multiplier for the profile's probe and table repair intervals.
     ///
     /// Anything but 1 is for simulations of many hours in which nothing fails.
     package var probeScale = 1
-    /// From how many nodes ever admitted on people are warned that a cluster admits only so many;
-    /// three quarters of them, so that there is time to found another one.
+    /// The number of admissions at which operators are warned of the cluster's lifetime limit;
+    /// three quarters of it, to leave time to bootstrap another cluster.
     package var admittedWarned: Int = Membership.admittedMax / 4 * 3
-    /// What a later version would add to the records that it writes, for simulations of upgrades.
+    /// Bytes that a later version would add to its records, for simulations of upgrades.
     ///
-    /// Nothing in the current version. At most `UnknownFields.tailSizeBytesMax` bytes.
+    /// Empty in the current version. At most `UnknownFields.tailSizeBytesMax` bytes.
     package var newerFields: [UInt8] = []
     /// A rule of the membership that is broken on purpose, for tests that must notice.
     package var gossipMutation: GossipMutation?

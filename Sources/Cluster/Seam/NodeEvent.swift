@@ -6,13 +6,12 @@ package import Model
 package enum NodeEvent: Sendable {
     /// Bytes from another node arrived; unverified, from anybody.
     case received([UInt8], from: PeerAddress, via: Channel)
-    /// A stream with this member has ended, for whatever reason: a hint that its daemon may have, too.
+    /// A stream with this member has closed; a hint that its daemon may have exited.
     case streamEnded(NodeID)
     /// Everything in the write that the ticket names is on disk.
     case persisted(PersistTicket)
     /// The write that the ticket names did not happen, nor will it (disk full, I/O error).
     case persistFailed(PersistTicket, reason: String)
-    /// The container runtime tells about a container.
     case container(ContainerID, ContainerEvent)
     /// The answer to `confirmGuard`.
     indirect case guardConfirmed(LeaseLimit)
@@ -20,16 +19,15 @@ package enum NodeEvent: Sendable {
     case request(RequestID, NodeRequest)
     /// An excerpt of a log of this node was read, or could not be (`nil`: there is no such log).
     case logRead(LogReadID, LogChunk?)
-    /// The image store tells something.
     case image(ImageStoreEvent)
     /// The blob store reports something.
     indirect case blobs(BlobEvent)
     /// A container of this node was measured, or could not be (`nil`: it does not run).
     case measured(MeasureID, UsageSample?)
-    /// A call's command was carried out at this node, or was refused.
+    /// The result of an exec session's command on this node.
     case execAnswered(ExecQueryID, ExecSessionReply)
-    /// The wall clock shows this now; sent first of all, then every few seconds, and before a
-    /// container's `stopped`, which is told by that clock.
+    /// The current wall-clock time; sent first, then every few seconds, and before a container's
+    /// `stopped`, whose time is on that clock.
     case wallClock(WallTime)
     /// The answer to `loadTimeZone`; `nil` when the machine lacks the zone.
     indirect case timeZone(String, ZoneRules?)
@@ -45,9 +43,9 @@ package enum NodeEvent: Sendable {
     case containersMeasured([MeasuredUse])
     /// The machine's devices have changed since the start.
     indirect case devicesChanged(DeviceOffer)
-    /// What the GPUs' driver says, or nothing if it gives no answer; sent every few seconds.
+    /// The GPU driver's readings, empty if it does not answer; sent every few seconds.
     case gpusRead([GPUReading])
-    /// What the machine lacks has changed.
+    /// The machine's faults have changed.
     case faultsChanged([MachineFault])
     /// The time that `nextDeadline` named has come.
     case deadlineReached

@@ -3,15 +3,15 @@ package import Model
 
 /// What a client can ask of a node, beyond reading its state.
 package enum NodeRequest: Sendable {
-    /// Take in a task; answered by `submitted` once enough disks hold it.
+    /// Submit a task; answered by `submitted` once enough disks hold it.
     ///
-    /// A client that may have to repeat itself chooses the ID (version 7): a repetition with the
-    /// same spec is answered like the first time, one with another spec is refused (`conflict`).
+    /// A client that may retry chooses the ID (UUID version 7): a retry with the same spec gets the
+    /// same answer, and one with another spec is refused (`conflict`).
     indirect case submit(TaskSpec, id: TaskID?, ack: AckLevel)
-    /// Wish a task to end; answered by `accepted` once the wish is on this node's disk.
+    /// Cancel a task; answered by `accepted` once the request is on this node's disk.
     case cancel(TaskID)
-    /// Try to end a waiting member that has a chunk of its own; answered by `accepted` at once. The
-    /// chunk's status tells whether a node has claimed it first.
+    /// Try to cancel a waiting array member that has its own chunk; answered by `accepted` at once.
+    /// The chunk's status shows whether a node claimed it first.
     case cancelMember(ChunkID)
     /// Cancel every open task and array that matches; answered by `canceled` once that is on this
     /// node's disk.
@@ -30,33 +30,32 @@ package enum NodeRequest: Sendable {
     case nodeUse
     /// Read what a node's tasks, or one of them, have used over time; answered by `useHistory`.
     indirect case useHistory(NodeID, UseQuery)
-    /// Begin a call to a running task, wherever it runs; answered by `execSession`.
+    /// Open an exec or attach session to a running task, on any node; answered by `execSession`.
     case openExecSession(TaskID, ExecSessionTarget)
-    /// Go on with a call; answered by `execSession`.
+    /// Continue an exec or attach session; answered by `execSession`.
     case execSession(ExecSessionHandle, ExecSessionCommand)
     /// Join the cluster that the token names; answered by `joined` once that is on disk.
     case join(seeds: [PeerAddress], token: String)
-    /// Make a join token that expires after this time and lets so many nodes in (`nil`: any
-    /// number); answered by `token` once what is kept of it is on disk.
+    /// Issue a join token with this lifetime and maximum number of uses (`nil`: unlimited);
+    /// answered by `token` once its record is on disk.
     case issueToken(lifetime: Duration, usesMax: UInt32? = nil)
-    /// Take back a token that this node has made, by its name or the beginning of it; answered by
-    /// `accepted` once that is on disk.
+    /// Revoke a token of this node, by its name or a prefix; answered by `accepted` once on disk.
     case revokeToken(String)
     /// Leave the cluster gracefully: give back claims, tell the others; answered by `accepted`.
     case leave
     /// Declare a node gone for good, so that its `wait` tasks may run elsewhere.
     case forget(NodeID)
-    /// Shut a member out for good, with `isCascading` also all whom it has let in; answered by
-    /// `evicted` once the lock has agreed and this node has heard of it.
+    /// Evict a member, and with `isCascading` also the nodes that it sponsored; answered by
+    /// `evicted` once the lock has committed that and this node has learned of it.
     case evict(NodeID, isCascading: Bool)
-    /// Speak under this key from now on, and never again under the present one; answered by `accepted`
-    /// once the lock has agreed and this node has heard of it.
+    /// Rotate to this key, and retire the current one; answered by `accepted` once the lock has
+    /// committed that and this node has learned of it.
     case rotateKey(NodeKey)
-    /// Begin the lock anew here, for its majority of voters is lost for good; `accepted` once that
-    /// is on disk, refused while a majority is alive.
+    /// Force a new quorum on this node after a majority of voters is lost for good; `accepted` once
+    /// that is on disk, refused while a majority is alive.
     case recoverLock
-    /// Give a name to a whole image of this node's store, or take one away (`nil`); answered by
-    /// `accepted` once that is on this node's disk.
+    /// Name a complete image in this node's store, or remove a name (`nil`); answered by `accepted`
+    /// once that is on this node's disk.
     case nameImage(ImageName, ImageDigest?, sizeBytes: UInt64, by: ImageAuthor? = nil)
     /// Wait until a second node has this name and its image on disk; answered by `imageCopies`, also
     /// when no node in reach makes progress with it.
@@ -75,19 +74,19 @@ package enum NodeRequest: Sendable {
     case stores
     /// Store a running task's files as they are now, on its node; answered by `snapshot`.
     case snapshot(TaskID, path: String?)
-    /// Have a node lend the files of a folder that it keeps; answered by `snapshot`.
+    /// Have a node serve a kept folder's files in place; answered by `snapshot`.
     indirect case lend(ContainerID, holder: NodeID, path: String?)
-    /// Drain a member, resume it, or ask how far it has come; answered by `drain` once the change is
-    /// on that member's disk.
+    /// Drain a member, resume it, or query its progress; answered by `drain` once the change is on
+    /// that member's disk.
     indirect case drain(NodeID, DrainCommand)
     /// Set or unset limits of a submitter; answered by `accepted` once that is on this node's disk.
     case changeLimits(LimitChange)
     /// The daemon is about to stop: take no more work; running tasks go on. Answered by `accepted`.
     case shutDown
-    /// The machine is about to stop: the same, but stop the tasks too. Answered by `accepted`.
+    /// The machine is about to stop: take no more work, and stop all tasks. Answered by `accepted`.
     case powerOff
 
-    /// Whether an evicted node still serves it: shutting down needs no cluster.
+    /// Whether an evicted node still serves this request; shutting down needs no cluster.
     var isServedAfterEviction: Bool {
         switch self {
         case .shutDown, .powerOff, .readLog, .readChunkLog: true

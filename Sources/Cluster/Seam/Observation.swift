@@ -1,6 +1,6 @@
 package import Model
 
-/// What a node wants people to know; becomes log lines, metrics and event streams.
+/// An event that a node reports as log lines, metrics and event streams.
 package enum Observation: Sendable {
     /// A task's visible state may have changed (submitted, claimed, started, ended, collected).
     case taskChanged(TaskID)
@@ -24,9 +24,9 @@ package enum Observation: Sendable {
     case leaseLapsed(SessionID)
     /// The node holds a lease until then.
     case leaseExtended(SessionID, until: Instant)
-    /// Another node leads the lock's voters, or the same one again; `nil` when none does for now.
+    /// The lock's leader has changed or was re-elected; `nil` while there is none.
     ///
-    /// Only those who take part in the log learn of it.
+    /// Only nodes that take part in the log observe this.
     case lockLeader(NodeID?)
     /// The set of voters changed.
     case votersChanged([NodeID])

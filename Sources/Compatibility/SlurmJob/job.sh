@@ -16,7 +16,7 @@ _passed=(HUP INT QUIT USR1 USR2 ALRM TERM)
 # The job's nodes. If it has several, the functions of nodes.sh are there too.
 IFS=, read -ra _hosts <<<"${MAGPIE_HOSTNAMES:-$MAGPIE_NODE_NAME}"
 _here=${MAGPIE_RANK:-0}
-# Matches the patterns that name another file for each task or node.
+# Matches the output patterns that name a separate file for each task or node.
 _own_file='%[0-9]*[tnN]'
 
 fail() {
@@ -70,7 +70,7 @@ step_processes() {
     grep -lsz "^MAGPIE_SLURM_STEP=${1:+$1$}" /proc/[0-9]*/environ | cut -d / -f 3
 }
 
-# everywhere COMMAND...: runs it on each of the job's nodes.
+# everywhere COMMAND...: runs the command on each of the job's nodes.
 everywhere() {
     "$@"
     [[ ! $MAGPIE_RSH ]] || on_other_nodes "$@"
@@ -81,7 +81,7 @@ signal_steps() {
     kill -s "$1" $(step_processes "$2") 2>/dev/null
 }
 
-# kill_step STEP: also keeps its other tasks from starting.
+# kill_step STEP: kills a step's tasks, and keeps its other tasks from starting.
 kill_step() {
     : >"$MAGPIE_SLURM_DIR/killed.$1"
     signal_steps KILL "$1"
@@ -114,7 +114,7 @@ await() {
     done
 }
 
-# stop ENDING: asks all processes to end, as Slurm does. Only a requeue can still become something else.
+# stop ENDING: asks all processes to end, as Slurm does. A later reason can override only a requeue.
 stop() {
     local _cause=''
     [[ ! $_ending || $_ending == requeue ]] || return
@@ -146,10 +146,10 @@ heed_request() {
     stop "$_request"
 }
 
-# after SECONDS COMMAND...: runs it later, whichever signals the job gets meanwhile.
+# after SECONDS COMMAND...: runs the command later, ignoring the job's signals meanwhile.
 after() { (trap '' "${_passed[@]}" && sleep "$1" && "${@:2}") & }
 
-# Sets the variables that depend on the node, or on the task's ID. `JobID` in the client derives the same numbers.
+# Sets the variables that depend on the node, or on the task's ID. The client's `JobNumber` derives the same numbers.
 describe_job() {
     local _id=${MAGPIE_ARRAY_ID:-$MAGPIE_TASK_ID}
     export SLURM_JOB_ID=$((16#${_id: -7}))
@@ -190,7 +190,7 @@ run_once() {
     _script=$!
     [[ ! ${_error:-$_output} ]] || exec 8>>"$(expand "${_error:-$_output}" '' 0)"
     [[ ! $_warning ]] || after "${_warning#*@}" kill "-${_warning%@*}" $$
-    # The node has the limit of any other job.
+    # The node enforces the limit of a job that cannot requeue.
     ((!_requeues || !_limit)) || after "$_limit" request timeout
     await "$_script"
     _code=$?
@@ -213,7 +213,7 @@ run_job() {
         step) set -- srun "$@" ;;
         *) set -- "$MAGPIE_SLURM_DIR/slurm_script" "$@" ;;
     esac
-    # The shell's own remarks on its children are not the job's output.
+    # Hide the shell's own messages about its children from the job's output.
     exec 8>&2 2>/dev/null
     for _name in "${_passed[@]}"; do trap "_interrupted=1; everywhere signal_all $_name" "$_name"; done
     for _number in {0..29}; do
@@ -235,7 +235,7 @@ run_job() {
     case $_ending in cancel) exit 192 ;; timeout) exit 191 ;; *) exit $_code ;; esac
 }
 
-# reserve CPUS: waits until the job's other steps leave so many CPUs for each task, and sets _step and _chosen.
+# reserve CPUS: waits until other steps leave CPUS free for each task, and sets _step and _chosen.
 reserve() {
     local _file _used _count _node _taken _told=''
     while true; do
@@ -307,7 +307,7 @@ read_step_options() {
     _command=("${@:2}")
 }
 
-# Becomes one task of a step.
+# Replaces this shell with one task of a step.
 start_task() {
     trap - INT QUIT
     [[ ! -e $MAGPIE_SLURM_DIR/killed.$_step ]] || exit 137
@@ -438,7 +438,7 @@ run_step() {
     await_all "${_children[@]}"
 }
 
-# The job starts again in its container: it cannot reach the cluster to give its place up.
+# Restarts the job in the same container, since it cannot reach the cluster to be queued again.
 requeue() {
     [[ $1 == "$SLURM_JOB_ID" || $1 == "${SLURM_ARRAY_JOB_ID}_$SLURM_ARRAY_TASK_ID" ]] ||
         fail "requeue $1 is not supported: a job can requeue only itself"
@@ -471,7 +471,7 @@ elif [[ ${0##*/} == magpie-rsh ]]; then
     _line=${*:2}
     on_node "$1" "exec /bin/sh -c ${_line@Q}"
 elif ((_here)) && [[ ${0##*/} == srun || $1 == requeue ]]; then
-    # The first node keeps the job's steps.
+    # The first node tracks the job's steps.
     on_node 0 "exec ${0@Q} ${*@Q}"
 elif [[ ${0##*/} == srun ]]; then
     run_step "$@"

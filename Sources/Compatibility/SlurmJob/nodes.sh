@@ -1,9 +1,6 @@
-# shellcheck shell=bash
-# What job.sh needs to reach a job's other nodes. The client puts it before job.sh, for jobs with several nodes only.
-#
-# shellcheck disable=SC2016,SC2154 # The other node expands its code, and job.sh sets the variables.
+# x
 
-# Keeps the container's own variables, and has mpirun use the job's slots and the script's variables.
+# Saves the container's initial variables, and has mpirun use the job's slots and the script's variables.
 describe_nodes() {
     local _node _slots _name
     # /bin/sh drops other names, such as those of exported functions, so they must always be sent.
@@ -21,7 +18,7 @@ describe_nodes() {
     for _name in {OMPI,PRTE}_MCA_{plm,ras}; do export "$_name=${!_name:-^slurm}"; done
 }
 
-# describe_shell CODE: prints what `serve_node` needs. Only changed variables go, so each node keeps its own devices.
+# describe_shell CODE: prints what `serve_node` needs. It sends only changed variables, so nodes keep their devices.
 describe_shell() {
     local _gone _changed _code=$1 _folder=$PWD _mask
     mapfile -d '' _gone < <(env -0 | LC_ALL=C sort -z | LC_ALL=C comm -z -23 "$MAGPIE_SLURM_DIR/variables" -)
@@ -39,7 +36,7 @@ on_node() {
         "$MAGPIE_RSH" "$1" 'exec /bin/bash -pc '\''eval "$MAGPIE_SLURM_PROGRAM"'\'' slurmd' "${MAGPIE_SLURM_DIR@Q}"
     } < <(describe_shell "$2" && exec cat 2>/dev/null)
     _code=$?
-    # If it ended long ago, another process may have its ID.
+    # If the feeder exited long ago, another process may have its ID.
     ! grep -qsx "PPid:.$BASHPID" /proc/$_feeder/status || kill -s KILL $_feeder 2>/dev/null
     return $_code
 }
@@ -58,7 +55,7 @@ serve_node() {
     exec /usr/bin/env "${_others[@]}" "$1/bin/srun" --on-node "$_code"
 }
 
-# on_other_nodes COMMAND...: runs it on all of them at once.
+# on_other_nodes COMMAND...: runs the command on all other nodes in parallel.
 on_other_nodes() (
     trap '' "${_passed[@]}"
     unset MAGPIE_SLURM_STEP

@@ -2,27 +2,27 @@ import Messaging
 package import Model
 package import Table
 
-/// Decides when the folder of an ended attempt leaves this node's disk (decision 115).
+/// Decides when to delete the folder of an ended attempt from this node's disk (decision 115).
 ///
-/// It goes only when its files are stored, given up by their owner, past their time, or in the way of a
-/// full disk. The task's record says that the folder is here, and why it went before it goes.
+/// It is deleted only once its files are stored, discarded by their owner or expired, or the disk
+/// is full. The task's record notes that the folder is here, and the reason before it is deleted.
 package struct FolderKeeper: Sendable {
     private struct Entry: Sendable {
         let folder: KeptFolder
         let found: Instant
-        /// The task or array with whose record it goes; `nil` while the table has not named its task.
+        /// The task or array whose collection deletes the folder; `nil` while the task is unknown.
         var owner: TaskID?
     }
 
-    /// How long a folder stays whose task this node does not know.
+    /// How long a folder is kept if this node does not know its task.
     private static let unnamedTimeMax: Duration = .seconds(90 * 86_400)
-    /// How often such folders are looked for.
+    /// How often folders of unknown tasks are checked for expiry.
     private static let expiryInterval: Duration = .seconds(3_600)
 
     private let mutation: NodeMutation?
     private var shortage: FolderShortage
     private var entries: [TaskID: [FencingToken: Entry]] = [:]
-    /// The tasks of those entries, by their owners.
+    /// The tasks that have kept folders, by their `Entry.owner`.
     private var owned: [TaskID: Set<TaskID>] = [:]
     private var changed: Set<TaskID> = []
     private var count = 0
@@ -37,7 +37,7 @@ package struct FolderKeeper: Sendable {
 
     // MARK: Events
 
-    /// The runner has a folder; it may say so more than once.
+    /// Records a folder that the runner reports; repeated reports are harmless.
     package mutating func add(_ folder: KeptFolder, at now: Instant) {
         let (task, token) = (folder.id.task, folder.id.token)
         let old = entries[task]?[token]
@@ -98,7 +98,7 @@ package struct FolderKeeper: Sendable {
             return table.isStoring(id.task) && !table.isRefused(id.task) ? [] : drop(id)
         }
         guard !table.isGivenUp(record) else {
-            // A chunk's row has not heard of what its array's page says.
+            // Mark the chunk's row too, since only its array's page records the discard.
             let marks: [Action] = [.markResults(ResultMarking(.discarded, of: id.task))]
             return [.noteFolder(id.task, .init(folder, .discarded))]
                 + (record.kind.isFolded ? marks : [])
@@ -106,7 +106,7 @@ package struct FolderKeeper: Sendable {
         return noted == nil ? [.noteFolder(id.task, .init(folder, .kept))] : []
     }
 
-    /// A tree that its task does not name is dropped within the hour, so it is no copy of the folder.
+    /// Whether the folder is stored as a tree that its task names; others expire in an hour.
     private func isStored(_ folder: KeptFolder, in record: TaskRecord?, _ trees: TreeService)
         -> Bool
     {
@@ -129,7 +129,7 @@ package struct FolderKeeper: Sendable {
             row.outputs.failure == nil ? .deletesPartialFiles : .deletesUnstoredFiles)
     }
 
-    /// Tells the task that a folder goes for room; `review` deletes it once that is on disk.
+    /// Records in the task that a folder is evicted; `review` deletes it once that is on disk.
     private mutating func remove(_ folder: KeptFolder, _ table: TaskTable) -> [Action] {
         let id = folder.id
         let warning = Action.warning(

@@ -1,23 +1,23 @@
 import Model
 import Table
 
-/// Chooses the kept folders that go because the disk needs the room.
+/// Chooses the kept folders to evict when the disk is short of space.
 ///
-/// Those that no result depends on go just before stored results would. A folder that is a task's
-/// result goes only when the node can run no task, and its owner has had time to fetch it.
+/// Folders that no result depends on are evicted just before stored results. A task's result folder
+/// is evicted only when the node can run no task, and its owner has had time to fetch it.
 struct FolderShortage: Sendable {
-    /// The order in which folders go.
+    /// The order of eviction.
     private enum Tier: Comparable {
-        /// Its task's results are fetched, or it has none.
+        /// The task's results were fetched, or it has none.
         case released
-        /// Its task has run again, or will.
+        /// The task has run again, or will.
         case earlier
         case result
     }
 
     /// How many folders a node keeps; each takes some inodes and some of the daemon's memory.
     static let countMax = 65_536
-    /// How many go in one step for lack of inodes, which the core does not count.
+    /// How many folders are evicted per step for lack of inodes, which the core does not count.
     private static let inodeBatchCount = 16
 
     private let timing: BlobTiming
@@ -27,10 +27,10 @@ struct FolderShortage: Sendable {
 
     init(timing: BlobTiming) { self.timing = timing }
 
-    /// The disk has refused a write, so a full one cannot wait.
+    /// After a failed write, a full disk evicts without delay.
     mutating func writeFailed() { hasWriteFailed = true }
 
-    /// The folders that must go now; it looks at `folders` only then.
+    /// The folders to evict now; `folders` is iterated only during a shortage.
     mutating func choose(
         among folders: some Sequence<KeptFolder>, count: Int, _ room: StoreRoom, _ table: TaskTable,
         at now: Instant
@@ -40,7 +40,7 @@ struct FolderShortage: Sendable {
         fullSince = lacking > 0 || lacksInodes ? fullSince ?? now : nil
         shortSince = room.workingShortage > 0 || lacksInodes ? shortSince ?? now : nil
         let isFull = fullSince.map { hasWriteFailed || now - $0 >= timing.fullDiskWait } ?? false
-        // A task that fills the disk at once is stopped before that.
+        // Wait first: a task that suddenly fills the disk is stopped within this time.
         let isShort = isFull || shortSince.map { now - $0 >= timing.shortageWait / 2 } ?? false
         hasWriteFailed = false
         guard count > 0, isShort || count > Self.countMax else { return [] }
@@ -53,7 +53,7 @@ struct FolderShortage: Sendable {
         if lacksInodes, isShort {
             chosenCount = max(chosenCount, min(Self.inodeBatchCount, isFull ? .max : spare.count))
         }
-        // None goes in vain: for a disk that other programs have filled, small folders make no difference.
+        // Evict only if it helps: small folders do nothing for a disk that other programs filled.
         let total = ranked.reduce(UInt64(0)) { $0 &+ $1.1.sizeBytes }
         if isShort, total >= room.disk?.significantBytes ?? 0, total >= lacking || isFull {
             let ofSpare = spare.taking(room.workingShortage) { $0.1.sizeBytes }
@@ -66,7 +66,7 @@ struct FolderShortage: Sendable {
         return chosen
     }
 
-    /// `nil` for a folder that is about to go.
+    /// `nil` for a folder that is about to be deleted.
     private static func tier(of folder: KeptFolder, _ table: TaskTable) -> Tier? {
         guard let record = table.record(folder.id.task) else { return .earlier }
         guard record.keptFolders[folder.id.token]?.state ?? .kept == .kept else { return nil }

@@ -1,11 +1,11 @@
 package import Messaging
 package import Model
 
-/// Who gives an image a name, or removes one.
+/// The submitter who sets or removes an image name.
 package struct ImageAuthor: Hashable, Sendable {
     /// The submitter's name, which becomes the owner of the image name.
     let name: String
-    /// Whether it may change only the names that it owns.
+    /// Whether the author may change only its own names.
     let isRestricted: Bool
 
     /// How many names a restricted author may own, removed ones included, since they stay.

@@ -1,20 +1,20 @@
 import Messaging
 package import Model
 
-/// What one name of an image stands for; the newest entry of a name stands.
+/// The image that a name maps to; a name's newest entry wins.
 package struct ImageEntry: Hashable, Sendable {
     /// The image; `nil` once the name was removed.
     package var digest: ImageDigest?
     /// The size of all its parts, in bytes; for display.
     package var sizeBytes: UInt64
-    /// Rises with each change of the name: the wall clock's milliseconds where that is more.
+    /// The version: wall-clock milliseconds, or the previous stamp plus 1 if that is more.
     package var stamp: UInt64
-    /// Who made the change.
+    /// The node that made the change.
     package var node: NodeID
     /// The submitter who asked for the change; `nil` if an older node made it or passed it on.
     package var owner: String?
 
-    /// The highest stamp: nobody can push a name out of reach by one.
+    /// The highest valid stamp, so that no entry can make a later increment overflow.
     static let stampMax: UInt64 = 1 << 56
 
     /// A total order over all entries of a name: by stamp, then by everything else.
@@ -36,18 +36,18 @@ package struct ImageEntry: Hashable, Sendable {
 ///
 /// Removed names keep their entry, so that no late copy brings them back.
 package struct ImageCatalog: RegisterMap, Hashable, Sendable {
-    /// One name and what it stands for.
+    /// An image name and its entry.
     package struct Row: Hashable, Sendable {
         /// The name, as it was spelled.
         package var name: ImageName
-        /// What it stands for.
+        /// The image that the name maps to.
         package var entry: ImageEntry
     }
 
     private var entries: [ImageName: ImageEntry] = [:]
-    /// The exclusive or of all rows' hashes: equal catalogs have the same.
+    /// The XOR of all rows' hashes, for comparing catalogs.
     private(set) var fingerprint: UInt64 = 0
-    /// The same with the owners; it equals `fingerprint` while no name has one.
+    /// The fingerprint including owners; it equals `fingerprint` while no name has an owner.
     private(set) var fingerprintWithOwners: UInt64 = 0
 
     /// How many names a catalog holds, removed ones included.
@@ -56,7 +56,7 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     /// Makes an empty catalog.
     init() {}
 
-    /// Whether no other name finds room.
+    /// Whether the catalog has reached `namesMax`.
     var isFull: Bool { entries.count >= ImageCatalog.namesMax }
 
     /// How many names there are, removed ones included.
@@ -88,7 +88,7 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
         name.spellings.filter { entries[$0]?.digest != nil }
     }
 
-    /// The rows that stand for an image; of spellings that mean the same one, only the shortest.
+    /// The rows that map to an image; of equivalent spellings for one image, only the shortest.
     package var listed: [Row] {
         rows.filter { row in
             row.entry.digest != nil
@@ -104,14 +104,14 @@ package struct ImageCatalog: RegisterMap, Hashable, Sendable {
     /// The images that have a name, in rising order.
     var images: [ImageDigest] { Set(entries.values.compactMap(\.digest)).sorted() }
 
-    /// Who gave the image a name, in rising order.
+    /// The nodes that named the image, sorted.
     package func origins(of digest: ImageDigest) -> [NodeID] {
         Set(entries.values.filter { $0.digest == digest }.map(\.node)).sorted()
     }
 
-    /// Takes in a row of another catalog; tells whether that changed anything.
+    /// Merges a row from another catalog, and returns whether that changed anything.
     ///
-    /// A new name beyond the bound is left out: it finds room only where there is some.
+    /// A new name is ignored if the catalog is full.
     mutating func join(_ row: Row) -> Bool {
         if let known = entries[row.name] {
             guard row.entry.isNewer(than: known) else { return false }

@@ -65,7 +65,7 @@ struct ImageCopyWaits: Sendable {
         }
     }
 
-    /// Takes a peer's answer; one to a wait that has ended changes nothing.
+    /// Handles a peer's reply, and ignores it if the wait has ended.
     mutating func answered(
         _ id: ImageReadID, by peer: NodeID, isDone: Bool, fetchedBytes: UInt64, at now: Instant,
         emit: (ImageEffect) -> Void

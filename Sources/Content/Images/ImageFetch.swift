@@ -2,9 +2,8 @@ package import Model
 
 /// Reading an image chunk by chunk in messages, from a peer without `FeatureLevel.files`.
 struct ChunkTransfer: Sendable {
-    /// What is missing, in the order of fetching.
     var parts: [ImagePart] = []
-    /// The question that is under way, and when the source has had time enough to answer.
+    /// The pending read request and its deadline.
     var question: (read: ImageReadID, deadline: Instant)?
     /// How often the store was asked what is missing, for the current source.
     var rounds = 0
@@ -13,10 +12,10 @@ struct ChunkTransfer: Sendable {
 
     /// How long a source may take for one chunk.
     static let answerWait: Duration = .seconds(5)
-    /// How often the store may find that something is missing: the manifest, then what it names,
-    /// and once more for each of a few damaged parts.
+    /// The maximum number of checks for missing parts: one for the manifest, one for the parts that
+    /// it names, and a few more for damaged parts.
     static let roundsMax = 8
-    /// How many questions of other nodes are answered at a time; the others ask again.
+    /// How many read requests from peers are served at a time; the rest must retry.
     static let servingMax = 64
 }
 
@@ -26,7 +25,7 @@ struct ChunkTransfer: Sendable {
 extension ImageReplica {
     // MARK: Fetching
 
-    /// The image is wanted here.
+    /// Queues a fetch; `isNeeded` if something waits for it.
     mutating func fetch(_ digest: ImageDigest, isNeeded: Bool, emit: (ImageEffect) -> Void) {
         let isNew = fetches[.image(digest)] == nil
         if fetches.add(.image(digest), isNeeded: isNeeded) {
@@ -43,7 +42,7 @@ extension ImageReplica {
             case .transfer(.image(let digest), let source) where blobPeers.contains(source):
                 emit(.fetch(digest, from: source))
             case .transfer(.image(let digest), _):
-                // An earlier source may have sent some of it.
+                // An earlier source may have sent part of the image.
                 transfers[digest] = ChunkTransfer()
                 emit(.store(.check(digest)))
             case .exhausted(.image(let digest)):
@@ -180,7 +179,7 @@ extension ImageReplica {
         }
     }
 
-    /// Passes over the sources that have not answered in time, or are out of reach.
+    /// Abandons the sources that have timed out or are unreachable.
     mutating func abandonSilentSources(at now: Instant) {
         for digest in transfers.keys.sorted() {
             guard let question = transfers[digest]?.question,
@@ -196,7 +195,7 @@ extension ImageReplica {
 
     // MARK: Places
 
-    /// Whom to ask for an image: who named it, who should keep it, then anybody.
+    /// The peers to ask for an image: those that named it, those that should store it, then any.
     private mutating func sources(of digest: ImageDigest) -> [NodeID] {
         let present = Set(peers)
         var order = catalog.origins(of: digest).filter { present.contains($0) }
@@ -204,13 +203,13 @@ extension ImageReplica {
         return order + peers.shuffled(using: &random).prefix(FetchQueue.sourcesMax)
     }
 
-    /// Whether this node should have the image, needed here or not.
+    /// Whether this node should store the image even if no task needs it.
     package func isKeeper(of digest: ImageDigest) -> Bool {
         Rendezvous.ranked(peers + [node], for: digest).prefix(ImageReplica.keepersCount)
             .contains(node)
     }
 
-    /// Gets what this node should have and has not.
+    /// Fetches the missing images that this node should store.
     mutating func keep(emit: (ImageEffect) -> Void) {
         for digest in catalog.images
         where !complete.contains(digest) && fetches[.image(digest)] == nil && isKeeper(of: digest) {
@@ -220,7 +219,7 @@ extension ImageReplica {
 
     // MARK: Serving
 
-    /// Another node wants an excerpt.
+    /// Serves a peer's request for a chunk.
     mutating func serve(
         _ read: ImageReadID, _ part: ImageDigest, _ offset: UInt64, to peer: NodeID,
         emit: (ImageEffect) -> Void

@@ -1,19 +1,19 @@
 import Messaging
 import Model
 
-/// What nodes say to each other about images.
+/// A message between nodes about images.
 enum ImageMessage {
     /// The sender's catalog has this fingerprint.
     case offer(fingerprint: UInt64)
-    /// Rows of the sender's catalog; whoever is asked for its own answers with all of them.
+    /// Rows of the sender's catalog; with `wantsYours`, the receiver replies with all of its own.
     case rows([ImageCatalog.Row], wantsYours: Bool)
-    /// The same with their owners, for nodes with `FeatureLevel.schedules`.
+    /// Like `rows`, but with owners; for nodes with `FeatureLevel.schedules`.
     case ownedRows([ImageCatalog.Row], wantsYours: Bool)
-    /// Read this excerpt of a part.
+    /// Requests a chunk of an image's part.
     case ask(ImageReadID, ImageDigest, offset: UInt64)
-    /// The excerpt; `nil` when the sender does not have the part.
+    /// The requested chunk; `nil` if the sender does not have the part.
     case answer(ImageReadID, ImageChunk?)
-    /// Store this name and its image, and say how far that is; repeated until it is done.
+    /// Store this name and its image, and report progress; repeated until it is done.
     case copy(ImageReadID, ImageCatalog.Row)
     /// Whether name and image are on the sender's disk, and how much it has fetched so far.
     case copied(ImageReadID, isDone: Bool, fetchedBytes: UInt64)
@@ -108,7 +108,7 @@ enum ImageMessage {
 }
 
 extension ImageCatalog.Row {
-    /// What stores the row.
+    /// The disk writes that store the row.
     ///
     /// The owner has a key of its own, which an older version skips.
     var writes: [DurableWrite] {

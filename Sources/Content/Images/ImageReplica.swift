@@ -1,13 +1,11 @@
 package import Messaging
 package import Model
 
-/// What can happen to a node's images.
+/// An input event for `ImageReplica`.
 package enum ImageEvent {
-    /// These other members are in reach.
+    /// The reachable peers have changed.
     case peers([NodeID])
-    /// Another node says something about images.
     case received([UInt8], from: NodeID)
-    /// The image store tells something.
     case store(ImageStoreEvent)
     /// A name is given to an image of this node's store, or taken away.
     case name(
@@ -21,15 +19,15 @@ package enum ImageEvent {
     case progress(ImageDigest, receivedBytes: UInt64)
     /// The driver has finished reading an image from one peer.
     case fetched(ImageDigest, FetchResult)
-    /// The write is on disk, or will never be.
+    /// A write has succeeded or failed.
     case persisted(RegisterTicket, isDone: Bool)
     /// The time that `nextDeadline` named has come.
     case deadlineReached
 }
 
-/// What a node's images ask for.
+/// An effect that `ImageReplica` requests.
 package enum ImageEffect {
-    /// Say something to another member; may be lost.
+    /// Send a message to another member; it may be lost.
     case send([UInt8], to: NodeID)
     /// Write to disk.
     case persist([DurableWrite], RegisterTicket)
@@ -39,23 +37,21 @@ package enum ImageEffect {
     case fetch(ImageDigest, from: NodeID)
     /// The image is here.
     case ready(ImageDigest)
-    /// The image can't be had now.
+    /// The image cannot be fetched now.
     case unavailable(ImageDigest, reason: String)
     /// The name is on this node's disk.
     case named(RequestID)
     /// The wait for a second copy is over: this many disks are known to hold name and image.
     case copied(RequestID, copies: Int)
-    /// The name was not given, or is not on disk.
+    /// The request was refused, or its name could not be written to disk.
     case refused(RequestID, Refusal)
-    /// What a peer sent makes no sense.
     case dropped(reason: String)
 }
 
-/// One node's view of the cluster's images: the catalog of names, and getting what is needed here
-/// from other nodes.
+/// One node's catalog of image names, and its fetches of images from other nodes.
 ///
-/// An image lives on the node that gave it its name, on the `keepersCount` members to which its
-/// digest points (rendezvous hashing: Thaler and Ravishankar 1998), and wherever it was needed.
+/// An image is stored on the node that named it, on the `keepersCount` members that its digest
+/// selects (rendezvous hashing: Thaler and Ravishankar 1998), and wherever it was needed.
 package struct ImageReplica: Sendable {
     /// This node.
     package let node: NodeID
@@ -69,7 +65,7 @@ package struct ImageReplica: Sendable {
     package var complete: Set<ImageDigest> = []
     var fetches = FetchQueue()
     var transfers: [ImageDigest: ChunkTransfer] = [:]
-    /// Whose questions are being answered.
+    /// The peers' read requests that are being served.
     var serving: [ImageReadID: (peer: NodeID, read: ImageReadID)] = [:]
     /// Why the last fetch of an image failed, for at most `FetchQueue.countMax` images.
     package var failures: [ImageDigest: String] = [:]
@@ -83,14 +79,14 @@ package struct ImageReplica: Sendable {
 
     /// How many members keep an image besides those that need it.
     static let keepersCount = 2
-    /// How often a keeper looks for what it lacks.
+    /// How often a node checks for missing images that it should store.
     static let upkeepInterval: Duration = .seconds(30)
-    /// How soon it looks after something has changed.
+    /// The delay of the check for missing images after a change.
     static let upkeepDelay: Duration = .seconds(1)
 
-    /// Brings the images of a node to life.
+    /// Restores a node's image catalog from disk.
     ///
-    /// Rows that can't be read are left out: other nodes have them.
+    /// Unreadable rows are skipped, since other nodes have them.
     package init(node: NodeID, restored: DurableImage, seed: UInt64, at now: Instant) {
         self.node = node
         random = SeededGenerator(seed: seed)
@@ -100,13 +96,13 @@ package struct ImageReplica: Sendable {
         nextUpkeep = now + ImageReplica.upkeepDelay
     }
 
-    /// Takes in one event; hands every effect to `emit`, in the order in which to perform them.
+    /// Handles one event, and passes each effect to `emit` in the order in which to perform them.
     package mutating func handle(_ event: ImageEvent, at now: Instant, emit: (ImageEffect) -> Void)
     {
         switch event {
         case .peers(let peers):
             guard peers != self.peers else { return }
-            // A node that does not know a name pulls it from a registry, and would replace an import.
+            // Sync names now: a node that lacks one pulls from a registry, and replaces an import.
             perform(names.peersChanged(peers), emit: emit)
             abandonSilentSources(at: now)
             expectUpkeep(at: now)
@@ -119,7 +115,7 @@ package struct ImageReplica: Sendable {
             store(event, at: now, emit: emit)
         case .name(let request, let name, let digest, let sizeBytes, let wall, let author):
             if let refusal = author.flatMap({ catalog.refusal(ofChanging: name, by: $0) }) {
-                // Two users may pull the same image at once; the name stays the first one's.
+                // Two users may pull the same image at once; the first keeps ownership.
                 let isSame = digest != nil && catalog.resolve(name)?.entry.digest == digest
                 return emit(isSame ? .named(request) : .refused(request, refusal))
             }
@@ -150,7 +146,7 @@ package struct ImageReplica: Sendable {
         names.planOffer(at: now, using: &random)
     }
 
-    /// The size of a task's image, unless it is known to be here, or its name has come to mean another.
+    /// The size of a task's image; 0 if it is known to be here, or its name now maps to another.
     package func missingBytes(of rootfs: RootFilesystem) -> UInt64 {
         guard case .image(let name, let digest?) = rootfs, !complete.contains(digest),
             let entry = catalog.resolve(name)?.entry, entry.digest == digest
@@ -191,7 +187,7 @@ package struct ImageReplica: Sendable {
         emit: (ImageEffect) -> Void
     ) {
         let (known, digest) = (catalog[name], entry.digest)
-        // Every spelling that is in use changes: earlier versions look each one up by itself.
+        // Update every spelling in use, since earlier versions look each up separately.
         var spellings = catalog.liveSpellings(of: name)
         if digest != nil, !spellings.contains(name) { spellings.append(name) }
         guard !spellings.isEmpty else { return emit(.refused(request, .noImage(name))) }
@@ -253,7 +249,7 @@ package struct ImageReplica: Sendable {
         }
     }
 
-    /// Stores a name and its image for a peer that waits for a second copy, and says how far that is.
+    /// Stores a name and its image for a peer that waits for a second copy, and reports progress.
     private mutating func copy(
         _ row: ImageCatalog.Row, for wait: ImageReadID, of peer: NodeID, at now: Instant,
         emit: (ImageEffect) -> Void

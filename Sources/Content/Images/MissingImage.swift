@@ -8,9 +8,9 @@ package import Table
 package enum MissingImage {
     private static let remedy = "start a node that has it, or import or pull it again"
 
-    /// What a task that has not started lacks; `nil` when its image is not known to be missing.
+    /// The wait reason of an unstarted task; `nil` unless its image is known to be missing.
     ///
-    /// `failures` says why a node's own fetches failed; these come before the last attempt.
+    /// `failures` has this node's own fetch errors, which take precedence over the last attempt's.
     package static func wait(of record: TaskRecord, failures: [ImageDigest: String]) -> WaitReason?
     {
         guard case .image(let name, let image?) = record.spec.rootfs else { return nil }
@@ -20,13 +20,13 @@ package enum MissingImage {
             .fetch, "the image \(name) (\(image.short)) is missing: \(cause)", remedy: remedy)
     }
 
-    /// The same as one text.
+    /// The reason and remedy of `wait` as one string.
     package static func obstacle(to record: TaskRecord, failures: [ImageDigest: String]) -> String?
     {
         wait(of: record, failures: failures).map { "\($0.reason); \(remedy)" }
     }
 
-    /// The sum of the backoffs that were due to a task's newest attempts that lacked its image.
+    /// The total backoff of a task's most recent attempts that lacked its image.
     package static func backoffs(of record: TaskRecord) -> Duration {
         guard let image = record.spec.rootfs.imageDigest else { return .zero }
         let count = record.attempts.reversed().prefix { $0.started == nil }

@@ -9,7 +9,7 @@ struct Alarm: Sendable {
         self.timer = timer
     }
 
-    /// Makes the alarm ring at this time, unless it rings earlier.
+    /// Sets the alarm for this time, unless it is already set earlier.
     mutating func set(_ instant: Instant) -> [Action] {
         if let due, due <= instant { return [] }
         due = instant

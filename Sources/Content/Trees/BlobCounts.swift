@@ -12,9 +12,9 @@ package struct BlobCounts: Hashable, Sendable {
     package var uncheckedTrees: Int
     /// The space that the stored trees take.
     package var usedBytes: UInt64
-    /// The space that they may take; 0 until the store has said.
+    /// The space that stored trees may take; 0 until the store has reported it.
     package var budgetBytes: UInt64
-    /// How much of the used space nobody has fetched.
+    /// The space that unfetched results take.
     package var unfetchedBytes: UInt64
 }
 

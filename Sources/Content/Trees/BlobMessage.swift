@@ -2,15 +2,15 @@ package import Messaging
 package import Model
 package import Table
 
-/// What nodes with `FeatureLevel.files` say to each other about file trees; any of it may be lost.
+/// A message about file trees, between nodes with `FeatureLevel.files`; any may be lost.
 package enum BlobMessage: Equatable {
     /// Which of these trees do you store?
     case query(UInt64, [BlobDigest])
-    /// Those of a query's trees that the sender stores, and whether it is leaving the cluster.
+    /// The queried trees that the sender stores, and whether it is leaving the cluster.
     case storedTrees(UInt64, [BlobDigest], isLeaving: Bool)
     /// Fetch this tree from the sender and keep it; repeated until the wait ends.
     case keep(UInt64, KeepRequest)
-    /// How far the sender is with a `keep`; also sent unasked when the fetch ends.
+    /// The sender's progress with a `keep`; also sent unsolicited when the fetch ends.
     case kept(UInt64, KeepState, receivedBytes: UInt64)
     /// Store the files of a container of yours; repeated until it is answered.
     case snapshotQuery(SnapshotID, ContainerID, path: String?)
@@ -24,11 +24,9 @@ package enum BlobMessage: Equatable {
     case checkpointAnswer(UInt64, CheckpointRegister)
     /// Read or confirm your rank's checkpoint folder. Only for nodes with `FeatureLevel.release4`.
     case partQuery(PartQuery)
-    /// What has come of that.
     case partAnswer(PartAnswer)
     /// How full is your store? Only for nodes with `FeatureLevel.release5`.
     case storeQuery(UInt64)
-    /// So full.
     case storeAnswer(UInt64, StoreUse)
     /// The same as `snapshotQuery` for a kept folder. Only for nodes with `FeatureLevel.release6`.
     case lendQuery(SnapshotID, ContainerID, path: String?)
@@ -38,12 +36,11 @@ package enum BlobMessage: Equatable {
         var tree: BlobDigest
         /// The space that it takes on the sender's disk.
         var diskBytes: UInt64
-        /// Whether a task that has not ended depends on it; other trees are only kept where there is
-        /// room to spare.
+        /// Whether an unfinished task needs the tree; others are kept only in spare room.
         var isUrgent: Bool
     }
 
-    /// How far a peer is with keeping a tree.
+    /// A peer's progress in storing a tree.
     package enum KeepState: UInt8, Sendable {
         case fetching = 1
         case stored = 2

@@ -9,7 +9,7 @@ package enum BlobRoot: Hashable, Comparable, Sendable {
     case tree(BlobDigest)
 }
 
-/// Names one snapshot of a running task's files; drawn by the core.
+/// Identifies one snapshot of a running task's files; assigned by the core.
 package typealias SnapshotID = Serial<FileTree>
 
 /// What the core asks of the blob store.
@@ -22,15 +22,15 @@ package enum BlobCommand: Hashable, Sendable {
     /// Always answered by `fetched`, also when the peer stalls. What has arrived is kept, so the next
     /// fetch of the same root resumes.
     case fetch(BlobRoot, from: BlobPeer)
-    /// The same for a result that nobody has fetched, which the default budget does not limit.
+    /// Like `fetch`, for a result that no client has fetched; the default budget does not limit it.
     case fetchResult(BlobDigest, from: BlobPeer)
     /// Remove trees, except those that were stored again since: their serial has changed.
     ///
     /// Followed by `usage` once the space is free.
     case drop([StoredTree])
-    /// Do not count so much against the budget: unfetched results take it.
+    /// Exempt this many bytes, which unfetched results take, from the budget.
     case exempt(bytes: UInt64)
-    /// Remove unpacked trees and leftovers until so many bytes of the disk are free.
+    /// Remove unpacked trees and leftovers until the disk has this many bytes free.
     case clearCaches(untilFree: UInt64)
     /// Store an ended container's log, and its files if it has any; answered by `outputsStored`.
     ///
@@ -40,7 +40,7 @@ package enum BlobCommand: Hashable, Sendable {
     ///
     /// With a path, relative to `/work`: all that is at or below it. Without: the outputs so far.
     case snapshot(SnapshotID, ContainerID, TaskFiles, path: String?)
-    /// The same for a kept folder, whose tree takes no room: its blobs are made as they are read.
+    /// Like `snapshot` for a kept folder, but uses no space: blobs are made as they are read.
     case lend(SnapshotID, ContainerID, TaskFiles, path: String?)
     /// Delete a kept folder.
     case dropFolder(ContainerID)
@@ -61,7 +61,7 @@ package enum BlobEvent: Hashable, Sendable {
     case stored(StoredTree)
     /// Trees turned out to be damaged, and no longer count as stored.
     case lost([BlobDigest])
-    /// The sound blobs of a lost tree stay until it is dropped or whole; each daemon reports all such trees.
+    /// A damaged tree; its intact blobs stay until it is dropped or repaired. Resent at startup.
     case damaged(StoredTree)
     /// A fetch has received this many bytes; sent a few times a second while it advances.
     case progress(BlobRoot, receivedBytes: UInt64)
@@ -73,7 +73,7 @@ package enum BlobEvent: Hashable, Sendable {
     case disk(DiskRoom)
     /// An attempt's outputs are on disk, as far as they could be stored.
     case outputsStored(ContainerID, AttemptOutputs)
-    /// An attempt's folder waits for the core's decision; each daemon reports all that there are.
+    /// An ended attempt's folder is kept until the core drops it; resent at each daemon start.
     indirect case folderKept(KeptFolder)
     /// A snapshot is on disk, or was not taken.
     case snapshotTaken(SnapshotID, Result<FileTree, Refusal>)
@@ -85,10 +85,10 @@ package enum BlobEvent: Hashable, Sendable {
 package enum FetchResult: Hashable, Sendable {
     /// All blobs are on this node's disk.
     case complete
-    /// The peer does not have all of them.
+    /// The peer lacks some of the blobs.
     case missing
     /// The peer could not be reached, stalled, or sent wrong bytes; another one may do better.
     case peerFailed(String)
-    /// This node cannot store them, whichever peer sends them.
+    /// This node cannot store the blobs, whichever peer sends them.
     case storeFailed(String)
 }

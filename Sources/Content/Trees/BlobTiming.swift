@@ -6,15 +6,15 @@ package struct BlobTiming: Hashable, Sendable {
     package let unnamedGrace: Duration
     /// How long a tree that was just stored or promised is kept when the store is nearly full.
     package let evictionGrace: Duration
-    /// How long a shortage must last before the last copy of an unfetched result goes.
+    /// How long a disk shortage must last before the last copy of an unfetched result is evicted.
     ///
-    /// A task that fills the disk at once is stopped, and its files are gone, before that.
+    /// A task that suddenly fills the disk is stopped, and its files deleted, within this time.
     package let shortageWait: Duration
-    /// How long a kept folder that is a result may leave the disk too full for any task.
+    /// How long the disk may be too full for any task before a kept result folder is evicted.
     package let fullDiskWait: Duration
     /// How long a checkpoint is kept after newer ones have taken its place.
     let supersededGrace: Duration
-    /// How long an attempt waits for the members to tell of its task's checkpoints.
+    /// How long an attempt waits for the members to report its task's checkpoints.
     package let inquiryWait: Duration
     /// How long a task waits for inputs that no node can get, before it fails.
     package let inputsWait: Duration

@@ -15,7 +15,7 @@ package struct FetchQueue: Sendable {
 
     /// One image or tree that is wanted here.
     struct Fetch: Sendable {
-        /// Whether a task or a client waits for it; otherwise it is only to be kept.
+        /// Whether a task or a client waits for the fetch; otherwise it only makes a replica.
         fileprivate(set) var isNeeded: Bool
         /// The peer that it is being read from.
         fileprivate(set) var source: NodeID?
@@ -30,19 +30,19 @@ package struct FetchQueue: Sendable {
         fileprivate var earlierBytes: UInt64 = 0
         fileprivate var untried: [NodeID] = []
 
-        /// Whether it has no source to wait for or to read from.
+        /// Whether the fetch is neither queued nor transferring.
         var lacksSources: Bool { source == nil && !isWaiting }
     }
 
     /// How many transfers run at a time.
     package static let activeMax = 8
-    /// How many of those may be ones that nothing waits for: they must not hold up a task.
+    /// How many background transfers run at a time, so that they do not delay a task.
     static let backgroundMax = 2
     /// How many fetches there may be in all.
     static let countMax = 1_024
     /// How many peers one fetch tries.
     static let sourcesMax = 16
-    /// The problem of a fetch whose sources all lack the blobs.
+    /// The error of a fetch whose sources all lack the blobs.
     static let noHolder = "no reachable node has it"
 
     private var fetches: [BlobRoot: Fetch] = [:]
@@ -59,7 +59,7 @@ package struct FetchQueue: Sendable {
 
     subscript(root: BlobRoot) -> Fetch? { fetches[root] }
 
-    /// Registers a fetch without sources, or raises a known one's priority; false when there is no room.
+    /// Registers a fetch without sources, or raises its priority; false if the queue is full.
     mutating func add(_ root: BlobRoot, isNeeded: Bool) -> Bool {
         guard let fetch = fetches[root] else {
             guard fetches.count < FetchQueue.countMax else { return false }
@@ -96,7 +96,7 @@ package struct FetchQueue: Sendable {
         fetches[root]?.receivedBytes = fetch.earlierBytes &+ receivedBytes
     }
 
-    /// The current source is of no use; the fetch goes on before those that wait.
+    /// Abandons the current source, and requeues the fetch at the front.
     mutating func sourceFailed(_ root: BlobRoot, problem: String?) {
         guard var fetch = fetches[root], fetch.source != nil else { return }
         active.removeAll { $0 == root }
@@ -120,7 +120,7 @@ package struct FetchQueue: Sendable {
         return fetch
     }
 
-    /// Gives the next fetch its turn, if one may have it; sources that are not in `peers` are skipped.
+    /// Starts the next queued fetch if the limits allow, skipping sources not in `peers`.
     mutating func nextStep(peers: [NodeID]) -> Step? {
         guard let root = takeNext(), var fetch = fetches[root] else { return nil }
         defer { fetches[root] = fetch }

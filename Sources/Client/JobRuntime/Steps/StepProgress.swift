@@ -1,19 +1,19 @@
 import Glibc
 import OperatingSystem
 
-/// Decides what follows from the ends of a step's tasks and from its deadlines, and its exit code.
+/// Decides a step's actions and exit code from its tasks' exits and its deadlines.
 struct StepProgress {
     enum Action: Equatable {
         /// A line for standard error.
         case say(String)
-        /// For all of the step's processes.
+        /// A signal for all of the step's processes.
         case signal(Int32)
         case answer(task: Int, String)
     }
 
     private enum Alarm { case limit, wait, kill }
 
-    /// As in `81234.0`.
+    /// The step's name, such as `81234.0`.
     private let name: String
     /// The node of each task.
     private let hosts: [String]
@@ -22,7 +22,7 @@ struct StepProgress {
     private var alarms: [Alarm: ContinuousClock.Instant] = [:]
     private var isKilled = false
     private var worstCode: Int32 = 0
-    /// The code of what has ended the whole step; the deaths that follow do not hide it.
+    /// The exit code of the failure that ended the step; later task exits do not replace it.
     private var failureCode: Int32?
 
     init(
@@ -55,7 +55,7 @@ struct StepProgress {
         }
     }
 
-    /// All tasks were asked to end; each has its time for that, however the others end.
+    /// Starts the grace period after a stop request; one task's exit does not shorten it.
     mutating func beginStop(at now: ContinuousClock.Instant) {
         if !isStopping { alarms = [.kill: now + JobProgram.killWait] }
     }

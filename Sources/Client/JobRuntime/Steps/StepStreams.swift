@@ -12,18 +12,18 @@ final class StepStreams: Sendable {
     /// How many bytes of input the fastest task has got.
     private let takenCount = Atomic(0)
     private let progress = DispatchSemaphore(value: 0)
-    /// The start of what the tasks have written.
+    /// The first bytes of the tasks' output.
     private let head = Mutex<[UInt8]>([])
 
     private static let headSizeBytes = 16 << 10
-    /// What MPI libraries write when they cannot start, and what helps then.
+    /// Startup errors of MPI libraries, and the advice for each.
     private static let mpiFailures = [
         "direct launched using":
             "start a program of Open MPI with mpirun, which uses the job's nodes",
         "PMIU_write error": "if each task starts an MPI program of its own, add --mpi=none",
     ]
 
-    /// What to do about a step that has failed, if its output tells.
+    /// Advice for a failed step, if its output has a known MPI error.
     var advice: String? {
         let text = head.withLock { String(decoding: $0, as: UTF8.self) }
         return Self.mpiFailures.first { text.contains($0.key) }?.value
@@ -63,7 +63,7 @@ final class StepStreams: Sendable {
     /// Sends the input to all nodes from now on, as fast as the fastest task reads.
     func sendInput(to links: [JobLink]) {
         Thread.detachNewThread { [self] in
-            // A file keeps its offset, for the loop in the script that may be reading it.
+            // Leave a file's offset unchanged: a loop in the script may be reading it.
             let start = input.isRegularFile ? lseek(input.number, 0, SEEK_CUR) : nil
             var count = 0
             while let part = input.read(at: start.map { $0 + count }) {

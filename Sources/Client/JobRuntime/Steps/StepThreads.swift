@@ -1,19 +1,19 @@
 import ControlAPI
 
-/// Gives each of a step's tasks its share of the threads, where the count is Magpie's and not the user's.
+/// Sets thread counts such as `OMP_NUM_THREADS` for a step's tasks, unless the user set them.
 package struct StepThreads {
     /// The CPUs of one task.
     let count: Int
-    /// Whether an option has named them; otherwise no count rises.
+    /// Whether an option set the CPUs per task; if not, thread counts are only lowered.
     let isNamed: Bool
 
-    /// The counts that a script sets; their values may equal the job's, and so do not tell.
+    /// The thread-count variables that a script sets, even to the job's own values.
     package static func names(setBy script: String) -> [String] {
         script.split { !$0.isUppercase && $0 != "_" && $0 != "=" }
             .compactMap { String($0).keyAndValue?.key }.filter(isCount).distinct
     }
 
-    /// Replaces the counts that are still those with which the `job` began.
+    /// Replaces the thread counts that still have the `job`'s initial values.
     func apply(to variables: inout Variables, job: Variables) {
         let chosen = (variables[.exported] ?? "").fields(separatedBy: ",")
         for name in job.values.keys where Self.isCount(name) && !chosen.contains(name) {

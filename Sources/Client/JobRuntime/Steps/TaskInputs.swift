@@ -4,7 +4,7 @@ import OperatingSystem
 
 /// Gives each of a node's tasks all of the step's input, at its own pace.
 ///
-/// What a task has not read yet waits in a file, since it may never read, and must not hold the others up.
+/// Unread input is spooled to a file, so that a task that never reads does not block the others.
 struct TaskInputs {
     private var readers: [(pipe: Descriptor, offset: Int)] = []
     private var spool: Descriptor?
@@ -16,7 +16,7 @@ struct TaskInputs {
     /// The pipes for which there is something to write.
     var waiting: [Descriptor] { readers.filter { $0.offset < held.upperBound }.map(\.pipe) }
 
-    /// What another task is to have as its standard input.
+    /// Adds a task, and returns its standard input.
     mutating func add() throws -> Descriptor {
         let (reader, writer) = try Descriptor.makePipe()
         writer.setNonBlocking()
@@ -24,7 +24,7 @@ struct TaskInputs {
         return reader
     }
 
-    /// Takes the next part; an empty one is the end.
+    /// Spools the next part of the input; an empty part is EOF.
     mutating func take(_ part: [UInt8]) throws {
         hasEnded = part.isEmpty
         guard !hasEnded, !readers.isEmpty else { return }
@@ -39,7 +39,7 @@ struct TaskInputs {
         held = held.lowerBound..<held.upperBound + part.count
     }
 
-    /// Writes to the pipes that are `ready`; returns the size of the input when a task has newly got all of it.
+    /// Writes to the `ready` pipes; returns the input's size so far when a task first catches up.
     mutating func write(_ ready: Set<Int32>) -> Int? {
         readers = readers.compactMap { pipe, offset in
             var offset = offset

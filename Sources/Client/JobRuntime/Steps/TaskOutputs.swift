@@ -1,7 +1,7 @@
 import Console
 import OperatingSystem
 
-/// Carries what a node's tasks write to `srun`, or to their files, in whole lines.
+/// Forwards the output of a node's tasks to `srun` or to their files, in whole lines.
 struct TaskOutputs: Sendable {
     private struct Source: Sendable {
         let reader: Descriptor
@@ -16,11 +16,11 @@ struct TaskOutputs: Sendable {
 
     init(_ tasks: NodeTasks) { self.tasks = tasks }
 
-    /// What a task is to have as its standard output or error.
+    /// Returns the descriptor to use as a task's standard output or error.
     mutating func add(_ stream: JobMessage.Stream, of rank: Int, file: Descriptor?) throws
         -> Descriptor
     {
-        // Tasks share a file that is named after their node.
+        // Only a per-task file is written directly: tasks share a per-node file.
         let pattern = stream == .output ? tasks.output : tasks.error
         if let file, tasks.labelWidth == 0, pattern?.uses(anyOf: "t") == true { return file }
         let (reader, writer) = try Descriptor.makePipe()
@@ -37,7 +37,7 @@ struct TaskOutputs: Sendable {
             Source(reader: socket, stream: .pmi, rank: rank, file: nil, buffer: LineBuffer()))
     }
 
-    /// Passes output on, and each message of `control` after what was written before it, up to `done`.
+    /// Forwards output, and each `control` message after the output before it, until `done`.
     mutating func run(to link: JobLink, control: JobLink) {
         while true {
             let ready = Descriptor.ready(reading: sources.map(\.reader) + [control.input])
@@ -46,7 +46,7 @@ struct TaskOutputs: Sendable {
                 continue
             }
             let message = control.receive() ?? .done
-            // One read empties a pipe of the usual size. At the end nobody writes any more.
+            // One read empties a pipe of the usual size. After `done`, no task writes any more.
             while case let ready = Descriptor.ready(reading: sources.map(\.reader), until: .now),
                 !ready.isEmpty
             {

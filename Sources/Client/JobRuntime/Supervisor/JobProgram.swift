@@ -6,42 +6,42 @@ import OperatingSystem
 
 /// The client as `slurmstepd` and `slurm-rsh`: the parts of a job that no user calls.
 package enum JobProgram {
-    /// Its first argument; stored specs and other nodes have these words.
+    /// The first argument; stored specs and other nodes depend on these raw values.
     package enum Role: String {
         /// The container's main process.
         case job
-        /// The parent of a step's tasks on the node of its `srun`, and on another one.
+        /// The parent process of a step's tasks, on the node of `srun` or on another node.
         case step, remoteStep = "remote-step"
-        /// Joins a process on another node to the supervisor.
+        /// Connects a process on another node to the supervisor.
         case relay
-        /// Signals what runs on another node outside the steps.
+        /// Signals another node's processes that belong to no step.
         case signal
         /// The other end of `slurm-rsh`.
         case shell
         /// `srun` for a shell outside the job.
         case enter
-        /// Passes a signal on to such an `srun`.
+        /// Forwards a signal to an `srun` from outside the job.
         case forward
         /// Ends the job of `salloc`.
         case release
     }
 
-    /// What `mpirun` gets in place of ssh: it passes the script's variables and folder on.
+    /// The ssh replacement for `mpirun`; it passes on the script's variables and folder.
     static let shellName = "slurm-rsh"
     /// The signals that a job's own processes pass on, and never die of.
     static let passedSignals = [SIGHUP, SIGINT, SIGQUIT, SIGTERM] + taskSignals
-    /// Those of them that `srun` passes to its tasks alone, without their children.
+    /// The signals that `srun` forwards to its tasks only, not to their children.
     package static let taskSignals = [SIGUSR1, SIGUSR2, SIGALRM]
-    /// The supervisor's exit codes for the ends of which the node knows nothing.
+    /// The supervisor's exit codes for a timeout or cancel that the node did not cause.
     package static let (timeoutCode, canceledCode): (Int32, Int32) = (191, 192)
     /// How long processes have between SIGTERM and SIGKILL.
     static let killWait: Duration = .seconds(30)
     /// How long a command from outside waits for a supervisor that has only just started.
     private static let startWaitMax: Duration = .seconds(60)
 
-    /// Runs the part that a command line calls, and returns its exit code; `nil` if it calls none.
+    /// Runs the role that a command line names, and returns its exit code; `nil` if it names none.
     package static func run(_ line: [String]) -> Int32? {
-        // They signal every process that they see, which is right only in a container.
+        // These roles signal every visible process, which is safe only in a container.
         guard let name = line.first.flatMap({ LocalPath($0).names.last }), line.count > 1,
             [TaskClient.supervisorName, shellName].contains(name),
             access(TaskClient.folder, F_OK) == 0
@@ -57,7 +57,7 @@ package enum JobProgram {
         }
     }
 
-    /// The line with which Slurm says that it stops a job or a step.
+    /// Slurm's log line for a canceled job or step.
     static func cancelLine(of subject: String, on host: String, cause: String?) -> String {
         "slurmstepd: error: *** \(subject) ON \(host) CANCELLED AT \(SlurmText.time(.now))"
             + "\(cause.map { " DUE TO \($0)" } ?? "") ***"

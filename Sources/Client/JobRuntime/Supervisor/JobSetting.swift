@@ -1,23 +1,23 @@
-/// The variables in which a job's spec describes it to its supervisor; command lines are public.
+/// The variables that configure a job's supervisor; command lines would be public.
 package enum JobSetting: String, CaseIterable {
-    /// On each node.
+    /// The counts per node.
     case cpus, gpus
     /// A `JobMode`.
     case mode
-    /// As `JobScript.escaped` gives it.
+    /// The batch script, encoded by `JobScript.escaped`.
     case script
     case output, error, input
     /// The time limit in seconds.
     case limit
     /// `REQUEST@SECONDS`: a `JobSignal`, and when it is due.
     case warning
-    /// How often the job may requeue itself. It then keeps its time limit itself.
+    /// How often the job may requeue itself; if it may, its supervisor enforces the time limit.
     case requeues
     /// In octal.
     case umask
     /// `SoftLimits`.
     case ulimits
-    /// The names of the variables that the submitter has chosen, with commas.
+    /// The comma-separated names of the variables that the submitter set.
     case exported
     /// Set by the supervisor: when the last requeue was, in milliseconds since 1970.
     case requeued
@@ -26,7 +26,7 @@ package enum JobSetting: String, CaseIterable {
     /// Set by `salloc` for its shell: the job's number.
     case allocation
 
-    /// Those that the job's own processes do not get.
+    /// The settings hidden from the job's own processes.
     static let forSupervisor: [JobSetting] = [
         .mode, .script, .output, .error, .input, .limit, .warning, .umask, .ulimits,
     ]

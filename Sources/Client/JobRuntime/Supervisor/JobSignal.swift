@@ -3,11 +3,11 @@ import Model
 
 /// Signals for the processes of a job.
 ///
-/// The API reaches only its `Supervisor`. Jobs of release 0.3.0 have the same numbers.
+/// The API can signal only the job's `Supervisor`. Jobs of release 0.3.0 use the same numbers.
 package enum JobSignal {
     /// Which of a job's processes get a signal.
     package enum Audience: Int32 {
-        /// What `srun` has started.
+        /// The processes that `srun` started.
         case steps
         /// The batch script's shell alone.
         case script
@@ -24,7 +24,7 @@ package enum JobSignal {
     /// All real-time signals that a job understands.
     static var requests: [Int32] { Array(firstRealTime...cancel) }
 
-    /// What a real-time signal asks a job to pass on.
+    /// Decodes a real-time signal into a signal and its audience.
     static func meaning(of request: Int32) -> (signal: Int32, audience: Audience)? {
         let (row, position) = (request - firstRealTime).quotientAndRemainder(
             dividingBy: Int32(numbers.count))
@@ -43,15 +43,15 @@ package enum JobSignal {
 
 /// A job's `SLURM_JOB_ID`.
 package enum JobNumber {
-    /// How many hexadecimal digits at the end of a task's ID are its number.
+    /// How many trailing hexadecimal digits of a task's ID form its job number.
     package static let digitCount = 7
 
-    /// The number of the task with this whole ID.
+    /// The job number for a full task ID.
     package static func of(_ task: String) -> Int { Int(task.suffix(digitCount), radix: 16) ?? 0 }
 
-    /// A member's own `SLURM_JOB_ID`, which is below 2³¹ and no task's number.
+    /// An array member's `SLURM_JOB_ID`, which is below 2³¹ and above every task's job number.
     ///
-    /// As in Slurm, the last member has the array's.
+    /// As in Slurm, the last member has the array's number instead.
     package static func of(member index: UInt32, in array: Int, last: UInt32?) -> Int {
         index == last ? array : (array * 100_003 + Int(index)) % 1_000_000_000 + 1_000_000_000
     }

@@ -5,7 +5,7 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// The job in whose container this process runs, and the way to its other nodes.
+/// The job whose container this process runs in, and access to the job's other nodes.
 package struct JobSite: Sendable {
     /// The job's variables on this node, before its script has changed any.
     package private(set) var variables: Variables
@@ -16,7 +16,7 @@ package struct JobSite: Sendable {
     /// Where the supervisor listens, on the first node.
     static let socket = "\(folder)/socket"
 
-    /// A link to the process ID of an `srun` that has come from outside.
+    /// The path of a symlink to the process ID of an `srun` called from outside the job.
     static func entry(_ name: String) -> String { "\(folder)/entry-\(name)" }
 
     /// `nil` outside a job.
@@ -31,21 +31,21 @@ package struct JobSite: Sendable {
         (variables["MAGPIE_HOSTNAMES"] ?? variables["MAGPIE_NODE_NAME"] ?? "").fields(
             separatedBy: ",")
     }
-    /// This node's place in `hosts`.
+    /// This node's index in `hosts`.
     var node: Int { variables.number("MAGPIE_RANK") ?? 0 }
     var host: String { hosts[node] }
     /// Its `SLURM_JOB_ID`.
     package var id: String { variables["SLURM_JOB_ID"] ?? "" }
-    /// On each node.
+    /// The job's CPUs per node.
     var cpus: Int { variables.number(.cpus) ?? 1 }
     var gpus: Int { variables.number(.gpus) ?? 0 }
-    /// 0 if the job has named no memory.
+    /// The job's memory per node; 0 if it requested none.
     var mebibytes: Int {
         [("NODE", 1), ("CPU", cpus), ("GPU", gpus)]
             .map { (variables.number("SLURM_MEM_PER_\($0)") ?? 0) * $1 }.max() ?? 0
     }
 
-    /// Describes the job for later processes on this node; the caller has the container's own variables.
+    /// Saves the job's variables for later processes; needs the container's original environment.
     static func prepare() throws -> JobSite {
         if let current { return current }
         mkdir(folder, 0o700)
@@ -54,7 +54,7 @@ package struct JobSite: Sendable {
         return site
     }
 
-    /// Adds the job's variables to those of a process that the node has started.
+    /// Builds a site from this process's environment, adding the job's Slurm variables.
     static func describingOwn() throws -> JobSite {
         var site = JobSite(variables: .own)
         site.describeJob()
@@ -62,7 +62,7 @@ package struct JobSite: Sendable {
         return site
     }
 
-    /// As in `81234_7`; `nil` outside an array.
+    /// The member's name, such as `81234_7`; `nil` outside an array.
     package var memberName: String? {
         let parts = ["JOB", "TASK"].compactMap { variables["SLURM_ARRAY_\($0)_ID"] }
         return parts.count == 2 ? parts.joined(separator: "_") : nil
@@ -71,7 +71,7 @@ package struct JobSite: Sendable {
     /// Whether a job ID that a user wrote means this job.
     package func isNamed(_ name: String) -> Bool { name == id || name == memberName }
 
-    /// Starts a `JobProgram` on a node, with the returned link as its input, and as its output if it `answers`.
+    /// Starts a `JobProgram` on a node; the link is its input, and also its output if `answers`.
     func start(_ role: JobProgram.Role, on host: String, answers: Bool = true) throws -> (
         link: JobLink, process: Child
     ) {
@@ -102,14 +102,14 @@ package struct JobSite: Sendable {
         return JobLink(socket)
     }
 
-    /// Has the supervisor do something.
+    /// Sends a request to the supervisor.
     package func ask(_ request: JobMessage) throws {
         let link = try connectToSupervisor()
         link.send(request)
         if case .failed(let cause) = link.receive() { throw ClientFailure(cause) }
     }
 
-    /// Writes a file that nobody sees before it is whole.
+    /// Writes a file atomically.
     static func write(_ bytes: [UInt8], to path: String, mode: mode_t = 0o600) throws {
         let draft = "\(path).\(getpid())"
         let file = try Descriptor(
@@ -136,7 +136,7 @@ package struct JobSite: Sendable {
         variables.setSlurm("JOB_NODELIST", "NODELIST", to: hosts.joined(separator: ","))
         variables.setSlurm("NODEID", to: node)
         if gpus > 0 {
-            // The container has only the job's GPUs, but scripts count them by these.
+            // The container has only the job's GPUs, but scripts count them in these variables.
             let list = (0..<gpus).map(String.init).joined(separator: ",")
             variables.setSlurm("JOB_GPUS", to: list)
             variables["CUDA_VISIBLE_DEVICES"] = variables["CUDA_VISIBLE_DEVICES"] ?? list
@@ -146,7 +146,7 @@ package struct JobSite: Sendable {
         if LocalPath(variables["TMPDIR"] ?? "").type != S_IFDIR { variables["TMPDIR"] = "/tmp" }
     }
 
-    /// Has `mpirun` use the job's slots, and the script's variables.
+    /// Configures `mpirun` to use the job's slots and the script's variables.
     private mutating func describeNodes() throws {
         let slots = (variables.number("SLURM_NTASKS") ?? hosts.count).shares(among: hosts.count)
         let shell = variables["MAGPIE_RSH"] ?? ""

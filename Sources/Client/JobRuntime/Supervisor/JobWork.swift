@@ -8,7 +8,7 @@ import OperatingSystem
 struct JobWork {
     let mode: JobMode
     private let command: [String]
-    /// Holds the batch script.
+    /// The batch script's folder.
     private var folder: String?
     /// Where the job's errors go.
     private var errors = Descriptor.errors
@@ -30,7 +30,7 @@ struct JobWork {
             JobWork.bytes(ofEscaped: Variables.own[.script] ?? ""), to: command[0], mode: 0o700)
     }
 
-    /// Starts it in a process group of its own, with the job's files.
+    /// Starts the command in its own process group, with the job's files.
     mutating func start(with variables: Variables) throws -> pid_t {
         let settings = Variables.own
         if let mask = settings[.umask].flatMap({ mode_t($0, radix: 8) }) { umask(mask) }
@@ -47,10 +47,10 @@ struct JobWork {
         return try process.start().id
     }
 
-    /// Writes a line among the job's errors.
+    /// Writes a line to the job's standard error.
     func report(_ line: String) { Output.write("\(line)\n".utf8, to: errors.number) }
 
-    /// The bytes that `JobScript.escaped` stands for.
+    /// Decodes the output of `JobScript.escaped`.
     static func bytes(ofEscaped text: String) -> [UInt8] {
         var (bytes, rest) = ([UInt8](), Array(text.utf8)[...])
         while var byte = rest.popFirst() {

@@ -12,7 +12,7 @@ struct OutputPattern: Equatable, Sendable {
         self.text = text == "none" ? "/dev/null" : text
     }
 
-    /// Whether it names another file for each task or node.
+    /// Whether the pattern names a separate file for each task or node.
     var isPerTask: Bool { uses(anyOf: "tnN") }
 
     func uses(anyOf letters: String) -> Bool {
@@ -39,7 +39,7 @@ struct OutputPattern: Equatable, Sendable {
         }
     }
 
-    /// Makes the file and its folder; all its writers append to it.
+    /// Creates the file and its folder, and opens it in append mode.
     func create(for variables: Variables) throws -> Descriptor {
         let path = path(for: variables)
         if let slash = path.lastIndex(of: "/") {

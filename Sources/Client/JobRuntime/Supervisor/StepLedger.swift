@@ -1,23 +1,23 @@
 import Model
 
-/// What a step needs of its job.
+/// The resources that a step requests from its job.
 package struct StepDemand: Equatable, Sendable {
-    /// The job's nodes that it may use.
+    /// The indices of the nodes that the step may use.
     var allowed: [Int]
-    /// For each node that it will use, largest first.
+    /// The CPUs needed on each of the step's nodes, largest first.
     var cpus: [Int]
     var gpus: [Int]
-    /// Whether it shares them with other steps.
+    /// Whether the step shares its resources with other steps.
     var overlaps: Bool
     /// The memory on each node.
     var mebibytes: Int
 }
 
-/// What a step has got.
+/// The nodes and GPUs granted to a step.
 package struct StepGrant: Equatable, Sendable {
     let number: Int
     var nodes: [Int] = []
-    /// For each of those nodes, the indices among the job's GPUs there.
+    /// For each granted node, the step's indices among the job's GPUs there.
     var gpus: [[Int]] = []
 }
 
@@ -30,7 +30,7 @@ struct StepLedger {
     private var runningCounts: [Int]
     private var stepCount = 0
 
-    /// The counts are those on each node.
+    /// The resource counts are per node.
     init(nodeCount: Int, cpus: Int, gpus: Int, mebibytes: Int = 0) {
         freeMebibytes = Array(repeating: mebibytes, count: nodeCount)
         freeCPUs = Array(repeating: cpus, count: nodeCount)
@@ -38,7 +38,7 @@ struct StepLedger {
         freeGPUs = Array(repeating: Array(0..<gpus), count: nodeCount)
     }
 
-    /// Reserves nodes without a step, or else the first that have room; `nil` if the step has to wait.
+    /// Reserves idle nodes, or else the first that have room; `nil` if the step must wait.
     mutating func take(_ demand: StepDemand) -> StepGrant? {
         let idle = demand.allowed.filter { runningCounts[$0] == 0 }
         guard let grant = fit(demand, on: idle) ?? fit(demand, on: demand.allowed) else {

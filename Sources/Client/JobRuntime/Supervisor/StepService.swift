@@ -76,13 +76,13 @@ final class StepService {
         for caller in callers where caller.grant != nil { caller.link.send(.signal(number, reach)) }
     }
 
-    /// Ends the steps that have not begun, and tells the others that the job ends.
+    /// Drops the waiting steps, and notifies the running ones that the job is ending.
     func stop() {
         callers.removeAll { $0.demand != nil && $0.grant == nil }
         for caller in callers where caller.grant != nil { caller.link.send(.stopping) }
     }
 
-    /// Forgets all steps, which then end; the next one is step 0.
+    /// Disconnects all steps, which ends them, and restarts step numbers at 0.
     func reset() {
         callers = []
         ledger = StepLedger(

@@ -3,7 +3,7 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// A job's main process: runs its script, passes signals on, and keeps its time, without the API.
+/// A job's main process: runs its script, forwards signals and keeps its timers, without the API.
 final class Supervisor {
     /// Why the job's processes were asked to end.
     private enum Ending { case byNode, cancel, timeout, requeue }
@@ -62,7 +62,7 @@ final class Supervisor {
         if warning.count == 2 {
             alarms[.warning(request: warning[0])] = .now + .seconds(warning[1])
         }
-        // The node has the limit of any other job.
+        // The node enforces the limit of a job that cannot requeue.
         if let limit, requeuesMax > 0 { alarms[.limit] = .now + limit }
         guard work.mode != .allocation else { return }
         var variables = site.variables
@@ -91,7 +91,7 @@ final class Supervisor {
             case .limit: stop(.timeout)
             case .kill:
                 signalAll([SIGKILL])
-                // Also an srun that cannot write its output, and so never ends.
+                // Also ends an srun that is blocked writing its output.
                 steps.reset()
                 if let script { kill(script, SIGKILL) }
             }
@@ -103,7 +103,7 @@ final class Supervisor {
         case .release where work.mode == .allocation: code = 0
         case .requeue where requeuesMax > 0 && (ending == .cancel || ending == .byNode):
             return link.send(.failed("job \(site.id) is being canceled or moved"))
-        // Its processes have had their signal.
+        // The timeout has already signaled the job's processes.
         case .requeue where requeueCount < requeuesMax && ending == .timeout: ending = .requeue
         case .requeue where requeueCount < requeuesMax: stop(.requeue)
         case .requeue where requeuesMax > 0:
@@ -134,7 +134,7 @@ final class Supervisor {
         }
     }
 
-    /// Asks all processes to end, as Slurm does; only a requeue can still become something else.
+    /// Asks all processes to end, as Slurm does; a later reason can override only a requeue.
     private func stop(_ new: Ending) {
         guard ending == nil || ending == .requeue && new != .requeue else { return }
         ending = new
@@ -143,14 +143,14 @@ final class Supervisor {
         work.report(JobProgram.cancelLine(of: "JOB \(site.id)", on: site.host, cause: cause))
         steps.stop()
         signalAll([SIGCONT, SIGTERM], isEverywhere: new != .byNode)
-        // The time limit must not overtake a requeue.
+        // Cancel the other alarms: the time limit must not override a requeue.
         alarms = [.kill: .now + JobProgram.killWait]
         if work.mode == .allocation { code = 128 + SIGTERM }
     }
 
     private func signalAll(_ numbers: [Int32], isEverywhere: Bool = true) {
         for number in numbers {
-            // The script first, so that it does not go on to its next line when its step ends.
+            // Signal the script first, so that it does not continue when its step ends.
             ProcessTree().signalOutsideSteps(number, sparing: steps.processes.union(messengers))
             steps.signal(number, isEverywhere ? .families : .unsignaledFamilies)
         }

@@ -13,7 +13,7 @@ final class JobLink: Sendable {
         self.output = Mutex(output ?? input)
     }
 
-    /// Waits until it is written; if the other end is gone, `receive` says so.
+    /// Blocks until the message is written; only `receive` reports a closed connection.
     func send(_ message: JobMessage) {
         var (frame, bytes) = (ByteWriter(), message.bytes)
         frame.fixed64(UInt64(bytes.count))

@@ -1,23 +1,23 @@
 import Model
 package import OperatingSystem
 
-/// What a job's supervisor, `srun` and the parents of a step's tasks tell each other.
+/// A message between a job's supervisor, `srun` and the parent processes of a step's tasks.
 ///
-/// A job's nodes may run different releases, so a kind keeps its number, and gains fields only at its end.
+/// A job's nodes may run different releases, so never renumber a case, and only append fields.
 package enum JobMessage: Equatable, Sendable {
-    /// Whom in a step a signal reaches.
+    /// Which of a step's processes get a signal.
     package enum Reach: Int, Sendable {
         case tasks
-        /// The tasks and all that they have started.
+        /// The tasks and their descendants.
         case families
-        /// The same, except where the node has signaled them, as all but the first do at a stop.
+        /// Like `families`, but nodes after the first are expected to send their own SIGTERM.
         case unsignaledFamilies
     }
 
-    /// What a task writes to, by its descriptor.
+    /// A task's output stream; the raw value is its file descriptor.
     package enum Stream: Int, Sendable { case output = 1, errors, pmi }
 
-    /// Asks the supervisor for room; closing the link gives it back. `process` is 0 from another node.
+    /// Reserves resources until the link closes; `process` is 0 if sent from another node.
     case reserve(StepDemand, process: Int)
     /// The step has to wait.
     case busy
@@ -35,13 +35,13 @@ package enum JobMessage: Equatable, Sendable {
     case tasks(NodeTasks)
     /// A part of standard input; an empty one is its end.
     case input([UInt8])
-    /// Some task has been given so many bytes of input.
+    /// The number of input bytes that a node's fastest task has received.
     case taken(Int)
     /// Whole lines from a task, or for its PMI library.
     case lines(Stream, task: Int, [UInt8])
     case ended(task: Int, ProcessEnd)
 
-    /// Above two environments and a command line of the largest size that Linux allows.
+    /// Enough for two environments and a command line of the largest size that Linux allows.
     static let sizeBytesMax = 32 << 20
 
     var bytes: [UInt8] {
@@ -115,7 +115,7 @@ extension ByteReader {
     mutating func sizedBytes() throws -> [UInt8] { Array(try blob(max: JobMessage.sizeBytesMax)) }
     mutating func sizedText() throws -> String { try string(max: JobMessage.sizeBytesMax) }
 
-    /// Reads a count, and so many items.
+    /// Reads a count, and then that many items.
     mutating func several<Item>(_ read: (inout ByteReader) throws -> Item) throws -> [Item] {
         try (0..<varint(max: UInt64(remaining))).map { _ in try read(&self) }
     }

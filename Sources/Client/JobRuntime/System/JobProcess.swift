@@ -9,7 +9,7 @@ package struct JobProcess {
         let program: String
         let code: Int32
 
-        /// Slurm's words for it.
+        /// The error in Slurm's wording.
         package var description: String { "execve(): \(program): \(errorText(code))" }
     }
 
@@ -19,7 +19,7 @@ package struct JobProcess {
     var input = Descriptor.input
     var output = Descriptor.output
     var errors = Descriptor.errors
-    /// Becomes its descriptor `extraNumber`.
+    /// Inherited as descriptor number `extraNumber`.
     var extra: Descriptor?
     /// The process group in which it starts.
     package var group = Invocation.Group.own
@@ -48,7 +48,7 @@ package struct JobProcess {
         }
     }
 
-    /// Runs it in place of this process, with this one's streams; its program must be a path.
+    /// Replaces this process by `exec`, keeping its streams; the program must be a path.
     package func replaceOwn() throws(NotStarted) -> Never {
         var program = Invocation(bytes: command)
         program.environment = variables.settings
@@ -73,14 +73,14 @@ extension ProcessEnd {
             if status & 0xFF != 0x7F {
                 ends[child] = ProcessEnd(status: status)
             } else if status >> 8 == SIGTSTP {
-                // Ctrl-Z, with no shell that could continue it.
+                // Resume after Ctrl-Z, since there is no shell to do so.
                 kill(-child, SIGCONT)
             }
         }
         return ends
     }
 
-    /// In the words of `srun`.
+    /// The exit status in the wording of `srun`.
     var text: String {
         signal.map { String(cString: strsignal($0)) } ?? "Exited with exit code \(code)"
     }

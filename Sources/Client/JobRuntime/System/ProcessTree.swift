@@ -3,13 +3,13 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// The living processes of a job's container, by parentage: titles and variables can change.
+/// The processes of a job's container, tracked by parent since titles and variables can change.
 struct ProcessTree {
     struct Status: Equatable {
         let name: String
-        /// Whether it has or waits for a core, or waits for the disk.
+        /// Whether the process is runnable or waiting for the disk.
         let isBusy: Bool
-        /// The CPU time of it and of its ended children, in hundredths of a second.
+        /// The CPU time of the process and its exited children, in hundredths of a second.
         let ticks: Int
     }
 
@@ -18,7 +18,7 @@ struct ProcessTree {
 
     init() {
         for folder in LocalPath("/proc").entries {
-            // Source: proc(5). The name stands in brackets, and may have some itself.
+            // Source: proc(5). The name is in parentheses, and may itself contain some.
             guard let id = pid_t(folder.dropFirst("/proc/".count)),
                 let line = try? Descriptor(reading: "\(folder)/stat").read(atMost: 512),
                 let start = line.firstIndex(of: UInt8(ascii: "(")),
@@ -34,7 +34,7 @@ struct ProcessTree {
         }
     }
 
-    /// The processes below one, parents first, without those that are `spared` and their descendants.
+    /// The descendants of `top`, parents first, without the subtrees of `spared`.
     func descendants(of top: pid_t, sparing spared: Set<pid_t> = []) -> [pid_t] {
         var (found, next, children) = ([top], 0, children)
         while next < found.count {
@@ -46,19 +46,18 @@ struct ProcessTree {
         return Array(found.dropFirst())
     }
 
-    /// The processes below this one.
     var ownDescendants: [pid_t: Status] {
         descendants(of: getpid()).reduce(into: [:]) { $0[$1] = statuses[$1] }
     }
 
-    /// The other processes that stand above a step's tasks, and signal those themselves.
+    /// The other processes that are parents of a step's tasks, and signal those tasks themselves.
     var stepParents: Set<pid_t> {
         Set(
             statuses.filter { $0.value.name == TaskClient.supervisorName && $0.key != getpid() }
                 .keys)
     }
 
-    /// Signals what the job runs on this node outside its steps, and outside those that are `spared`.
+    /// Signals the job's processes on this node, except for steps and the subtrees of `spared`.
     func signalOutsideSteps(_ signal: Int32, sparing spared: Set<pid_t> = []) {
         for id in descendants(of: 0, sparing: stepParents.union(spared))
         where id != 1 && id != getpid() && statuses[id]?.name != "magpie-idle" {

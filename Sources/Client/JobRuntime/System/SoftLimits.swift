@@ -11,10 +11,10 @@ package struct SoftLimits: Equatable, Sendable, CustomStringConvertible {
         .as, .core, .cpu, .data, .fsize, .memlock, .nofile, .nproc, .rss, .stack,
     ]
 
-    /// Those that differ between machines without anybody's asking.
+    /// Limits whose defaults differ between machines, and so cause no warning.
     private static let sized: [Ulimit.Kind] = [.core, .memlock, .nofile, .nproc]
 
-    /// This process's own, of those that `--propagate` names.
+    /// Reads this process's values of the limits that `--propagate` names.
     package init(propagating list: String?) throws {
         let names = (list ?? "").lowercased().split(separator: ",")
         let kinds = try (names.isEmpty ? ["all"] : names).flatMap { name in
@@ -34,12 +34,12 @@ package struct SoftLimits: Equatable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// The form in which they travel in a variable.
+    /// The limits, encoded for an environment variable.
     package var description: String {
         values.map { "\($0.key.name)=\($0.value)" }.sorted().joined(separator: ",")
     }
 
-    /// A line for each that is above this node's hard limit.
+    /// A warning for each limit that is above this node's hard limit.
     var warnings: [String] {
         values.filter { !Self.sized.contains($0.key) && $0.value > $0.key.own.hard }.map {
             "the limit \($0.key.name) is \($0.key.own.hard), the highest that this node allows; "
@@ -47,10 +47,9 @@ package struct SoftLimits: Equatable, Sendable, CustomStringConvertible {
         }.sorted()
     }
 
-    /// Lets this process, which has some for each task or step, open as many files as it may.
+    /// Raises the open-file limit to its maximum, since each task or step needs descriptors.
     static func raiseOpenFiles() { SoftLimits("nofile=\(UInt64.max)").apply() }
 
-    /// Makes them this process's own.
     func apply() {
         for (kind, value) in values { kind.own.soft = min(value, kind.own.hard) }
     }

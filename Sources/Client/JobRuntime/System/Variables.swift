@@ -5,11 +5,11 @@ import OperatingSystem
 package struct Variables: Equatable, Sendable {
     var values: [String: [UInt8]] = [:]
 
-    /// Those with which this process was started.
+    /// This process's initial environment.
     package static let own = Variables(
         block: (try? Descriptor(reading: "/proc/self/environ"))?.read(upTo: .max) ?? [])
 
-    /// Reads settings that each end with a NUL byte.
+    /// Parses NUL-terminated `NAME=VALUE` entries.
     init(block: some Collection<UInt8>) {
         for setting in Array(block).split(separator: 0) {
             guard let mark = setting.firstIndex(of: UInt8(ascii: "=")) else { continue }
@@ -27,7 +27,7 @@ package struct Variables: Equatable, Sendable {
         set { values[name] = newValue.map { Array($0.utf8) } }
     }
 
-    /// The ID under which the task that has them is listed.
+    /// The ID under which the task is listed: its array's, or else its own.
     package var listedTask: String? { self["MAGPIE_ARRAY_ID"] ?? self["MAGPIE_TASK_ID"] }
 
     /// A variable's value, if it is a count.

@@ -39,7 +39,7 @@ enum JobState: String, CaseIterable, Sendable {
         }
     }
 
-    /// The states of the tasks that may be in this one.
+    /// The task states that can map to this job state.
     var taskStates: [RunState] {
         switch self {
         case .pending: [.queued, .claimed]
@@ -88,7 +88,7 @@ enum JobState: String, CaseIterable, Sendable {
 
 /// One line of `squeue` or `sacct`: a task, a member of an array, or members that have not started.
 struct Job: Sendable {
-    /// What the line is of its array.
+    /// The part of an array that the line shows.
     enum Part: Sendable {
         case whole
         case member(UInt32, last: UInt32?)
@@ -102,7 +102,7 @@ struct Job: Sendable {
     /// The task or member as it ran or waits; `nil` for members that have not started.
     let run: TaskView?
 
-    /// The words of `squeue` for the kinds of waits.
+    /// Maps each kind of wait to its reason in `squeue`.
     private static let waits = [
         "parents": "Dependency", "start_time": "BeginTime", "backoff": "BeginTime",
         "array_limit": "JobArrayTaskLimit", "no_eligible_node": "BadConstraints",
@@ -112,7 +112,7 @@ struct Job: Sendable {
     ]
 
     var number: Int { JobNumber.of(task.id) }
-    /// As in `81234_[2-9%2]`.
+    /// Such as `81234_[2-9%2]`.
     var id: String {
         guard let indices else { return "\(number)" }
         return "\(number)_" + (UInt32(indices) == nil ? "[\(indices)]" : indices)
@@ -122,7 +122,7 @@ struct Job: Sendable {
         guard case .member(let index, let last) = part else { return number }
         return JobNumber.of(member: index, in: number, last: last)
     }
-    /// As in `2-9%2`.
+    /// The array indices, such as `2-9%2`.
     var indices: String? {
         switch part {
         case .whole: nil
@@ -161,7 +161,7 @@ struct Job: Sendable {
     var nodeList: String? { nodes.count > 1 ? SlurmText.hostList(nodes) : node }
 
     var submitted: WallTime? { WallTime(api: task.submitted) }
-    /// This process's variables if it is in the job; only they tell of a requeue.
+    /// This process's environment if it runs in the job; a requeue is visible only there.
     private var own: Variables? { JobSite.current?.isNamed(id) == true ? .own : nil }
     var restartCount: Int { own?.number("SLURM_RESTART_COUNT") ?? max(0, (run?.attempt ?? 0) - 1) }
     var started: WallTime? {
@@ -174,7 +174,7 @@ struct Job: Sendable {
         return WallTime(api: task.waiting?.latestStart ?? task.spec?.notBefore)
     }
     var ended: WallTime? { isOpen ? nil : (run ?? task).endTime }
-    /// When it has ended, or else when its time limit ends it.
+    /// The job's end time, or else when its time limit expires.
     var expectedEnd: WallTime? {
         ended ?? started.flatMap { start in limitSeconds.map { start + .seconds($0) } }
     }
@@ -198,7 +198,7 @@ struct Job: Sendable {
     }
     var exitText: String { "\(exit.code):\(exit.signal)" }
 
-    /// Why it is in its state, in one of Slurm's words.
+    /// The reason for the job's state, by Slurm's name.
     var why: String {
         switch state {
         case .pending: task.waiting.flatMap { Self.waits[$0.kind] } ?? "Resources"

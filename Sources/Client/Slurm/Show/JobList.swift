@@ -5,7 +5,7 @@ import Glibc
 import JobRuntime
 import Model
 
-/// Which jobs a command means; an empty list stands for any.
+/// The jobs that a command selects; an empty list matches any.
 struct JobFilter {
     var ids: [JobID] = []
     var states = Set(JobState.allCases)
@@ -27,7 +27,7 @@ struct JobFilter {
         nodes = try SlurmText.hosts(arguments["nodelist"] ?? "")
     }
 
-    /// Scripts name their own user by `$USER` or `whoami`, which need not be the submitter's name.
+    /// Maps the local `$USER` or `whoami` to the caller's submitter name, which may differ.
     private static func submitters(for users: [String], _ connection: Connection) async throws
         -> [String]
     {
@@ -70,11 +70,11 @@ struct JobList: Sendable {
 
     init(_ connection: Connection) { self.connection = connection }
 
-    /// The tasks and arrays that may have such jobs, oldest first.
+    /// The tasks and arrays that may have matching jobs, oldest first.
     func tasks(_ filter: JobFilter) async throws -> [TaskView] {
         var found: [TaskView] = []
         if filter.ids.isEmpty {
-            // An array that has not ended may have members in any state, and one that has in any other.
+            // Filter only by open states: any array may have members in any ended state.
             let isOpenOnly = filter.states.isSubset(of: [.pending, .running])
             try await connection.forEachTask(
                 in: isOpenOnly ? RunState.open : [],
@@ -90,7 +90,7 @@ struct JobList: Sendable {
         return found.sorted { $0.id < $1.id }
     }
 
-    /// The jobs of those tasks that the filter admits.
+    /// The jobs of `tasks` that match the filter.
     func jobs(of tasks: [TaskView], _ filter: JobFilter) async throws -> [Job] {
         var all: [Job] = []
         for task in tasks {
@@ -101,7 +101,7 @@ struct JobList: Sendable {
         }
     }
 
-    /// The tasks with the reasons for their waits, which a list lacks.
+    /// Adds each waiting task's reason, which task lists omit.
     func explaining(_ tasks: [TaskView]) async throws -> [TaskView] {
         try await Connection.each(tasks) { task in
             let mayWait = task.state == .queued || task.array?.counts[.queued] ?? 0 > 0

@@ -14,7 +14,7 @@ struct Sacct: SlurmProgram {
         var usage: UsageView? { job.run?.usage }
         var step: String { isScript ? ".batch" : "" }
 
-        /// A value that only the job's own line has.
+        /// `text` on the job's own line; empty on its script's.
         func own(_ text: String?) -> String { isScript ? "" : text ?? "" }
     }
 
@@ -40,7 +40,7 @@ struct Sacct: SlurmProgram {
 
     private static let widthMax = 4_096
 
-    /// In the order in which an abbreviation is tried.
+    /// The fields, in the order in which abbreviations are matched.
     private static let fields: [Field] = [
         Field("Account", 10) { $0.job.task[.account] ?? "" },
         Field("AllocCPUS", 10) { "\($0.job.cpus)" },

@@ -11,7 +11,7 @@ struct Scontrol: SlurmProgram {
         SlurmOption.list("all,a details,d oneliner,o")
         + SlurmOption.list("clusters,M= local", .harmless)
 
-    /// What to do in place of the commands that change something.
+    /// Advice for each unsupported command.
     private static let advice = [
         "requeue":
             "a job can requeue only itself; to run an ended job again, under a new ID, use 'client retry'",
@@ -47,7 +47,7 @@ struct Scontrol: SlurmProgram {
             try SlurmText.hosts(name).forEach { Output.line($0) }
         case ("show", "hostlist"): Output.line(SlurmText.hostList(try SlurmText.hosts(name ?? "")))
         case ("requeue", _) where JobSite.current?.isNamed(subject) == true:
-            // The job's processes get it before the answer comes.
+            // A requeue sends SIGTERM to the job's processes before the reply arrives.
             signal(SIGTERM, SIG_IGN)
             try JobSite.current?.ask(.requeue)
         case ("ping", _):
@@ -102,7 +102,7 @@ struct Scontrol: SlurmProgram {
         return lines.compactMap { $0 }
     }
 
-    /// Scripts find their neighbours by this path.
+    /// The script's path, by which it finds adjacent files.
     private static func script(of task: TaskView) -> String? {
         guard let path = task[.script], let sent = task[.folder], path.lies(in: sent) else {
             return task[.script]

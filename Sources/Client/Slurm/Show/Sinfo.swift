@@ -13,14 +13,14 @@ struct Sinfo: SlurmProgram {
         var first: NodeView { nodes[0] }
         var names: String { SlurmText.hostList(nodes.map(\.name)) }
 
-        /// How many nodes are allocated, idle, out of service, and there at all.
+        /// Nodes: allocated, idle, out of service, and total.
         var counts: [Int] {
             let working = nodes.filter(\.isInService)
             let busy = working.count { $0.running > 0 }
             return [busy, working.count - busy, nodes.count - working.count, nodes.count]
         }
 
-        /// The same for their CPUs.
+        /// CPUs: allocated, idle, out of service, and total.
         var cpuCounts: [Int] {
             let total = nodes.reduce(0) { $0 + $1.wholeCPUs }
             let busy = nodes.reduce(0) { $0 + $1.allocatedCPUs }
@@ -38,7 +38,7 @@ struct Sinfo: SlurmProgram {
             states,t= summarize,s
             """) + SlurmOption.list("clusters,M= local sort,S=", .harmless)
 
-    /// The letters of the columns that add nodes up; any other column sets nodes apart.
+    /// The letters of the columns that aggregate nodes; rows are grouped by all other columns.
     private static let sums = "NDAFC"
 
     private static let fields: [SlurmField<Row>] = [

@@ -30,7 +30,6 @@ struct SlurmFormat<Row> {
         /// 0 for as wide as the value.
         let width: Int
         let isRightAligned: Bool
-        /// The text after it.
         var suffix: String
     }
 
@@ -39,7 +38,7 @@ struct SlurmFormat<Row> {
 
     private static var widthMax: Int { 4_096 }
 
-    /// Reads the later of both options, or else `usual`.
+    /// Parses the last `--format` or `--Format`, or else `usual`.
     init(_ arguments: SlurmArguments, usual: String, _ fields: [SlurmField<Row>]) throws {
         let given = arguments.last(of: "format", "Format")
         if let given, given.name == "Format" {

@@ -27,7 +27,7 @@ struct Squeue: SlurmProgram {
         .init("u", "UserName", "USER") { $0.user },
         .init("P", "Partition", "PARTITION") { $0.partition },
         .init("T", "State", "STATE") { $0.state.rawValue },
-        // Nextflow knows no OOM.
+        // Nextflow does not know OOM.
         .init("t", "StateCompact", "ST") { $0.state == .outOfMemory ? "F" : $0.state.code },
         .init("M", "TimeUsed", "TIME", staysWhole: true) {
             SlurmText.duration($0.elapsedSeconds, isShort: true)

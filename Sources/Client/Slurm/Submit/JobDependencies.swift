@@ -53,7 +53,7 @@ struct JobDependencies {
             guard let task = try await job.task(connection) else {
                 throw ClientFailure("Job dependency problem: there is no job \(job.number)")
             }
-            // As in Slurm, a job without a counterpart needs the success of the whole parent.
+            // As in Slurm, unless both jobs are arrays, aftercorr acts like afterok.
             let lacksMembers = wanted == .aftercorr && (!isArray || task.array == nil)
             found += try Self.awaiting(task, by: lacksMembers ? .afterok : wanted, in: folder)
         }
@@ -73,14 +73,14 @@ struct JobDependencies {
         return Self.ordered(found)
     }
 
-    /// By condition, with uploads last, as `client run` lists them.
+    /// Sorts by condition, with uploads last, as `client run` does.
     private static func ordered(_ all: [DependencyView]) -> [DependencyView] {
         Condition.allCases.flatMap { kind in
             all.filter { $0.upload == nil && $0.condition ?? "success" == kind.rawValue }
         } + all.filter { $0.upload != nil }
     }
 
-    /// A job with a copy of its folder also gets the parent's files, which it would find in a shared one.
+    /// The dependencies on one parent; outside a shared folder, they include the parent's files.
     private static func awaiting(_ parent: TaskView, by option: Condition, in folder: JobFolder)
         throws
         -> [DependencyView]

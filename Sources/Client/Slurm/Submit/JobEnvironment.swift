@@ -8,15 +8,15 @@ import Workspace
 /// The submitter's variables that a job gets, by `--export`.
 struct JobEnvironment {
     private(set) var variables: [String: String] = [:]
-    /// Names the variables that stay because they choose a network device.
+    /// A notice about the variables that are withheld because they name a network device.
     private(set) var notice: String?
 
-    /// What even `--export=NONE` gives a job, as a login does.
+    /// The login variables, which a job gets even with `--export=NONE`.
     private static let login = ["HOME", "USER", "LOGNAME", "SHELL"]
     /// As in Slurm, a job that a member of an array submits can read that member's index.
     private static let inherited = ["SLURM_ARRAY_TASK_ID"]
 
-    /// Chooses among the `own` variables; one that the option names always goes along.
+    /// Selects from the `own` variables; those that `--export` names are always included.
     init(
         export: String?, own: [String: String], isShared: Bool, hasHostNetwork: Bool,
         softwareFolders: [String] = []
@@ -41,7 +41,7 @@ struct JobEnvironment {
         }
     }
 
-    /// The variables of this process that are text.
+    /// This process's variables that are valid UTF-8.
     ///
     /// In a job, those that Magpie has set are left out: a new job has its own threads and nodes.
     static func ofProcess(warningAs tool: SlurmTool) -> [String: String] {

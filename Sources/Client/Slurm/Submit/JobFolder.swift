@@ -13,7 +13,6 @@ struct JobFolder {
 
     var isShared: Bool { !shared.isEmpty }
 
-    /// Why a job has a copy of it.
     var copyCause: String {
         "\(path) is not in a shared folder"
             + (Variables.own.listedTask == nil ? "" : " that this task mounts whole")
@@ -25,7 +24,7 @@ struct JobFolder {
         guard folder.type == S_IFDIR, let real = folder.resolved else {
             throw ClientFailure("--chdir \(folder.text): there is no such folder")
         }
-        // A shared folder may be a link on this machine; the job has it under the operator's name.
+        // A shared folder may be a symlink here; the job sees it under its configured path.
         let place = folders.lazy.compactMap { top -> String? in
             guard let target = LocalPath(top).resolved, real.lies(in: target) else { return nil }
             return LocalPath("\(top)/\(LocalPath(real).below(target))").normalized
@@ -44,7 +43,7 @@ struct JobFolder {
         return LocalPath("\(TaskFiles.directory)/\(LocalPath(plain).below(path))").normalized
     }
 
-    /// The same for the value of an option; a file that would be lost is refused.
+    /// Maps an option's path into the job; throws if the job cannot reach it.
     func place(of file: String, for option: String) throws -> String {
         if let place = place(of: file) { return place }
         throw ClientFailure(

@@ -16,7 +16,7 @@ struct JobPlan {
         case step([String])
         /// A command that gets the terminal.
         case terminal([String])
-        /// The steps that come from outside.
+        /// No command: the steps come from outside the job.
         case allocation
     }
 
@@ -35,17 +35,17 @@ struct JobPlan {
     let name: String
     let partition: String
     let nodeCount: Int
-    /// On each node.
+    /// The CPUs per node.
     let cpus: Int
     /// The client must be in the job's folder when it submits this.
     private(set) var request = RunRequest(command: [])
     private var variables: [String: String]
 
-    /// The most members of an array; `squeue` and `sacct` ask for each one that has started.
+    /// The maximum array size; `squeue` and `sacct` send a request for each started member.
     static let membersMax = 100_001
     /// How often a job may requeue itself.
     private static let requeuesMax = 1_000
-    /// What `srun` passes on to the step of the job that it submits; variables tell it the rest.
+    /// The options that `srun` passes to its new job's step; the rest go in variables.
     private static let stepOptions = [
         "cpus-per-task", "kill-on-bad-exit", "label", "mpi", "relative", "unbuffered", "wait",
     ]
@@ -82,7 +82,7 @@ struct JobPlan {
             if software.isEmpty { warnOfModules(in: script) }
         }
         self[.exported] = exported.joined(separator: ",")
-        // Given this, the node sets no count for the libraries that follow it, so a script's own holds.
+        // With OMP_NUM_THREADS set, the node omits per-library counts, so a script can override it.
         let threads = nodeCount > 1 ? cpus / resources.tasks.share(among: nodeCount) : cpus
         variables.merge(["OMP_NUM_THREADS": "\(max(1, threads))"]) { own, _ in own }
         variables.merge(resources.variables) { $1 }
@@ -90,7 +90,7 @@ struct JobPlan {
         try readTimes(arguments, work)
         try readQueueing(arguments)
         try readArray(arguments)
-        // With an old member, the node refuses what needs the supervisor, and names that member.
+        // If a member is too old for the supervisor, the node rejects the job and names it.
         if origin.access.withClient == true || Self.needsSupervisor(work, arguments) {
             spec.container.withClient = true
             spec.command = [TaskClient.supervisor, JobProgram.Role.job.rawValue]
@@ -115,7 +115,7 @@ struct JobPlan {
                 + "client cluster up --set software-dir+=/opt")
     }
 
-    /// What the shell of `salloc` is told about its job.
+    /// The variables that describe the job to the shell of `salloc`.
     var allocationVariables: [String: String] {
         let ofTasks = ["NODEID", "PROCID", "LOCALID", "GTIDS"].map { "SLURM_\($0)" }
         return variables.filter { $0.key.hasPrefix("SLURM_") && !ofTasks.contains($0.key) }
@@ -126,7 +126,7 @@ struct JobPlan {
         set { variables[setting.name] = newValue }
     }
 
-    /// Whether the shell program of release 0.3.0 cannot run it.
+    /// Whether release 0.3.0's shell runtime cannot run the job.
     private static func needsSupervisor(_ work: Work, _ arguments: SlurmArguments) -> Bool {
         switch work {
         case _ where arguments.has("overcommit"), .allocation: true
@@ -182,7 +182,7 @@ struct JobPlan {
         }
         let warning = try arguments["signal"].map(Self.warning)
         let minutes = try SlurmText.minutes(arguments["time"] ?? "0")
-        // A requeue renews the limit, so the job keeps it then. Other jobs tell the scheduler theirs.
+        // A requeue resets the time limit, so such a job enforces it itself, not the scheduler.
         let choice = arguments.last(of: "requeue", "no-requeue")
         var mayRequeue = false
         if case .script(let script, _, _) = work {
@@ -276,7 +276,7 @@ struct JobPlan {
         case .step(let words):
             self[.mode] = JobMode.step.rawValue
             spec.stdin = true
-            // The step tells a task's number from a file's name.
+            // The step checks whether `--input` is a task number or a path.
             if arguments.inputTask(among: .max) != nil { files["input"] = arguments["input"] }
             spec.command += files.map { "--\($0.key)=\($0.value)" }.sorted()
             spec.command += arguments.words { Self.stepOptions.contains($0.name) }

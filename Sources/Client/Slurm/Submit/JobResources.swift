@@ -5,15 +5,15 @@ import JobRuntime
 /// The CPUs, memory and devices that a job's options add up to, on each of its nodes.
 struct JobResources {
     let nodeCount: Int
-    /// On all nodes together.
+    /// The total on all nodes.
     let tasks: Int
     private(set) var cpus: Int
-    /// In MiB; `nil` to share the node's unreserved memory, and 0 until `fitted` for all of it.
+    /// In MiB; `nil` shares the node's unreserved memory, and 0 (until `fitted`) means all memory.
     private(set) var memory: Int?
     let gpus: Int
     /// The model of GPU that is asked for.
     let gpuType: String?
-    /// The other generic resources.
+    /// The generic resources other than GPUs.
     let counts: [(name: String, count: Int)]
     private let isExclusive: Bool
     /// The variables that Slurm sets only when their option is given.
@@ -52,7 +52,7 @@ struct JobResources {
         try readMemory(arguments)
     }
 
-    /// Checks that enough nodes are large enough, and takes the largest for "all of a node".
+    /// Checks that enough nodes fit, and sizes whole-node requests by the largest nodes.
     func fitted(to nodes: [NodeView]) throws -> JobResources {
         let fitting = nodes.filter { node in
             node.wholeCPUs >= cpus && node.mebibytes >= memory ?? 0
@@ -82,14 +82,12 @@ struct JobResources {
         return fitted
     }
 
-    /// Has a task reserve them.
     func reserve(in spec: inout SpecView) {
         (spec.cpus, spec.memory) = (Double(cpus), memory.map { UInt64($0) << 20 })
         (spec.gpus, spec.container.bestEffort) = (gpus > 0 ? UInt32(gpus) : nil, true)
         spec.resources = counts.filter { $0.count > 0 }.map { "\($0.name)=\($0.count)" }.nonEmpty
     }
 
-    /// The `SLURM_*` variables that describe them.
     var variables: [String: String] {
         var all = given
         for name in ["JOB_NUM_NODES", "NNODES"] { all[name] = "\(nodeCount)" }

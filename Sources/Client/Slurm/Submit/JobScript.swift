@@ -9,13 +9,13 @@ package struct JobScript {
     /// Whether its line ends or its encoding differ from the file's.
     let isConverted: Bool
 
-    /// The largest script as it is sent: it travels in a variable, and Linux allows 128 KiB for one.
+    /// The maximum escaped size: the script is sent in a variable, which Linux limits to 128 KiB.
     static let sizeBytesMax = 120 << 10
     /// The largest file, which may be UTF-32.
     private static let fileSizeBytesMax = 4 * sizeBytesMax
     private static let mark = "#SBATCH"
 
-    /// For searches.
+    /// Only for searching.
     var text: String { String(decoding: Array(lines.joined(separator: "\n".utf8)), as: UTF8.self) }
 
     /// Reads a file or a pipe; `nil` stands for standard input.
@@ -107,7 +107,7 @@ package struct JobScript {
         ].compactMap { $0 }
     }
 
-    /// Advice for a `client run` of a job script, or of a shell with one.
+    /// Advice for a `client run` of a script that has `#SBATCH` lines.
     package static func hint(for command: [String]) -> String? {
         let isShell = ["sh", "bash", "zsh"].contains(command.first.flatMap { LocalPath($0).name })
         guard let path = command.dropFirst(isShell ? 1 : 0).first,

@@ -2,7 +2,7 @@ import Console
 import ControlAPI
 import JobRuntime
 
-/// On how many nodes a job's options let it run.
+/// The range of node counts that a job's options allow.
 struct JobShape {
     private let arguments: SlurmArguments
     private let counts: ClosedRange<Int>
@@ -42,9 +42,9 @@ struct JobShape {
         get throws { try JobResources(arguments, nodeCount: counts.lowerBound) }
     }
 
-    /// Its resources on as few of these nodes as can hold it.
+    /// The job's resources on as few of these nodes as can hold it.
     ///
-    /// Unless `maySpread`, a job that could have one node gets no more.
+    /// Unless `maySpread`, a job whose options allow a single node gets only one.
     func resources(on nodes: [NodeView], maySpread: Bool) throws -> JobResources {
         let tried = counts.prefix(maySpread || counts.lowerBound > 1 ? nodes.count : 1)
         for count in tried {

@@ -15,7 +15,7 @@ struct JobSubmission {
     let folder: JobFolder
     private(set) var request: RunRequest
 
-    /// Asks the cluster what the job's options depend on, and enters the job's folder.
+    /// Queries the cluster to resolve the job's options, and enters the job's folder.
     init(
         _ arguments: SlurmArguments, _ work: JobPlan.Work, name: String, for tool: SlurmTool
     ) async throws {
@@ -72,7 +72,7 @@ struct JobSubmission {
         request.files.withEnv = choice.omitted != nil
     }
 
-    /// Waits for the job, and fetches the files of one that has a copy of its folder.
+    /// Waits for the job, and fetches its files unless it ran in a shared folder.
     func end(of task: TaskView) async throws -> TaskView {
         var waiter = TaskWaiter(of: [task], connection)
         let ended = try await waiter.end(of: task.id)
@@ -89,7 +89,7 @@ struct JobSubmission {
         guard let folders = access.sharedDirs else {
             throw ClientFailure(connection.upgradeAdvice(for: "run Slurm jobs"))
         }
-        // Another machine's /home is not this one's, whatever it is called.
+        // The same path on another machine need not be the same folder.
         let shared = connection.isOnThisMachine ? folders : []
         let mask = umask(0)
         umask(mask)

@@ -50,7 +50,7 @@ enum OutsideStep {
         try await enter { try await connection.pinned().exec(request, in: target, terminal) }
     }
 
-    /// The shell's folder as the job has it.
+    /// Maps the shell's current folder to its path in the job.
     private static func place(of folder: JobFolder, in task: TaskView) -> String {
         let isShared = task.spec?.files == nil
         if isShared, folder.isShared { return folder.path }
@@ -62,7 +62,7 @@ enum OutsideStep {
         return "/tmp"
     }
 
-    /// Runs the session once the node has room for it.
+    /// Runs the exec session, retrying while the node is overloaded.
     private static func enter(_ session: () async throws -> Void) async throws {
         for count in 0... {
             do {
@@ -97,7 +97,7 @@ enum OutsideStep {
 }
 
 extension Connection {
-    /// Runs a `JobProgram` in a job, up to its end.
+    /// Runs a `JobProgram` in a job, and waits for it to exit.
     func run(_ role: JobProgram.Role, _ words: [String] = [], inJob task: String) async throws {
         try await exec(quietly: [TaskClient.supervisor, role.rawValue] + words, in: task)
     }

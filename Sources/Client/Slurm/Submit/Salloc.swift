@@ -7,16 +7,16 @@ import OperatingSystem
 import Submission
 import Workspace
 
-/// `salloc`: holds a job's nodes while a command runs on this machine, whose `srun` starts steps there.
+/// `salloc`: holds a job's nodes while a local command starts steps on them with `srun`.
 struct Salloc: SlurmProgram {
     static let takesCommand = true
     static let options = JobOptions.of(.salloc)
 
     private let arguments: SlurmArguments
 
-    /// The pause between two looks at a job that waits.
+    /// The polling interval for a pending job.
     private static let lookInterval: Duration = .milliseconds(100)
-    /// After how many looks the user hears that it waits.
+    /// The number of polls after which "queued and waiting" is printed.
     private static let quietLookCount = 10
 
     init(_ given: SlurmArguments) throws {
@@ -88,7 +88,7 @@ struct Salloc: SlurmProgram {
         let child = try process.start().id
         var status: Int32 = 0
         while waitpid(child, &status, WNOHANG) == 0 {
-            // The terminal sends the others to the command itself.
+            // The terminal sends SIGINT and SIGQUIT to the command directly.
             if signals.read()?.contains(where: { $0 == SIGHUP || $0 == SIGTERM }) == true {
                 kill(child, SIGHUP)
             }

@@ -1,18 +1,18 @@
 import Console
 import Foundation
 
-/// A tool that waits for its jobs' files to appear, and shows what `sbatch` says only if that fails.
+/// Detects scripts from tools that wait for a job's files, and so need a shared folder.
 ///
-/// With a copy of its folder, its job would be accepted, and the tool would never see a result.
+/// These tools hide the warnings of `sbatch`, and would wait forever for a result.
 struct SharedFolderNeed {
     private let tool: String
 
-    /// Each tool, and the call that its scripts have.
+    /// Each tool, and the command by which its scripts are recognized.
     private static let calls = [
         ("submitit", " -m submitit.core._submit "), ("batchtools", "batchtools::doJobCollection("),
     ]
 
-    /// `nil` for any other script.
+    /// `nil` unless a known tool generated the script.
     init?(of script: JobScript) {
         let commands = script.text.split(whereSeparator: \.isNewline).filter { !$0.hasPrefix("#") }
         guard
@@ -22,7 +22,7 @@ struct SharedFolderNeed {
         tool = call.0
     }
 
-    /// Throws the refusal of a job in a folder that is none of the node's `shared` ones.
+    /// Throws the error for a job whose folder is not among the node's `shared` ones.
     func refuse(in folder: JobFolder, shared: [String], isOnNode: Bool) throws {
         let sharing =
             "if all nodes have this folder at the same path, run: client cluster up --set "

@@ -2,7 +2,7 @@ import Console
 import JobRuntime
 import Submission
 
-/// `srun`: runs a command as a step of the current job, or else as a job, and stays with it.
+/// `srun`: runs a command as a step of the current job, or else as a new attached job.
 struct Srun: SlurmProgram {
     static let takesCommand = true
     static let options = JobOptions.of(.srun)
@@ -34,7 +34,7 @@ struct Srun: SlurmProgram {
     }
 
     func run() async throws {
-        // A script unsets the job's ID to get a new job. An exec session has the supervisor's variables.
+        // Without SLURM_JOB_ID, start a new job; an exec session has the umask setting instead.
         let marks = ["SLURM_JOB_ID", "SLURM_JOBID", JobSetting.umask.name]
         guard arguments.has("jobid") || marks.contains(where: { Variables.own[$0] != nil }) else {
             return try await runAsJob()

@@ -6,10 +6,10 @@ struct ArrayProgress {
     private var view: ArrayProgressView?
     /// When a member was first seen to run.
     private var start: ContinuousClock.Instant?
-    /// When the array will end at its average rate up to the latest end of a member.
+    /// The estimated end, from the average rate up to the last finished member.
     private var expectedEnd: ContinuousClock.Instant?
 
-    /// The space kept for the figures but the two counts, so that the bar's width does not change.
+    /// Fixed width for the figures besides the two counts, so that the bar does not resize.
     private static let figuresColumns = 42
 
     mutating func update(_ new: ArrayProgressView, at now: ContinuousClock.Instant) {

@@ -2,11 +2,11 @@ package import ControlAPI
 
 /// Describes an array's progress and result for people.
 package enum ArrayText {
-    /// The states in the order of their interest, since a narrow table cuts the last ones.
+    /// The states, most important first, since a narrow table truncates the last ones.
     private static let states: [RunState] = [
         .failed, .lost, .running, .claimed, .complete, .canceled, .queued,
     ]
-    /// How much of the failed indices a summary shows.
+    /// The maximum number of characters of failed indices in a summary.
     private static let indicesLengthMax = 200
 
     /// The members by state, such as `3 failed, 997 complete`.
@@ -20,7 +20,7 @@ package enum ArrayText {
         task.array.map { "[\(counts($0))] " } ?? ""
     }
 
-    /// What has become of an array that ended without being complete, and how to run the rest.
+    /// Describes how an incomplete array ended, and how to rerun the rest.
     static func summary(of task: TaskView, _ array: ArrayProgressView, subject: String) -> [String]
     {
         let end = task.state == .failed ? "failed" : "was \(task.state)"

@@ -2,7 +2,7 @@ package import APIClient
 package import Console
 import ControlAPI
 
-/// Stays with a task to its end, and passes on its output.
+/// Follows a task until it ends, and prints its output.
 package struct Attachment {
     private let connection: Connection
     private let task: String
@@ -11,13 +11,13 @@ package struct Attachment {
     /// Whether a person waits here for a task that was just submitted.
     var isInteractive = false
 
-    /// Prepares to show some output of the task with this whole ID.
+    /// Prepares to show the selected output of a task, given its full ID.
     package init(to task: String, _ selection: LogSelection, _ lines: LogLines, _ node: Connection)
     {
         (self.task, self.selection, self.lines, connection) = (task, selection, lines, node)
     }
 
-    /// Prints the output that there is, or with `follows` all of it, up to the task's end.
+    /// Prints the output so far, or with `follows`, until the task ends.
     package func print(follows: Bool) async throws -> LogFeed.Ending {
         var (feed, lines) = (LogFeed(of: task, selection, connection), lines)
         defer { try? deliver(lines.finish()) }

@@ -3,15 +3,15 @@ import ControlAPI
 import Synchronization
 import Workspace
 
-/// Tells the user of an attached run what goes wrong with checkpoints, and where later attempts begin.
+/// Prints an attached run's checkpoint problems, and where later attempts resume from.
 final class CheckpointNotices: Sendable {
     private let told = Mutex<Set<String>>([])
-    /// What was submitted, which decides the words; a task comes without it from some routes.
+    /// The submitted spec, which the wording depends on; some API replies omit it.
     private let spec: SpecView?
 
     init(for spec: SpecView? = nil) { self.spec = spec }
 
-    /// Prints what is new about the task; each cause is told once for each attempt.
+    /// Prints new notices about the task, each cause once per attempt.
     func show(of task: TaskView) {
         for line in lines(about: task) { Output.notice(line) }
     }
@@ -38,7 +38,7 @@ final class CheckpointNotices: Sendable {
         }
         return told.withLock { told in
             let lines = news.filter { !told.contains($0.key) }.map(\.line)
-            // Only what the task still has is kept, and the causes of its present attempt.
+            // Remember only the current notices, and the current attempt's warnings.
             told = Set(news.map(\.key) + told.filter { $0.hasPrefix("\(task.attempt) ") })
             return lines
         }

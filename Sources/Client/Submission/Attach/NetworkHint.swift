@@ -3,13 +3,13 @@ import Console
 package import ControlAPI
 import Foundation
 
-/// Names `--network outbound` when a task without a network seems to have failed for lack of one.
+/// Suggests `--network outbound` when a task seems to have failed for lack of a network.
 package enum NetworkHint {
     static let text =
         "the task had no network, and its output shows a failed name lookup or connection; to give "
         + "it one, add --network outbound"
 
-    /// What C libraries, curl, Python, Node.js, Java, Go, Rust and apt print, in lower case.
+    /// Lowercased network errors of C libraries, curl, Python, Node.js, Java, Go, Rust and apt.
     private static let signs = [
         "failure in name resolution", "name or service not known", "could not resolve host",
         "could not resolve proxy", "unable to resolve host", "failure resolving", "bad address '",

@@ -2,7 +2,7 @@ import APIClient
 import Console
 import ControlAPI
 
-/// The ports of `client run -p`, which are forwarded while the client stays with the task.
+/// The ports of `client run -p`, which are forwarded while the client is attached.
 struct PublishedPorts {
     private let forwarder: PortForwarder
     private let mappings: [PortMapping]
@@ -36,7 +36,7 @@ struct PublishedPorts {
         for mapping in mappings {
             Output.notice("forwarding \(mapping.url) to port \(mapping.remote) of the task")
         }
-        // `body` reports what has become of the task, or of the node.
+        // Ignore errors here: `body` reports failures of the task or the node.
         let watch = Task { [forwarder] in try await forwarder.follow(task, isNew: true) }
         defer { watch.cancel() }
         do {

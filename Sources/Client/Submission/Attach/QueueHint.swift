@@ -2,27 +2,27 @@ import APIClient
 import Console
 package import ControlAPI
 
-/// Tells the user of an attached run why nothing happens, whenever the task's node gives a new reason.
+/// Prints why an attached task is waiting, whenever the node reports a new reason.
 struct QueueHint {
-    /// The pause between two looks at the task; shorter waits are not worth a word.
+    /// The polling interval; shorter waits are not reported.
     private static let interval: Duration = .seconds(5)
-    /// Waits that every task passes through, and that are told only if two looks in a row find them.
+    /// Waits that every task passes through; reported only if seen in two polls in a row.
     private static let passingKinds = ["turn", "fetch"]
     /// Waits that are normal for the other members of an array that runs.
     private static let busyKinds = [
         "turn", "fetch", "no_room", "kept_room", "array_limit", "user_limit",
     ]
 
-    /// What the user was told last.
+    /// The last wait that was reported.
     private var told: WaitView?
     private var lastKind: String? = "turn"
-    /// The task's attempt at the last look.
+    /// The task's attempt at the last poll.
     private var attempt = 0
 
-    /// Starts with the wait that the answer to the submission has announced, if any.
+    /// Starts with the wait that the submission's reply reported, if any.
     init(told: WaitView?) { self.told = told }
 
-    /// Watches a task that was just submitted, until the returned task is canceled.
+    /// Polls a newly submitted task, until the returned Swift task is canceled.
     static func begin(
         for task: TaskView, _ hasParents: Bool, _ node: Connection, _ checkpoints: CheckpointNotices
     )
@@ -41,7 +41,7 @@ struct QueueHint {
         }
     }
 
-    /// What to say after another look at the task; `nil` if there is no news.
+    /// The notice to print after a poll; `nil` if nothing changed.
     mutating func line(for task: TaskView) -> String? {
         let wait = task.shownWait
         defer { (lastKind, attempt) = (wait?.kind, task.attempt) }

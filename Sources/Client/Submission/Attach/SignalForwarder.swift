@@ -7,17 +7,17 @@ import Glibc
 
 /// Forwards the signals of `client run` to its task, or cancels the task.
 ///
-/// The first Ctrl-C is passed on to the program, a second within a second cancels the task, and one
-/// more ends the client. Before the cluster has taken the task in, the first one does. An array, or a
-/// task that waits, has no one program to pass a signal on to, so the first Ctrl-C cancels it. If the array
-/// has ended, only its output and files are still coming, and the client ends.
+/// The first Ctrl-C is forwarded, a second within a second cancels the task, and a third exits the
+/// client. Before the task is accepted, the first one exits. An array or a waiting task has no
+/// single program to signal, so the first Ctrl-C cancels it. If the array has already ended and
+/// only its output and files are still arriving, the client exits.
 ///
-/// SIGTERM and SIGHUP come from others who want the work to end, and may have it done anew. They
-/// are passed on too; a task that does not run yet, or would run again, is canceled. So is one whose
-/// node is lost before its program has ended: it would run again, and nobody would tell it to end.
+/// SIGTERM and SIGHUP come from callers that want the work stopped, and may resubmit it. They are
+/// forwarded too, but a task that has not started or would restart is canceled. So is a task whose
+/// node is lost before the program exits, since it would restart without having got the signal.
 ///
-/// The client ends before the task when neither can be done, and when a canceled task can't end now:
-/// the nodes keep the cancel, and whoever waits for the client must not wait for them.
+/// The client exits first if it can neither signal nor cancel, or if a canceled task cannot stop
+/// yet: the nodes store the cancel, and the client's caller must not have to wait for them.
 final class SignalForwarder: @unchecked Sendable {
     private let task: String
     private let runsAgain: Bool
@@ -27,53 +27,51 @@ final class SignalForwarder: @unchecked Sendable {
     private var connection: Connection?
     private var presses = Presses()
     private var cleanUp: (@Sendable () -> Void)?
-    /// The signal that is to end the task once the cluster has taken it in.
+    /// A signal that arrived before the task was accepted, and is handled afterwards.
     private var early: Int32?
-    /// What was begun to end the task.
+    /// The pending request to signal or cancel the task.
     private var ending: Task<Void, Never>?
-    /// Sees the task to its end.
+    /// Watches the signaled task until it ends.
     private var watch: Task<Void, Never>?
     private var sources: [any DispatchSourceSignal] = []
-    /// The signals of others that the client hears.
+    /// The termination signals that the client handles.
     private let ends = SignalSources.ends
-    /// Whether the end of the terminal was heeded before its SIGHUP came: the program hears of it once.
+    /// Whether a closed terminal was already handled, so that its SIGHUP is not forwarded again.
     private var isTerminalHeeded = false
 
-    /// How long a node may take to answer when the client is to end: whoever asked for
-    /// that kills it soon.
+    /// The request timeout after a signal; short, since its sender may soon kill the client.
     private static let answerWait: Duration = .seconds(5)
 
-    /// How long the client goes on asking while its node is away: a daemon that is started anew has up
-    /// to 2 s for its clients, then reads its disk, and is back by then.
+    /// How long the client retries an unreachable node: enough for a restarting daemon to serve its
+    /// clients for up to 2 s, and then to read its disk.
     private static let absenceMax: Duration = .seconds(15)
 
-    /// How long lies between two looks at a task, in seconds.
+    /// The polling interval for the task, in seconds.
     private static let lookSeconds = 1
 
-    /// How long a node may take to hear that a program runs, or to find the node where it does: one that
-    /// has just started knows neither.
+    /// How long a newly started node may take to learn that a program runs, and on which node.
     private static let wordMax: Duration = .seconds(3)
 
-    /// What a press means, by those that came before.
+    /// Interprets each Ctrl-C according to the earlier ones.
     struct Presses {
         enum Meaning {
             case passOn
             case cancel
-            /// The task is left alone.
+            /// Exit the client without touching the task.
             case leave
         }
 
-        /// How soon after another one a press means more than the first.
+        /// A second Ctrl-C within this time cancels the task.
         static let pairWithin: Duration = .seconds(1)
 
-        /// How long the word holds that the next press leaves the task alone: the node may be back.
+        /// How long after a failed forward the next Ctrl-C exits; later, the node may be back.
         static let cutOffTime: Duration = .seconds(10)
 
         /// Whether the task is canceled: its program has been told to end.
         var isCanceled = false
-        /// Why the cluster has refused to cancel the task, and what to do then.
+        /// The message to exit with, if the cluster refused to cancel the task.
         var refusal: String?
-        /// When the user was told last that a press could not be passed on.
+        /// When a Ctrl-C last failed because the node was unreachable.
         var cutOff: ContinuousClock.Instant?
         private var last: ContinuousClock.Instant?
 
@@ -86,13 +84,13 @@ final class SignalForwarder: @unchecked Sendable {
         }
     }
 
-    /// Listens from now on.
+    /// Installs the signal handlers.
     ///
     /// - Parameters:
-    ///   - task: The task's whole ID.
-    ///   - runsAgain: Whether it is started anew when its program fails.
-    ///   - isArray: Whether it is an array.
-    ///   - terminal: What is to be as it was when the client ends here.
+    ///   - task: The task's full ID.
+    ///   - runsAgain: Whether the task restarts when its program fails.
+    ///   - isArray: Whether the task is an array.
+    ///   - terminal: The terminal to restore if a signal exits the client.
     init(task: String, runsAgain: Bool, isArray: Bool = false, terminal: Terminal?) {
         self.task = task
         self.runsAgain = runsAgain
@@ -104,7 +102,7 @@ final class SignalForwarder: @unchecked Sendable {
         }
     }
 
-    /// The task was taken in.
+    /// Starts forwarding once the task is accepted.
     func attach(to connection: Connection) {
         let early = lock.withLock {
             self.connection = connection
@@ -113,10 +111,9 @@ final class SignalForwarder: @unchecked Sendable {
         if let early { end(early, connection) }
     }
 
-    /// Sets what is done before a signal ends the client.
     func beforeExit(_ action: @escaping @Sendable () -> Void) { lock.withLock { cleanUp = action } }
 
-    /// Waits until what was begun to end the task is done.
+    /// Waits for the pending request to signal or cancel the task.
     func settle() async { await lock.withLock { ending }?.value }
 
     /// Ends the task as on SIGHUP when its output can't be written: the terminal was closed (its
@@ -135,14 +132,14 @@ final class SignalForwarder: @unchecked Sendable {
         return isHungUp
     }
 
-    /// Listens no more.
+    /// Removes the signal handlers.
     func stop() {
         for source in sources { source.cancel() }
         sources = []
         lock.withLock { watch }?.cancel()
     }
 
-    /// Ends the client before the task.
+    /// Exits the client without waiting for the task.
     private func leave(_ signal: Int32, _ message: String) -> Never {
         terminal?.restore()
         lock.withLock { cleanUp }?()
@@ -172,7 +169,7 @@ final class SignalForwarder: @unchecked Sendable {
         }
     }
 
-    /// Says early how the task can be ended: who wants the client to end may kill it soon.
+    /// Prints how to cancel the task by hand, early, since the client may soon be killed.
     private func tellDelay() {
         Output.notice(
             "the node is not responding; still trying to stop the task; to do "
@@ -183,13 +180,13 @@ final class SignalForwarder: @unchecked Sendable {
     private func end(_ signal: Int32, _ connection: Connection) {
         let ending = Task { [self] in
             do {
-                // Left alone, the task would run beside the one with which its user tries again.
+                // Keep retrying, or the task would run alongside the user's resubmission.
                 let attempt = try await Outage.outlast(
                     upTo: Self.absenceMax, from: WakingClock.now, onDelay: tellDelay
                 ) { try await endTask(signal, connection) }
                 beginWatch(signal, after: attempt, connection)
             } catch let error as ServerError where error.code == .conflict {
-                // It has ended; after a hangup, its files still come back.
+                // The task has already ended; after SIGHUP, still fetch its files.
                 if isArray, signal == SIGTERM { leave(signal, endedText) }
             } catch {
                 let cause = (error as? ServerError)?.message ?? "the node can't be reached"
@@ -208,7 +205,7 @@ final class SignalForwarder: @unchecked Sendable {
         while !runsAgain, !isArray {
             let view = try await look(connection)
             if view.state == .running, try await send(signal, connection) { return view.token }
-            // Its program may run, and have been heard, before its node has told the others.
+            // The program may already run and print before its node has replicated that state.
             guard [.claimed, .running].contains(view.state),
                 ContinuousClock.now - begin < SignalForwarder.wordMax
             else { break }
@@ -218,8 +215,7 @@ final class SignalForwarder: @unchecked Sendable {
         return nil
     }
 
-    /// - Returns: Whether it is on its way; `false` when the program runs no more, or its node does
-    ///   not answer.
+    /// Signals the program; returns `false` if it has exited, or its node does not answer.
     private func send(_ signal: Int32, _ connection: Connection) async throws -> Bool {
         do {
             try await connection.signal(task, signal, timeout: Self.answerWait)
@@ -238,9 +234,9 @@ final class SignalForwarder: @unchecked Sendable {
         older?.cancel()
     }
 
-    /// Cancels the task when it is to run again, and ends the client when nobody can end the task.
+    /// Cancels the task if it would restart, and exits the client if no node can stop the task.
     ///
-    /// The attempt is the one that was sent the signal; there is none when the task is canceled.
+    /// `attempt` is the token of the signaled attempt; `nil` if the task was canceled.
     private func seeToEnd(
         _ signal: Int32, after attempt: String?, _ connection: Connection
     ) async {
@@ -260,7 +256,7 @@ final class SignalForwarder: @unchecked Sendable {
                 }
                 if isStuck, !Task.isCancelled { leaveCanceled(signal, prospect) }
             } catch let error as ServerError where error.code == .conflict { return } catch {
-                // Whoever shows the output gives up when the node stays away.
+                // Just retry: the code that prints the output gives up on an unreachable node.
                 try? await Task.sleep(for: .seconds(SignalForwarder.lookSeconds))
             }
         }
@@ -276,12 +272,12 @@ final class SignalForwarder: @unchecked Sendable {
                 + "client wait \(task)")
     }
 
-    /// Whether a task that has not ended is done with an attempt.
+    /// Whether an unfinished task was requeued or has started another attempt.
     static func hasMovedOn(_ task: TaskView, after attempt: String) -> Bool {
         task.state == .queued || task.token != attempt
     }
 
-    /// The task as it is once it has ended, or after so many seconds.
+    /// Fetches the task, waiting up to `seconds` for it to end.
     private func look(_ connection: Connection, waiting seconds: Int = 0) async throws -> TaskView {
         try await connection.task(
             task, waiting: seconds, timeout: Self.answerWait + .seconds(seconds))

@@ -4,10 +4,10 @@ import Workspace
 
 /// Tells the user how a task has ended, and finds the exit code for that.
 package enum TaskEnd {
-    /// The exit code of a task whose time was up, as `timeout` of coreutils has it.
+    /// The exit code of a timed-out task, as with coreutils' `timeout`.
     private static let timeoutCode: Int32 = 124
 
-    /// What has become of a task that is not complete; `nil` when that needs no words.
+    /// Describes how an incomplete task ended; `nil` if there is nothing to explain.
     static func words(on task: TaskView) -> String? {
         if task.outOfMemory {
             // The node gives details when it was the shared memory that ran out.
@@ -21,8 +21,8 @@ package enum TaskEnd {
         return "\(end): \(cause)"
     }
 
-    /// The exit code that stands for a task's end; what can't be seen from it is said, with the
-    /// task's name when there are several.
+    /// The exit code for a finished task; prints any details that the code does not convey, with
+    /// `name` if there are several tasks.
     static func code(of task: TaskView, name: String? = nil) -> Int32 {
         let subject = name.map { "task \($0)" } ?? "the task"
         if let array = task.array, task.state != .complete {
@@ -39,16 +39,16 @@ package enum TaskEnd {
         switch task.state {
         case .complete: return 0
         case .failed:
-            // A program may end well when it is asked to because its time is up.
+            // A program may exit with 0 when it is stopped for a timeout.
             if let code = task.exitCode, code != 0 { return code }
             return task.has(.timedOut) ? timeoutCode : 1
         case .canceled: return task.exitCode.map { $0 == 0 ? 143 : $0 } ?? 143
-        // A program that ended well when its node stopped it has not done its work.
+        // A program that exits with 0 when its node stops it has not finished its work.
         default: return task.exitCode.map { $0 == 0 ? 125 : $0 } ?? 125
         }
     }
 
-    /// The same for somebody who counts on all of the output.
+    /// The task's exit code, with 125 in place of 0 if output is missing.
     static func code(of task: TaskView, lacksOutput: Bool) -> Int32 {
         let code = code(of: task)
         guard lacksOutput else { return code }
@@ -58,7 +58,7 @@ package enum TaskEnd {
         return code == 0 ? 125 : code
     }
 
-    /// The exit code that `client run` would have for a task's end; says what can't be seen from it.
+    /// The exit code that `client run` would return for a finished task; also prints the details.
     ///
     /// `name` is the task's ID, if there are several.
     package static func code(ofAwaited task: TaskView, name: String?) -> Int32 {

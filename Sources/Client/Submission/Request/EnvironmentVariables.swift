@@ -5,11 +5,11 @@ import Secrets
 
 /// Reads environment variables from `--env` and `--env-file`.
 package enum EnvironmentVariables {
-    /// `KEY=VALUE` as it is, `KEY` with the value that it has here, if it has one.
+    /// Keeps each `KEY=VALUE`, and completes each `KEY` with its local value, if any.
     ///
-    /// `own` looks for values here.
+    /// `own` looks up local values.
     ///
-    /// - Throws: `InvalidInput` when a value from here can't be passed on.
+    /// - Throws: `InvalidInput` if a local value is not UTF-8.
     package static func taken(
         from words: [String], own: (String) -> [UInt8]? = EnvironmentVariables.own
     ) throws(InvalidInput) -> [String] {
@@ -42,9 +42,9 @@ package enum EnvironmentVariables {
         return try lines(file, of: path)
     }
 
-    /// The settings in a file: one on a line, which may have blanks before it.
+    /// The settings in a file, one per line, ignoring leading whitespace.
     ///
-    /// Empty lines and those that begin with `#` say nothing. `own` looks for values here.
+    /// Empty lines and those that begin with `#` are skipped. `own` looks up local values.
     static func lines(
         _ file: TextFile, of path: String, own: (String) -> [UInt8]? = EnvironmentVariables.own
     ) throws(InvalidInput) -> [String] {
@@ -77,7 +77,7 @@ package enum EnvironmentVariables {
         return try taken(from: [key == nil ? name : text], own: own)
     }
 
-    /// The value of a variable of this process, as it is.
+    /// The raw bytes of one of this process's environment variables.
     package static func own(_ name: String) -> [UInt8]? {
         getenv(name).map { UTF8Input.bytes(of: $0) }
     }

@@ -5,13 +5,13 @@ import Model
 
 /// Finds a `CUDA_VISIBLE_DEVICES` that hides a task's GPUs, which are numbered from 0 on any node.
 ///
-/// It knows only values that are written out: in `--env`, in the command, and in the scripts that those name.
+/// It detects only literal values: in `--env`, in the command, and in the scripts that they name.
 struct GPUSelection {
     /// How many GPUs the task has on each node.
     let count: Int
     /// Whether the task starts with the variable, as a Slurm job does, so that a default has no effect.
     var isSet = false
-    /// Where the paths of scripts start.
+    /// The base folder for relative script paths.
     var folder = "."
 
     private static let name = "CUDA_VISIBLE_DEVICES"
@@ -23,7 +23,7 @@ struct GPUSelection {
     /// How many members of a grid are tried.
     private static let memberCountMax = 1_000
 
-    /// The line about the first such value; `script` is a job's.
+    /// A warning about the first value that hides GPUs; `script` is a job's.
     func notice(for spec: SpecView, script: String? = nil) -> String? {
         guard count > 0 else { return nil }
         let setting = spec.environment?.last { $0.hasPrefix("\(Self.name)=") }
@@ -43,7 +43,7 @@ struct GPUSelection {
         return search.notice(inScriptsOf: spec.command + [script ?? ""])
     }
 
-    /// A text as each member of a grid gets it.
+    /// The text with each grid member's values substituted.
     private static func variants(of text: String, grid settings: [String]) -> [String] {
         guard strstr(text, name) != nil, let grid = try? Grid(settings) else { return [text] }
         return (1...min(grid.count, memberCountMax)).map { index in
@@ -53,7 +53,7 @@ struct GPUSelection {
         }
     }
 
-    /// Reads the scripts that some texts name, and those that the shell scripts among them name.
+    /// Checks the scripts named in `texts`, and recursively those that shell scripts name.
     private func notice(inScriptsOf texts: [String]) -> String? {
         var (words, tried, readCount) = (texts.flatMap(Self.words)[...], Set<String>(), 0)
         while let word = words.popFirst(), tried.count < Self.wordCountMax,
@@ -112,7 +112,7 @@ struct GPUSelection {
         let call = before.dropLast()
         let isQuoted = after.first == "\"" || after.first == "'"
         let isSetter = call.hasSuffix("putenv(") || !isSet && call.hasSuffix("setdefault(")
-        // What a script prints, and a shell's line in a Python docstring, only show a usage.
+        // Skip usage examples: printed text, and shell lines in Python docstrings.
         let statement = before.split(whereSeparator: ";&|".contains).last ?? ""
         let verb = statement.split { $0.isWhitespace || $0 == "(" }.first ?? ""
         guard !["echo", "printf", "print"].contains(verb),

@@ -24,13 +24,13 @@ package struct GridValues {
             if "([{".utf8.contains(byte) {
                 open.append(index)
             } else if ")]}".utf8.contains(byte), let start = open.popLast() {
-                // Any kind closes, as in the interval [0,1).
+                // Any closing bracket matches, as in the interval [0,1).
                 groups.insert(contentsOf: start..<index)
             } else if "\"'".utf8.contains(byte), index > 0,
                 "=,:([{ ".utf8.contains(text[index - 1]),
                 let end = next(byte, after: index)
             {
-                // A quote after anything else is an apostrophe, or a unit.
+                // A quote in any other position is an apostrophe or a unit.
                 groups.insert(contentsOf: index..<end)
                 index = end
             }

@@ -1,13 +1,13 @@
 import ControlAPI
 
-/// Jupyter's servers exit when they find themselves root, which a task's user is by default.
+/// Handles Jupyter servers, which refuse to run as root, the default user of a task.
 enum JupyterServer {
-    /// The flag that lets them start.
+    /// The flag that lets a server start as root.
     static let flag = "--allow-root"
 
     private static let servers = ["lab", "notebook", "server"]
 
-    /// Whether a task starts such a server as root, without the flag.
+    /// Whether a task starts a Jupyter server as root, without the flag.
     static func needsFlag(_ spec: SpecView) -> Bool {
         // An image may name another user.
         guard spec.image == nil, spec.container.user == nil,

@@ -5,7 +5,7 @@ import Model
 
 /// Finds the tasks that a new one waits for.
 enum Parents {
-    /// The same dependencies with whole IDs, each once.
+    /// Resolves the dependencies to full IDs, and removes duplicates.
     static func resolve(_ named: [DependencyView], isJob: Bool, _ connection: Connection)
         async throws
         -> [DependencyView]
@@ -29,9 +29,9 @@ enum Parents {
         return resolved
     }
 
-    /// Gives an upload the condition that another flag sets for its parent, if that has checkpoints.
+    /// Applies a parent's `--after-*` condition to uploads from it, if the parent has checkpoints.
     ///
-    /// A Slurm job needs none: it expects whatever a failed parent has left.
+    /// A Slurm job needs no checkpoint: it expects whatever a failed parent has left.
     private static func takingCheckpoints(
         _ dependencies: [DependencyView], isJob: Bool, _ connection: Connection
     )

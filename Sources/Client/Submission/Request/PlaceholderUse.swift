@@ -12,7 +12,7 @@ struct PlaceholderUse {
 
     static let indexVariable = "MAGPIE_ARRAY_INDEX"
 
-    /// Programs to which `{}` means something of its own.
+    /// Programs that interpret `{}` themselves.
     private static let users: Set = ["find", "fd", "xargs", "parallel", "jq", "client", "magpie"]
     /// How many of the local files that the command names are searched, and how much of each.
     private static let fileCountMax = 4
@@ -26,10 +26,10 @@ struct PlaceholderUse {
         command.compactMap { $0.fields(separatedBy: "/").last }.contains(where: Self.users.contains)
     }
 
-    /// Whether the command, or a local file that it names, takes the index from the variable.
+    /// Whether the command, or a local file that it names, mentions `MAGPIE_ARRAY_INDEX`.
     var readsIndex: Bool { mentions(Self.indexVariable) }
 
-    /// Whether a project's array has `{}` replaced inside words; those of an inline script or JSON are not ours.
+    /// Whether a project's array replaces `{}` inside words; not in inline scripts or JSON.
     var isInWords: Bool {
         let places = command.indices.filter {
             command[$0] != ArrayEntries.placeholder

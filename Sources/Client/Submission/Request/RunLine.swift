@@ -3,18 +3,19 @@ package import ControlAPI
 package import Model
 import Workspace
 
-/// The command line that submits a task like one that is shown.
+/// The command line that resubmits a displayed task.
 ///
-/// Values of the environment are not shown: where they are missing, the line takes them from where it is run.
+/// Environment values are hidden: where they are missing, the line takes them from the shell that
+/// runs it.
 package struct RunLine {
-    /// Its words, before a shell reads them.
+    /// The unquoted arguments.
     package var words: [String] {
         invocation + (command.first?.hasPrefix("-") == true ? ["--"] : []) + command
     }
     /// The variables that the task had, and that the line would not find in this shell.
     package let missingVariables: [String]
     private let invocation, command: [String]
-    /// Where it must be run, unless that is the current folder.
+    /// The folder to run the line in; `nil` for the current folder.
     private let folder: String?
 
     /// The defaults, as a node that does not send `unnamed_limits` shows them.
@@ -25,7 +26,7 @@ package struct RunLine {
         var (words, shown) = (["client", "run"], RunLine.withoutImpliedValues(spec))
         let typed = spec.localOptions?.prefix { $0 != "--" }
         let names = (shown.environment ?? []).filter { $0.keyAndValue == nil }.distinct
-        // The client chooses these again, with the installed folders.
+        // Skip the variables that the client sets itself when it sends installed folders.
         missingVariables = names.filter { name in
             EnvironmentVariables.own(name) == nil
                 && ![
@@ -60,10 +61,10 @@ package struct RunLine {
         folder = spec.localFolder == LocalPath(".").resolved ? nil : spec.localFolder
     }
 
-    /// The line as a shell takes it.
+    /// The line, quoted for a shell.
     package var text: String { Shell.line(words) }
 
-    /// The same for any current folder.
+    /// The quoted line, with a `cd` if needed.
     package var textFromHere: String {
         folder.map { "(cd \(Shell.quoted($0)) && \(text))" } ?? text
     }
@@ -76,7 +77,7 @@ package struct RunLine {
         return ShellHint.text(for: task.command, invocation: start)
     }
 
-    /// For a task whose client has not recorded its options.
+    /// Reconstructs the file options of a task whose client did not record them.
     private static func fileArguments(of spec: SpecView) -> [String] {
         var words = (spec.moreCheckpoints ?? []).flatMap { ["--checkpoint", $0] }
         let isHere = spec.delete == true || spec.localPaths != nil
@@ -91,7 +92,7 @@ package struct RunLine {
         return words + (spec.software.map(arguments) ?? [])
     }
 
-    /// A placeholder stands for the local paths of an upload.
+    /// The upload and download options, with a placeholder for the unknown local paths.
     private static func arguments(for files: FilesView, isImplied: Bool) -> [String] {
         // The command itself names a program that was sent along.
         guard files.program == nil else { return [] }
@@ -102,7 +103,7 @@ package struct RunLine {
         return (hasUpload ? ["--upload", "<uploaded files>"] : []) + downloads
     }
 
-    /// The folders that were named are on `PATH`, and bring the others along.
+    /// The `--with` options for the folders on `PATH`; the other folders follow from those.
     private static func arguments(for software: SoftwareView) -> [String] {
         let links = software.links ?? []
         let named = (software.searchPath ?? []).compactMap { directory in
@@ -113,7 +114,7 @@ package struct RunLine {
             return isNamed && folder != SoftwarePlan.uvPlace ? folder : nil
         }
         return named.flatMap { folder -> [String] in
-            // In /work, a link leads from the local path.
+            // Recover a /work folder's local path from its link.
             guard folder.lies(in: TaskFiles.directory),
                 let link = links.first(where: { folder.lies(in: $0.target) })
             else { return ["--with", folder] }
@@ -162,10 +163,10 @@ package struct RunLine {
             spec.checkpointEverySeconds = nil
         }
         if spec.nodes != nil { spec.container.network = defaults.container.network }
-        // `--here` and `--with` choose these again.
+        // Drop the variables that `--here` and `--with` set themselves.
         let chosen = (spec.localVariables ?? []).compactMap { $0.keyAndValue?.key }
         spec.environment?.removeAll { chosen.contains($0.keyAndValue?.key ?? $0) }
-        // A task has `rerun` also if it is older than the policy `pause`.
+        // Omit `pause`; a task that is older than that policy also shows `rerun`.
         if spec.onPartition == "pause" { spec.onPartition = defaults.onPartition }
         // `-i` implies `--restart never`.
         if spec.stdin == true { spec.restart = nil }

@@ -6,7 +6,7 @@ import OperatingSystem
 import Workspace
 
 extension RunRequest {
-    /// Submits the task, and unless it is detached stays with it to its end.
+    /// Submits the task, and follows it until it ends unless it is detached.
     ///
     /// - Throws: `ClientExit` with the task's code, or the cause of a failure.
     package func run(on connection: Connection) async throws {
@@ -30,7 +30,7 @@ extension RunRequest {
         // Before signals are caught: Ctrl-C ends the client, and with it the pull or the upload.
         var (id, submission) = try await request.prepare(on: connection, linksFolder: true)
         let isToldOfInput = showUnreadInput()
-        // A program that feeds the pipe may be slow to start.
+        // Check again: the pipe's writer may be slow to start.
         defer { if !isToldOfInput { _ = showUnreadInput() } }
         let runsAgain = ![nil, "never", "on-node-loss"].contains(spec.restart)
         let interrupts =
@@ -39,7 +39,7 @@ extension RunRequest {
             : SignalForwarder(task: id, runsAgain: runsAgain, isArray: isArray, terminal: terminal)
         let reply = try await hasLiveSync ? submission.submitWithLiveSync() : submission.submit()
         idFile?.write(reply.task.id)
-        // Before the notices, which a user may answer with Ctrl-C.
+        // Attach before printing notices, which may prompt the user to press Ctrl-C.
         interrupts?.attach(to: connection)
         Output.notice(reply.notice)
         Output.notice(StartTime.notice(for: spec, now: .now))
@@ -71,7 +71,7 @@ extension RunRequest {
     private var isArray: Bool { spec.array != nil }
     private var hasInput: Bool { spec.stdin == true }
 
-    /// The request with `-i`, for `client run COMMAND <FILE` in a project; a loop that reads a file is past its start.
+    /// The request with `-i` for `COMMAND <FILE` in a project, unless a loop has begun the file.
     private var readingInputFile: RunRequest? {
         guard files.project != nil, !hasInput, !isDetached, !isArray, spec.terminal == nil,
             spec.restart == nil,
@@ -90,9 +90,9 @@ extension RunRequest {
             && lseek(STDIN_FILENO, 0, SEEK_CUR) == 0
     }
 
-    /// Says that a file or a pipe's data on standard input does not reach the task; returns whether it did.
+    /// Warns that data on standard input does not reach the task; returns whether it warned.
     ///
-    /// At a terminal, an open pipe was typed, so its data is still to come.
+    /// At a terminal, a pipe that is still empty counts too, since the user typed it.
     private func showUnreadInput() -> Bool {
         var waiting = pollfd(fd: STDIN_FILENO, events: Int16(POLLIN), revents: 0)
         guard !hasInput, let input = Descriptor.input.rawStatus,

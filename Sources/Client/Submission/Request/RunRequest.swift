@@ -11,7 +11,7 @@ package import Workspace
 package struct RunRequest {
     /// The command and the task's own options, without files and parents.
     package var spec: SpecView
-    /// What goes along from this machine, and what comes back.
+    /// The local files to upload, and the files to download.
     package var files = FileOptions()
     /// The tasks that it waits for, as the user named them.
     package var parents: [DependencyView] = []
@@ -21,15 +21,15 @@ package struct RunRequest {
     package var pull: PullPolicy?
     /// How many nodes must store the task.
     package var ack: String?
-    /// The ID that Slurm's commands have drawn; a job has its own rules for variables and `{}`.
+    /// The task ID that a Slurm command chose; a job has its own rules for variables and `{}`.
     package var jobID: String?
-    /// What the user is told once the request has proved valid.
+    /// A notice to print once the request has been validated.
     package var advice: String?
-    /// The same about the values of `--grid`.
+    /// Notices about the values of `--grid`.
     package var gridNotices: [String] = []
     /// The text of a job's batch script.
     package var script: String?
-    /// Whether `run` returns at once; or else whether it tags lines, and keeps the members' order.
+    /// Whether `run` returns at once, tags output lines, and keeps the members' order.
     package var (isDetached, isTagged, keepsOrder) = (false, false, false)
     /// The values of `--publish`.
     package var ports: [String] = []
@@ -39,10 +39,10 @@ package struct RunRequest {
     /// The options that name local files, as they were typed; `status` repeats them.
     package var typedOptions: [String] = []
 
-    /// Asks for a command with all defaults.
+    /// Creates a request with default options.
     package init(command: [String]) { spec = SpecView(command: command) }
 
-    /// Takes a project's defaults for what the command line has left open.
+    /// Applies a project's defaults for the options that the command line does not set.
     package mutating func apply(_ project: Project) throws {
         try project.apply(to: &spec, &files)
         let listed = try Self.reading(project.path, project.file.variables) {
@@ -84,7 +84,7 @@ package struct RunRequest {
     ) {
         var spec = try checkedSpec()
         spec.dependencies = try await Parents.resolve(parents, isJob: isJob, connection).nonEmpty
-        // First: the program that writes the entries may also write the files.
+        // Read the entries first: the program that writes them may also write the files.
         let list = try readEntries(into: &spec)
         try Self.check(spec)
         let use = PlaceholderUse(command: spec.command, isProject: files.project != nil)
@@ -98,14 +98,14 @@ package struct RunRequest {
             nodes: { (try? await connection.nodes()) ?? [] })
         plan.notices.forEach(Output.notice)
         if let image = spec.image { try await connection.prepare(image: image, pull ?? .missing) }
-        // Before any file is read: files that change after the ID's time are not overwritten.
+        // Create the ID before reading files: files changed after its time are not overwritten.
         let id = jobID ?? TaskID.new()
         var request = SubmitRequest(id: id, spec: plan.spec, ack: ack)
         if !isJob, spec.files != nil || entries != nil || plan.uploads.fallbackProgram != nil {
             request.spec.localFolder = LocalPath(".").resolved
             let words =
                 typedOptions + (plan.uploads.command == spec.command ? [] : ["--"] + spec.command)
-            // They must not push a long command over the limit of a spec.
+            // The recorded options must not push a long command over the spec's size limit.
             if (words + spec.command).reduce(0, { $0 + $1.utf8.count + 8 }) < TaskSpec.sizeBytesMax
                 / 8
             {
@@ -131,7 +131,7 @@ package struct RunRequest {
         plan.warnings { _ in false }.forEach(Output.notice)
     }
 
-    /// Reads the entries, if there are any, and makes them the members.
+    /// Reads the entries, if any, and sets the array's indices from them.
     func readEntries(into spec: inout SpecView) throws -> EntryList? {
         guard let entries else { return nil }
         let list = try EntryList(path: entries.path, isNulSeparated: entries.isNulSeparated)
@@ -147,7 +147,7 @@ package struct RunRequest {
 
     private var isJob: Bool { jobID != nil }
 
-    /// What will not work as the user probably expects.
+    /// Warnings about `--grid` values and hidden GPUs.
     private func notices(about spec: SpecView) -> [String] {
         let count = (try? spec.spec())?.resources.counts[ResourceCounts.gpu] ?? 0
         let gpus = GPUSelection(count: Int(count), isSet: isJob)
@@ -175,7 +175,7 @@ package struct RunRequest {
         }
     }
 
-    /// The option with which people set a field of a submission.
+    /// The command-line option for a field of a submission.
     package static func option(of field: String) -> String {
         let flags = [
             "array": "--array", "array.chunk": "--chunk", "array.max_parallel": "--max-parallel",

@@ -3,7 +3,7 @@ import ControlAPI
 import FileTrees
 import Glibc
 
-/// Names the paths in a project's command that the task will not see or bring back, with the cure.
+/// Warns of paths in a project's command that the task will not see or return, and suggests fixes.
 struct ArgumentPaths: Sendable {
     let visible: VisiblePaths
     let plan: UploadPlan
@@ -11,12 +11,11 @@ struct ArgumentPaths: Sendable {
     /// The values of the user's own variables, and of a grid.
     let values: [String]
 
-    /// How many paths get a line.
     private static let shownMax = 3
     /// How many parts of a command are looked at.
     private static let partCountMax = 10_000
 
-    /// What may be a path: an argument, an option's value, or a word of an inline script.
+    /// The possible paths in a command: arguments, option values, and words of inline scripts.
     static func parts(of command: [String]) -> [String] {
         let parts = zip([""] + command, command).flatMap { before, word -> [String] in
             guard before.hasPrefix("-"), before.count <= 3, before.last == "c",
@@ -56,7 +55,7 @@ struct ArgumentPaths: Sendable {
         }
         for text in ProjectCode.paths(inScriptsOf: plan.command) {
             let path = text.hasPrefix("~/") ? (home ?? "~") + text.dropFirst() : text
-            // A script has many texts that only look like paths, so only data that is there counts.
+            // Many strings in a script only look like paths, so count only those that exist.
             guard LocalPath(path).names.count > 1, let cure = cure(forOutside: path),
                 let option = cure.option,
                 cure.spelling.map({ $0.isAbsolutePath && Files.exists(LocalPath($0).parent.path) })
@@ -88,7 +87,7 @@ struct ArgumentPaths: Sendable {
     private typealias Cure = (text: String, option: String?, spelling: String?)
 
     private func cure(forOutside path: String) -> Cure? {
-        // A script's word may be the part of a quoted path before a blank.
+        // The word may be just the start of a quoted path that contains a space.
         guard !path.hasSuffix("\\"), !visible.project.top.hasPrefix(path + " "),
             let real = visible.missing(path), let name = LocalPath(real).name
         else { return nil }
@@ -96,7 +95,7 @@ struct ArgumentPaths: Sendable {
         let isPattern = name.contains(where: "*?".contains)
         let isEmpty = LocalPath(real).type == S_IFDIR && LocalPath(real).entries.isEmpty
         guard LocalPath(real).type != nil && !isEmpty || isPattern else {
-            // The example must replace no file, whatever fills a placeholder.
+            // The suggested name must not overwrite a file, whatever fills a placeholder.
             let taken = Files.names(in: visible.project.folder)
             let free = ([name] + (1...9).map { "out\($0)-\(name)" }).first { candidate in
                 !taken.contains { $0.hasPrefix(candidate.prefix { $0 != "{" }) }

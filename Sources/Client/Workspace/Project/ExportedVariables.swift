@@ -3,7 +3,7 @@ import Console
 import ControlAPI
 import OperatingSystem
 
-/// The exported variables that go with a project's task, and why the others stay.
+/// The exported variables that are sent with a project's task, and why others are withheld.
 struct ExportedVariables: Sendable {
     enum Cause: String {
         case function = "a shell function"
@@ -19,17 +19,16 @@ struct ExportedVariables: Sendable {
 
     /// The `KEY=VALUE` settings, in order.
     private(set) var settings: [String] = []
-    /// What stays, in order, apart from what only describes the login.
+    /// The withheld variables, in order, excluding those that only describe the login.
     private(set) var staying: [(name: String, cause: Cause)] = []
 
     private let shell: [String: String]
 
     private static let valueSizeBytesMax = 32 << 10
-    /// What the user may want to send all the same.
+    /// The causes for which `--env` is suggested.
     private static let sendable: [Cause] = [.secret, .hardware, .network, .function, .image]
-    /// How many variables a line names.
     private static let shownMax = 8
-    /// What describes the login, the desktop or a version manager, or is chosen by `ShellVariables`.
+    /// Login, desktop and version-manager variables, and those that `ShellVariables` sets.
     private static let loginNames = Set(
         """
         _ BROWSER COLUMNS DEFAULTS_PATH DISPLAY EDITOR ENV FPATH GIT_ASKPASS GIT_DIR GIT_INDEX_FILE GIT_WORK_TREE
@@ -51,7 +50,7 @@ struct ExportedVariables: Sendable {
         self.shell = shell
         for (name, value) in shell.sorted(by: { $0.key < $1.key })
         where !names.contains(name) && !Self.isOfLogin(name) {
-            // A list of paths keeps those that the task has.
+            // In a list of paths, keep only those that the task can see.
             let items = value.isAbsolutePath ? value.fields(separatedBy: ":") : [value]
             let kept = items.filter { visible.missing($0) == nil }
             let isLost = kept.count < items.count && kept.allSatisfy(\.isEmpty)
@@ -74,7 +73,7 @@ struct ExportedVariables: Sendable {
                     separator: ":"))
     }
 
-    /// Names those that stay or lead to this machine: always if the code mentions them, and else once for each value.
+    /// Warns of withheld and localhost variables: always if code uses them, else once per value.
     func notices(in project: Project, isMentioned: (String) -> Bool) -> [String] {
         let local = settings.compactMap(\.keyAndValue).filter { setting in
             ["://localhost", "://127."].contains { setting.value.contains($0) }
@@ -95,7 +94,7 @@ struct ExportedVariables: Sendable {
             }
     }
 
-    /// The settings that may have been typed before the command: the shell began without them.
+    /// The settings that the user may have typed, since the shell did not start with them.
     func typedSettings(isMentioned: (String) -> Bool) -> [String] {
         let inherited = Set((Files.read("/proc/\(getppid())/environ") ?? []).split(separator: 0))
         let new = settings.filter {
@@ -104,7 +103,6 @@ struct ExportedVariables: Sendable {
         return new.count <= 3 ? new : new.filter { isMentioned($0.keyAndValue?.key ?? $0) }
     }
 
-    /// One line about some of those that stay.
     func text(where isWanted: (String, Cause) -> Bool) -> String? {
         let all = staying.filter(isWanted)
         guard !all.isEmpty else { return nil }

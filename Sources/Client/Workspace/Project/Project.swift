@@ -6,14 +6,14 @@ import Model
 
 /// A folder with a `magpie.toml`, in which a run behaves as in the shell (`Docs/Internals/Decisions/0108`).
 package struct Project: Sendable {
-    /// The real path of its top, which becomes `/work`.
+    /// The real path of the project's root, which becomes `/work`.
     package let top: String
-    /// The real path of the current folder, which lies in it.
+    /// The real path of the current folder, which is inside the project.
     let folder: String
-    /// What its file says.
+    /// The contents of `magpie.toml`.
     package private(set) var file = ProjectFile()
 
-    /// The project that would begin in the current folder.
+    /// Creates a project rooted at the current folder.
     ///
     /// - Throws: `ClientFailure` for a folder that holds much more than a project.
     package init() throws {
@@ -59,7 +59,7 @@ package struct Project: Sendable {
         return nil
     }
 
-    /// The path of its file, from the current folder.
+    /// The path of `magpie.toml`, relative to the current folder.
     package var path: String { way(to: ProjectFile.name) }
 
     /// The top of the Git repository of which the project is only a part.
@@ -68,12 +68,12 @@ package struct Project: Sendable {
         return repository == top ? nil : repository
     }
 
-    /// The path of something in it, from the current folder.
+    /// Makes a path inside the project relative to the current folder.
     package func way(to inside: String = "") -> String {
         LocalPath("\(top)/\(inside)").way(from: folder)
     }
 
-    /// An option's path, which starts in the current folder, as the task's absolute one.
+    /// Converts a path relative to the current folder to its absolute path in the task.
     package func place(of word: String, isPattern: Bool = false) -> String {
         var (start, rest) = (LocalPath(folder).below(top), word)
         if word.isAbsolutePath {
@@ -93,7 +93,7 @@ package struct Project: Sendable {
             + (word.hasSuffix("/") ? "/" : "")
     }
 
-    /// Gives a request its defaults, which the command line outranks.
+    /// Applies the project's defaults to a request; the command line overrides them.
     package func apply(to spec: inout SpecView, _ files: inout FileOptions) throws {
         if let paths = unconfirmedPaths.nonEmpty {
             throw ClientFailure(
@@ -101,7 +101,7 @@ package struct Project: Sendable {
                     "\(path) gives tasks \(paths.map(Shell.quoted).joined(separator: ", ")), outside the "
                     + "project; if you want that, run once: client init --confirm")
         }
-        // The task's copy lacks settings that this one has.
+        // The task's copy of .git lacks some local settings.
         guard !files.download.contains(where: { $0.lies(in: "\(TaskFiles.directory)/.git") }) else {
             throw ClientFailure(
                 run:
@@ -111,12 +111,12 @@ package struct Project: Sendable {
         try preview(&spec, &files)
     }
 
-    /// The same without asking for confirmations, for a request that is not submitted.
+    /// Like `apply`, but needs no confirmations; for a request that is not submitted.
     package func preview(_ spec: inout SpecView, _ files: inout FileOptions) throws {
         (files.here, files.project) = (true, self)
         try file.fill(&spec)
         if folder != top, spec.workdir == nil { spec.workdir = place(of: ".") }
-        // A blank in the project's own path must not make "$PWD/{}" a text.
+        // A space in the project's path would stop `{}` from being replaced in "$PWD/{}".
         if top.contains(where: \.isWhitespace) {
             spec.command = spec.command.map {
                 $0.contains(ArrayEntries.placeholder)
@@ -131,7 +131,7 @@ package struct Project: Sendable {
 
     // MARK: Confirmations
 
-    /// What the file names outside the project, unless the user has confirmed it for this checkout.
+    /// The paths outside the project that `magpie.toml` names, and the user has not confirmed here.
     package var unconfirmedPaths: [String] {
         let local = (file.installed + file.uploads.map(\.path)).map { LocalPath($0).destination }
         let paths = local.filter { !$0.lies(in: top) } + (file.options["volume"] ?? [])
@@ -139,7 +139,7 @@ package struct Project: Sendable {
         return paths.filter { !known.contains(key(for: $0)) }
     }
 
-    /// Confirms those paths.
+    /// Records `unconfirmedPaths` as confirmed.
     package func confirm() throws {
         guard Memo.confirmations.write(Memo.confirmations.lines + unconfirmedPaths.map(key)) else {
             throw ClientFailure(
@@ -147,6 +147,6 @@ package struct Project: Sendable {
         }
     }
 
-    /// Stands for a text about this checkout in a `Memo`.
+    /// The `Memo` key for a string, specific to this checkout.
     func key(for text: String) -> String { BlobDigest(hashing: Array("\(top)\0\(text)".utf8)).hex }
 }

@@ -13,7 +13,7 @@ enum ProjectCode {
     private static let entryCountMax = 2_000
     private static let sizeBytesMax = 2 << 20
 
-    /// The texts in the command's own scripts that begin as a path outside a folder does.
+    /// The strings in the command's scripts that start with `/`, `~/` or `../`.
     static func paths(inScriptsOf command: [String]) -> [String] {
         let scripts = command.filter { endings.contains(where: $0.hasSuffix) }.prefix(4)
         let lines = scripts.flatMap {
@@ -28,7 +28,7 @@ enum ProjectCode {
         .filter { ["/", "~/", "../"].contains(where: $0.hasPrefix) }.distinct
     }
 
-    /// Those of the names that the code mentions.
+    /// The `names` that the project's code mentions.
     static func mentioned(_ names: [String], in project: Project) -> [String] {
         guard !names.isEmpty else { return [] }
         var (paths, code, place) = (

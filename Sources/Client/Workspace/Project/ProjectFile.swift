@@ -42,10 +42,9 @@ package struct ProjectFile: Sendable {
         }
     }
 
-    /// The absolute paths that it sends besides the project.
+    /// The absolute paths that are sent besides the project.
     package var paths: [String] { installed + uploads.map(\.path) }
 
-    /// Sets what a spec leaves open.
     func fill(_ spec: inout SpecView) throws {
         let given = spec
         for (key, values) in options {

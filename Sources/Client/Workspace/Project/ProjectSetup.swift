@@ -4,27 +4,27 @@ import FileTrees
 import Glibc
 import Secrets
 
-/// Makes a folder a project, and shows what will travel.
+/// Makes a folder a project, and shows what runs will upload.
 package struct ProjectSetup {
-    /// What programs learn of a project.
+    /// The machine-readable description of a project.
     package struct Summary: Encodable {
         let folder: String
-        /// Whether it has its file.
+        /// Whether `magpie.toml` exists.
         let exists: Bool
         let options: [String: [String]]
-        /// Absolute paths: what is sent besides the folder, and what stays of it.
+        /// The absolute paths that are sent besides the folder, and those excluded from it.
         let sources, excluded: [String]
     }
 
     /// The project around the current folder, or else a new one.
     package let project: Project
-    /// Whether it has no file yet.
+    /// Whether `magpie.toml` does not exist yet.
     package let isNew: Bool
 
-    /// Folders in which trackers give each run a name of its own, and read no earlier run.
+    /// Folders of experiment trackers that name each run uniquely, and read no earlier run.
     static let trackers = ["wandb", ".neptune", ".cometml-runs", "swanlog"]
 
-    /// Writes nothing.
+    /// Finds or plans the project; writes nothing.
     package init() throws {
         let found = try Project.find()
         (project, isNew) = (try found ?? Project(), found == nil)
@@ -72,10 +72,10 @@ package struct ProjectSetup {
         try add(new.map { $0 + end }.joined(), to: ".magpieignore", flags: O_APPEND)
     }
 
-    /// The page for people.
+    /// Describes the project for people.
     package func lines() async throws -> [String] {
         let plan = try await plan()
-        // A run need not name these again.
+        // Mark the variables as reported, so runs do not repeat them.
         _ = plan.variables?.notices(in: project) { _ in false }
         let defaults = project.file.options.sorted { $0.key < $1.key }.flatMap { key, values in
             values.flatMap { ["--\(key)", $0] }.nonEmpty ?? ["--\(key)"]
@@ -84,7 +84,7 @@ package struct ProjectSetup {
             + Fields.lines(of: [("Defaults", Shell.line(defaults))])
     }
 
-    /// The same for programs.
+    /// Describes the project for programs.
     package func summary() async throws -> Summary {
         let uploads = try await plan().uploads
         _ = try TreePacker.measure(uploads.sources)

@@ -2,7 +2,7 @@ import Console
 import ControlAPI
 import Model
 
-/// Tells which paths of this machine mean the same in a project's task.
+/// Decides which local paths are also valid in a project's task.
 struct VisiblePaths: Sendable {
     let project: Project
     private let software: SoftwarePlan?
@@ -30,14 +30,14 @@ struct VisiblePaths: Sendable {
         String(text.trimmingPrefix("sqlite:///").trimmingPrefix("file://").trimmingPrefix("file:"))
     }
 
-    /// The real path that a text names, if that lies outside all that the task has.
+    /// The real path that a string names, if the task cannot see it.
     func missing(_ text: String) -> String? {
         let path = LocalPath(Self.path(in: text), in: project.folder)
         guard let first = path.names.first else { return nil }
         guard path.text.isAbsolutePath else {
             return project.place(of: path.text).isAbsolutePath ? nil : path.destination
         }
-        // Patterns and the paths of addresses begin with a slash too.
+        // Patterns and URL paths also begin with a slash.
         guard LocalPath("/\(first)").type != nil, path.normalized != "/tmp",
             !(provided + [project.top]).contains(where: path.normalized.lies),
             onlyBelow.map(path.normalized.lies) != false,
@@ -49,7 +49,7 @@ struct VisiblePaths: Sendable {
         return real
     }
 
-    /// A path as the task must spell it.
+    /// Rewrites a local path so that it is valid in the task.
     func place(of text: String) -> String {
         let (layout, path) = (
             software?.layout ?? SoftwareLayout(project: project.top), Self.path(in: text)

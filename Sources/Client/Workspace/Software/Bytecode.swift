@@ -4,8 +4,8 @@ import OperatingSystem
 
 /// Keeps a folder of `.pyc` files that is packed in place of an installed folder's own.
 ///
-/// A task cannot write them, so it would compile every module at every start where the installer has
-/// not. The user's own come and go as Python runs at home, which would make a new tree each time.
+/// A task cannot write them, so it would recompile at every start what the installer did not. The
+/// user's own files change whenever Python runs locally, which would make a new tree each time.
 enum Bytecode {
     /// Copies the `.pyc` files that are valid, compiles the others, and removes what is left over.
     ///
@@ -72,14 +72,13 @@ enum Bytecode {
         sys.exit(any([os.wait()[1] for _ in range(int(cores))]))
         """#
 
-    /// Whether a file of a tree is compiled.
     static func isSource(_ path: TreePath) -> Bool {
         path.bytes.suffix(3).elementsEqual(".py".utf8)
     }
 
-    /// Brings the cache's folder up to date for these files of a folder; blocks.
+    /// Updates the cached `.pyc` files for these source files; blocks.
     ///
-    /// - Returns: Why that failed; `nil` if it did not.
+    /// - Returns: The error message; `nil` on success.
     static func update(
         _ cache: SoftwareCache, for files: [TreePath], in folder: String, with interpreter: String
     ) -> String? {

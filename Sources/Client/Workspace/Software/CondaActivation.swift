@@ -3,10 +3,10 @@ import ControlAPI
 import Glibc
 import OperatingSystem
 
-/// What activating a conda environment sets.
+/// The variables that activating a conda environment sets.
 ///
-/// Its scripts run here, in a shell with next to no variables, so that a node needs no shell and
-/// nothing of the user's session leaks into the task.
+/// The scripts run locally in a nearly empty environment, so that a node needs no shell and nothing
+/// from the user's session leaks into the task.
 struct CondaActivation {
     private(set) var variables: [String: String]
     /// The directories that the scripts add to `PATH`.
@@ -22,7 +22,7 @@ struct CondaActivation {
         """#
     private static let shellVariables: Set = ["_", "OLDPWD", "PWD", "SHLVL"]
 
-    /// Activates the environment at `prefix`; `warn` is told what the task will lack.
+    /// Activates the environment at `prefix`; calls `warn` for anything that the task will lack.
     init(of prefix: String, home: String?, warn: (String) -> Void) {
         variables = InstallRecords.variables(of: prefix)
         variables["CONDA_PREFIX"] = prefix

@@ -2,21 +2,21 @@ import Console
 import ControlAPI
 import OperatingSystem
 
-/// What a project's command uses of the user's home folder, besides environments.
+/// The software in the user's home that a project's command uses, besides environments.
 struct HomeSoftware {
     /// The programs on `PATH` that are one file each.
     private(set) var programs: [String] = []
-    /// The installations of the others, such as a Node.js.
+    /// The install prefixes of programs that have several files, such as Node.js.
     private(set) var prefixes: [String] = []
-    /// Folders of settings that decide results.
+    /// Configuration folders that affect results.
     private(set) var settings: [String] = []
     /// The user's `matplotlibrc`.
     private(set) var plotSettings: String?
 
-    /// Where that file goes: matplotlib ignores a folder of its own in which it cannot write.
+    /// Where `matplotlibrc` is mounted; matplotlib ignores its usual folder if that is read-only.
     static let plotPlace = "/opt/magpie-matplotlib"
 
-    /// Looks at the programs for which nothing else was chosen.
+    /// Inspects the command's programs that `choice` does not already cover.
     init(for choice: SoftwareChoice) {
         let shell = choice.variables
         guard let home = shell["HOME"].flatMap({ LocalPath($0).resolved }), home != "/" else {

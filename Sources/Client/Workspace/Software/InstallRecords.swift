@@ -1,7 +1,7 @@
 import Console
 import Foundation
 
-/// Reads the JSON files that conda leaves in an environment; a damaged one says nothing.
+/// Reads conda's JSON files in an environment, and ignores damaged ones.
 enum InstallRecords {
     /// The variables of a conda environment's packages, and of `conda env config vars`.
     static func variables(of prefix: String) -> [String: String] {

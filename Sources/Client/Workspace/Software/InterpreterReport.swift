@@ -1,19 +1,19 @@
 import ControlAPI
 import OperatingSystem
 
-/// Where an interpreter finds its code, by its own account.
+/// The paths from which an interpreter says it loads code.
 struct InterpreterReport {
-    /// What an absolute path is to the interpreter.
+    /// The role of a reported path.
     enum Kind: String {
-        /// The installation that it runs from; of a virtual environment, the one that it was made from.
+        /// The interpreter's installation; for a virtual environment, its base installation.
         case base
-        /// Its program in there.
+        /// The executable in the base installation.
         case program
-        /// Packages in there that it does not see.
+        /// Base packages that are not on the import path.
         case unused
-        /// A folder or archive on its path that an installer fills.
+        /// A folder or archive of installed packages on the import path.
         case installed
-        /// Any other folder on its path.
+        /// Any other folder on the import path.
         case modules
         /// The project of an editable install.
         case source
@@ -23,7 +23,7 @@ struct InterpreterReport {
 
     private var paths: [Kind: [String]] = [:]
 
-    /// Before it imports anything, it takes the current folder off the path.
+    /// Prints Python's paths; it removes the current folder from `sys.path` before importing.
     ///
     /// Source: PEP 610, "Recording the Direct URL Origin of installed distributions".
     private static let pythonScript = #"""
@@ -81,14 +81,14 @@ struct InterpreterReport {
         cat(paste0("\n", c("base", rep("installed", length(.libPaths()))), "=", c(R.home(), .libPaths())), "\n", sep = "")
         """#
 
-    /// Asks a Python that runs with these variables; blocks.
+    /// Queries a Python, running it with these variables; blocks.
     ///
-    /// - Throws: `InvalidInput` with its own words, if it fails.
+    /// - Throws: `InvalidInput` with Python's error message, if it fails.
     init(ofPython program: String, variables: [String: String]) throws(InvalidInput) {
         try self.init(running: [program, "-B", "-c", Self.pythonScript], variables, separator: 0)
     }
 
-    /// Asks an `Rscript` likewise, which reads the user's and the current folder's start-up files.
+    /// Queries an `Rscript`, which reads the user's and the current folder's start-up files.
     init(ofR program: String, options: [String], variables: [String: String]) throws(InvalidInput) {
         try self.init(
             running: [program] + options + ["-e", Self.rScript], variables,

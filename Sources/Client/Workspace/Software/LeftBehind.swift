@@ -6,22 +6,22 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// Names what a failed task has missed, and the option that sends it.
+/// Names the local file or variable that a failed task lacked, and the option that sends it.
 ///
-/// It goes by evidence: the task's last lines say that something was not found, and this machine had it.
+/// It reports only what the task's last output says was not found, and this machine had.
 package struct LeftBehind: Sendable {
     let plan: UploadPlan
     /// The absolute path of the folder that the task was submitted from.
     let folder: String
     let variables: [String: String]
-    /// Whether the user has chosen files for the task; otherwise only an environment is named.
+    /// Whether the user sent files; if not, only an environment is suggested.
     let hasFiles: Bool
-    /// In a project, which variables went.
+    /// In a project, the variables that were sent or withheld.
     var exported: ExportedVariables?
 
     /// A shell's exit code for an unknown command.
     private static let notFoundCode: Int32 = 127
-    /// What programs print about something that is not there, in lower case.
+    /// Lowercased phrases of "not found" errors.
     private static let signs = [
         "no such file", "not found", "not exist", "cannot open", "can't open", "could not open",
         "unable to open", "cannot find", "no rule to make target", "no module named",
@@ -49,7 +49,7 @@ package struct LeftBehind: Sendable {
         Output.notice(option.flatMap { TypedCommand.current?.example(adding: [$0]) })
     }
 
-    /// One line for the output of a task that was submitted at this time, since 1970, and its option.
+    /// A hint and an option for a task's output; `nanoseconds` is the submission time since 1970.
     func cure(for output: String, since nanoseconds: Int64) -> (text: String, option: String?)? {
         if output.contains("not a git repository"), let top = plan.project?.outerRepository {
             return (
@@ -98,7 +98,7 @@ package struct LeftBehind: Sendable {
         return nil
     }
 
-    /// A variable of the shell that Python's `os.environ` or a shell's `set -u` has missed.
+    /// A local variable that Python's `os.environ` or a shell's `set -u` reported as missing.
     private func variable(in line: String, of output: String) -> (thing: String, option: String)? {
         let isOfPython = ["<frozen os>", "/os.py"].contains(where: output.contains)
         let name = variables.keys.sorted().first {
@@ -137,7 +137,7 @@ package struct LeftBehind: Sendable {
         return nil
     }
 
-    /// What a line has in quotes, and its words that look like paths or stand before a colon.
+    /// A line's quoted strings, and its words that look like paths or precede a colon.
     private static func names(in line: String) -> [String] {
         let quoted = line.split(omittingEmptySubsequences: false, whereSeparator: "'\"‘’`".contains)
             .enumerated().filter { !$0.offset.isMultiple(of: 2) }.map(\.element)
@@ -176,7 +176,7 @@ package struct LeftBehind: Sendable {
             .flatMap { ["\($0).py", $0] }
     }
 
-    /// What the task has made is newer.
+    /// Whether a file predates the task, and so is not its output.
     private static func existed(_ path: String, at nanoseconds: Int64, in folder: String) -> Bool {
         var status = stat()
         return stat(LocalPath(path, in: folder).path, &status) == 0
@@ -203,7 +203,7 @@ package struct LeftBehind: Sendable {
             return (word, "\(isEnvironment ? "--with" : "--upload") \(word)")
         }
         var wanted = LocalPath(real).type == S_IFDIR ? path : LocalPath(path).parent.path
-        // A program there needs the rest of its package, and the node itself explains a link from /usr.
+        // A program in /opt needs its whole package; the node itself reports links from /usr.
         if real.lies(in: "/opt"), path.lies(in: "/usr") { return nil }
         if wanted.lies(in: "/opt"), LocalPath(wanted).names.count > 2,
             LocalPath(wanted).name == "bin"
@@ -216,7 +216,7 @@ package struct LeftBehind: Sendable {
         return (Shell.quoted(path), "--with \(Shell.quoted(wanted))")
     }
 
-    /// Whether a line is about a module, and an environment has that.
+    /// Whether a line reports a missing module that the environment has.
     private func has(_ environment: String, _ module: String, in line: String) -> Bool {
         guard line.contains("no module named"),
             let python = PythonEnvironment(at: environment)?.interpreter
@@ -228,7 +228,7 @@ package struct LeftBehind: Sendable {
         return run?.code == 0
     }
 
-    /// Hugging Face's libraries do not say where they have looked.
+    /// The Hugging Face cache; its libraries do not print the path they tried.
     private var modelCache: (thing: String, option: String)? {
         let caches = variables["XDG_CACHE_HOME"] ?? "\(variables["HOME"] ?? "")/.cache"
         let top = variables["HF_HOME"] ?? "\(caches)/huggingface"

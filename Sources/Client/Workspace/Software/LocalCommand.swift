@@ -8,21 +8,21 @@ package struct LocalCommand {
     private(set) var programs: [String] = []
     /// The absolute path of `uv`, if the command starts `uv run`.
     private(set) var uv: String?
-    /// The programs that are named to a launcher or a shell, or in the folder's scripts and Makefile.
+    /// The programs named in a launcher's or shell's arguments, or in scripts and the Makefile.
     private(set) var mentioned: [String] = []
-    /// The Pythons among them whose environments a script activates.
+    /// The Python interpreters of the environments that a script activates.
     private(set) var activated: [String] = []
-    /// Words of a script, such as `conda activate`, that find no environment on a node.
+    /// An activation command in a script, such as `conda activate`, that would fail on a node.
     private(set) var deadActivation: String?
 
-    /// The words from each of those on, and the paths of the `conda.sh` that scripts read.
+    /// The words of each activation command, and the paths of sourced `conda.sh` files.
     private(set) var activationWords: [String] = []
     /// All words that were looked up.
     private(set) var seen: Set<String> = []
 
-    /// As much of a `#!` line as Linux reads.
+    /// The longest `#!` line that Linux reads.
     private static let lineSizeBytesMax = 256
-    /// How many programs may start each other.
+    /// The longest chain of `env` and `#!` programs to follow.
     private static let programCountMax = 5
     /// How many different words of a command and its scripts are looked up.
     private static let wordCountMax = 2_000
@@ -68,7 +68,7 @@ package struct LocalCommand {
             mentioned += inner.programs
             if name != word { activated += inner.programs.prefix(1) }
             pending += Self.wordsToRun(by: inner.programs, [], in: folder)
-            // A script that another one reads need not be executable.
+            // A sourced script need not be executable.
             if inner.programs.isEmpty, word.hasSuffix(".sh"), !word.isAbsolutePath,
                 !command.contains(word)
             {
@@ -77,7 +77,7 @@ package struct LocalCommand {
         }
     }
 
-    /// Whether it may start programs that its words do not show.
+    /// Whether the command may start programs that its arguments do not name.
     var isOpenEnded: Bool {
         (programs + mentioned).contains { Self.interpreters.contains(LocalPath($0).name ?? "") }
     }
@@ -133,13 +133,13 @@ package struct LocalCommand {
         }
     }
 
-    /// The words of arguments, scripts and Makefile that these programs may take for commands.
+    /// The words in arguments, scripts and the Makefile that these programs may run as commands.
     private static func wordsToRun(by programs: [String], _ command: [String], in folder: String)
         -> [String]
     {
         let names = Set(programs.compactMap { LocalPath($0).name })
         let (isShell, isMake) = (!names.isDisjoint(with: shells), names.contains("make"))
-        // A version manager's stand-in is a script too, but passes its arguments on.
+        // A version manager's shim is a script too, but only forwards its arguments.
         guard isShell || isMake || !names.isDisjoint(with: wrappers),
             !programs.contains(where: { LocalPath($0).parent.name == "shims" })
         else { return [] }

@@ -3,12 +3,12 @@ package import ControlAPI
 import Model
 import OperatingSystem
 
-/// What a run without an image gets of the nodes' own software, and of their GPUs.
+/// The nodes' own software and GPUs, as a run without an image can use them.
 package enum NodeSoftware {
-    /// Every task sees these, if its node has them.
+    /// Path prefixes that every task can see, if its node has them.
     private static let usualStarts = ["/usr/", "/opt/rocm", "/opt/cuda", "/opt/intel/oneapi/"]
 
-    /// Whether the shell may use a `--software-dir`; only then is the cluster asked for those.
+    /// Whether the shell may use a `--software-dir`, so that the cluster must be asked for them.
     static func mayBeUsed(by shell: [String: String]) -> Bool {
         shell["LOADEDMODULES"]?.isEmpty == false
             || (shell["PATH"] ?? "").fields(separatedBy: ":").contains { entry in
@@ -23,7 +23,7 @@ package enum NodeSoftware {
         SoftwareLabel.paths(in: nodes.flatMap(\.labels)).distinct
     }
 
-    /// The shell's `PATH` as far as nodes have it; `nil` if that adds nothing to the usual one.
+    /// The shell's `PATH`, limited to folders on the nodes; `nil` if it adds nothing.
     package static func searchPath(of shell: [String: String], in folders: [String]) -> String? {
         let usual = Programs.usualPath.fields(separatedBy: ":")
         let kept = (shell["PATH"] ?? "").fields(separatedBy: ":").filter {
@@ -34,7 +34,7 @@ package enum NodeSoftware {
             ? nil : (kept + usual).distinct.joined(separator: ":")
     }
 
-    /// Whether a task that asks for no GPU takes a PyTorch along that was built for one.
+    /// Whether a task sends a GPU build of PyTorch but requests no GPU.
     static func mayMissGPU(_ spec: SpecView, _ software: SoftwarePlan?) -> Bool {
         guard spec.gpus == nil, spec.resources?.contains(where: { $0.hasPrefix("gpu") }) != true
         else { return false }

@@ -4,18 +4,17 @@ import OperatingSystem
 
 /// A command such as `poetry run python train.py`, whose first words only activate an environment.
 ///
-/// The tool would not find that environment on a node, so it activates it here.
+/// The tool would not find that environment on a node, so it is activated locally.
 struct ProjectRunner {
-    /// The command without those words.
+    /// The command without the tool's prefix.
     let command: [String]
-    /// The shell's variables as that command would have them.
+    /// The shell's variables after the tool has activated the environment.
     let variables: [String: String]
     /// The settings that the tool has added, apart from those that activation gives.
     let settings: [String]
-    /// The line for the user.
     let notice: String
 
-    /// The programs that have such a command.
+    /// The tools that have a `run` subcommand.
     static let tools: Set = ["poetry", "pixi", "conda", "mamba", "micromamba"]
     private static let optionsWithValue: Set = [
         "-n", "--name", "-p", "--prefix", "-r", "--root-prefix", "-e", "--environment", "-m",

@@ -28,7 +28,7 @@ struct PythonEnvironment: Sendable {
         (self.path, realPath) = (path, real)
     }
 
-    /// The environment whose `bin` has a program, or the target of the link with that name.
+    /// The environment whose `bin` contains the program, or else its symlink target.
     init?(holding program: String) {
         let folders = [program, LocalPath(program).resolved].compactMap { path in
             path.map { LocalPath($0).parent }.flatMap { $0.name == "bin" ? $0.parent.path : nil }
@@ -48,7 +48,7 @@ struct PythonEnvironment: Sendable {
         self = found
     }
 
-    /// Whether it is a whole conda installation, which many shells activate unasked.
+    /// Whether this is conda's base environment, which many shells activate automatically.
     var isCondaRoot: Bool { kind == .conda && LocalPath("\(realPath)/condabin").type == S_IFDIR }
 
     /// Its Python; `nil` if it has none that works.

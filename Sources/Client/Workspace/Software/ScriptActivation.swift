@@ -3,11 +3,11 @@ import ControlAPI
 
 /// What a script needs to run `conda activate NAME` in a task: that environment, and conda itself.
 struct ScriptActivation {
-    /// The environments that it names, and then conda's installation.
+    /// The environments that the script names, followed by conda's installation.
     private(set) var environments: [PythonEnvironment] = []
     /// The path of micromamba, which is one file.
     private(set) var program: String?
-    /// What the tools find themselves by.
+    /// The variables that locate conda or micromamba.
     private(set) var variables: [String: String] = [:]
 
     /// `nil` if the command activates nothing, or nothing that this machine has.

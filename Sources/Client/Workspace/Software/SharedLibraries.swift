@@ -1,9 +1,9 @@
 import Console
 import OperatingSystem
 
-/// Asks the dynamic loader what programs need.
+/// Finds the shared libraries of programs with `ldd`.
 enum SharedLibraries {
-    /// The paths by which the loader finds the libraries of those files that are programs; blocks.
+    /// The paths of the libraries that the ELF files among `files` load; blocks.
     static func of(_ files: [String], variables: [String: String]) -> [String] {
         let programs = files.filter {
             LocalPath($0).content(sizeBytesMax: 4) == [0x7F] + "ELF".utf8

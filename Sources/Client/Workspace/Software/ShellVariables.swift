@@ -2,14 +2,14 @@ import Console
 import ControlAPI
 import Glibc
 
-/// The variables of the user's shell that decide results, or find what is sent.
+/// The shell variables that affect results, or that locate uploaded files.
 ///
 /// The tables list exact names, so that no secret can match.
 struct ShellVariables: Sendable {
     /// The `KEY=VALUE` settings, in order.
     private(set) var settings: [String] = []
 
-    /// Lists of folders, separated by colons.
+    /// Variables that hold colon-separated lists of folders.
     static let searchPaths: Set = [
         "PYTHONPATH", "R_LIBS", "R_LIBS_USER", "R_LIBS_SITE", "LD_LIBRARY_PATH",
     ]
@@ -23,14 +23,14 @@ struct ShellVariables: Sendable {
         "PYTHONINTMAXSTRDIGITS", "PYTHONIOENCODING", "PYTHONNOUSERSITE", "PYTHONOPTIMIZE",
         "PYTHONSAFEPATH", "PYTHONUTF8", "PYTHONWARNINGS", "HF_HUB_OFFLINE",
     ]
-    /// Folders that go along only if they lead to something that is sent: the task could not make them.
+    /// Cache paths, sent only if they lead to uploaded files: the task could not create them.
     private static let caches: Set = [
         "XDG_CACHE_HOME", "HF_HOME", "HF_HUB_CACHE", "HF_DATASETS_CACHE", "HUGGINGFACE_HUB_CACHE",
         "TRANSFORMERS_CACHE", "SENTENCE_TRANSFORMERS_HOME", "TORCH_HOME", "KERAS_HOME", "NLTK_DATA",
         "TIKTOKEN_CACHE_DIR", "SCIKIT_LEARN_DATA",
     ]
 
-    /// Chooses among the variables of a shell in the absolute `folder`; others' `names` outrank them.
+    /// Selects variables of a shell in the absolute `folder`, except the already set `names`.
     init(
         of shell: [String: String], in folder: String, for spec: SpecView, project: String?,
         software: SoftwarePlan?, except names: Set<String>
@@ -46,7 +46,7 @@ struct ShellVariables: Sendable {
         func isSent(_ cache: String) -> Bool {
             let path = LocalPath(cache, in: folder)
             let real = path.resolved ?? LocalPath(path.path).normalized
-            // The task finds the usual place in its own home.
+            // The task finds the default ~/.cache in its own home.
             let isAround =
                 cache != shell["HOME"].map { "\($0)/.cache" }
                 && software?.folders.contains { $0.path.lies(in: real) } == true
@@ -67,14 +67,14 @@ struct ShellVariables: Sendable {
                 chosen[name] = value
             }
         }
-        // LC_ALL would outrank a locale that the user has set.
+        // LC_ALL would override a locale that the user has set.
         let setsLocale = !names.isDisjoint(with: Self.locales)
         settings = chosen.filter {
             !names.contains($0.key) && !(setsLocale && Self.locales.contains($0.key))
         }.map { "\($0.key)=\($0.value)" }.sorted()
     }
 
-    /// A locale that this machine lacks has no effect here either.
+    /// Whether a locale is installed here; others have no effect.
     private static func isLocale(_ name: String) -> Bool {
         guard let locale = newlocale(1 << LC_CTYPE, name, nil) else { return false }
         freelocale(locale)

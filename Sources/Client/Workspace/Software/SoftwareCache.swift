@@ -4,18 +4,17 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// What the client keeps for one installed folder: its latest tree, and its bytecode.
+/// The client's cache for one installed folder: its latest tree, and its bytecode.
 ///
-/// It only saves time. One client uses it at a time, so that many at once compile and send only once.
+/// It only saves time. It is locked, so that concurrent clients compile and send only once.
 final class SoftwareCache: Sendable {
     /// A tree that was sent.
     struct Record: Sendable {
         let tree: FileTree
-        /// What was said about its omissions.
         let notices: [String]
     }
 
-    /// Beyond this many, those that were used longest ago are removed.
+    /// The maximum number of caches; the least recently used are evicted.
     static let countMax = 32
 
     private let path: String
@@ -51,10 +50,10 @@ final class SoftwareCache: Sendable {
         _ = write(Array((lines + record.notices).joined(separator: "\n").utf8), to: "tree")
     }
 
-    /// Stores a list for another program, and returns its path.
+    /// Writes the file list for the bytecode compiler, and returns its path.
     func write(listing: [UInt8]) -> String? { write(listing, to: "listing") }
 
-    /// Enforces the limit among the caches in a directory; those in use stay.
+    /// Evicts a directory's caches beyond `countMax`, except those in use.
     static func prune(in directory: String) {
         let caches = LocalPath(directory).entries.map {
             (path: $0, time: Files.target($0)?.modifiedNanoseconds ?? 0)

@@ -5,32 +5,31 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// Which installed folders a run sends: those that its flags name, and what its command resolves into.
+/// The installed folders that a run sends: those that its flags name or its command uses.
 package struct SoftwareChoice {
     /// The absolute paths of the folders, in the order in which they go on `PATH`.
     private(set) var folders: [String] = []
-    /// The absolute path of the `uv` that goes along.
+    /// The absolute path of the `uv` to send.
     private(set) var uv: String?
     /// A Python outside any environment that the command runs.
     private(set) var python: String?
-    /// The `Rscript` of the R that it runs, and the options that decide what that reads at its start.
+    /// The `Rscript` of the command's R, and the options that select R's start-up files.
     private(set) var r: (program: String, options: [String])?
     /// What a project's script needs to activate a conda environment by itself.
     private(set) var conda: ScriptActivation?
-    /// What else a project's command uses of the home folder.
     private(set) var fromHome: HomeSoftware?
-    /// The user's own programs that it runs, which may need libraries.
+    /// The user's own programs that the command runs, which may need shared libraries.
     private(set) var binaries: [String] = []
     /// The environment that `--with-env` would add, if a failure may be for lack of it.
     package private(set) var omitted: String?
     /// The real path of the folder that is sent as `/work`.
     let project: String?
-    /// The places in `/work` that `--upload` names.
+    /// The destinations of `--upload` in `/work`.
     let uploads: [String]
-    /// The places that the task has from volumes.
+    /// The mount points of the task's volumes.
     let volumes: [String]
     private(set) var command: LocalCommand
-    /// The shell's variables, with those paths of interpreters that `--env` sets.
+    /// The shell's variables, with search paths such as `PYTHONPATH` overridden by `--env`.
     private(set) var variables: [String: String]
 
     private let folder: String
@@ -41,7 +40,7 @@ package struct SoftwareChoice {
         "python", "pytest", "uv", "sh", "bash", "zsh", "make", TaskClient.supervisorName,
     ]
     private static let rOptions: Set = ["--vanilla", "--no-environ", "--no-init-file"]
-    /// How many programs the loader is asked about.
+    /// The maximum number of programs passed to `ldd`.
     private static let binaryCountMax = 16
 
     /// Chooses for a run in the absolute `folder`, from a shell with these variables.
@@ -103,7 +102,7 @@ package struct SoftwareChoice {
         }
     }
 
-    /// Whether there is nothing to send or to ask.
+    /// Whether there is nothing to send or inspect.
     var isEmpty: Bool { folders.isEmpty && python == nil && r == nil && binaries.isEmpty }
 
     /// The folders that the command's scripts are in, which Python puts on its path.
@@ -157,7 +156,7 @@ package struct SoftwareChoice {
         if !isChosen, isWanted(environment) { folders.append(environment.path) }
     }
 
-    /// The Python that a program is, or that runs it if it is a version manager's stand-in.
+    /// The program if it is a Python; for a pyenv shim, the `python3` shim beside it.
     private static func python(behind program: String) -> String? {
         guard !LocalCommand.isPython(program) else { return program }
         let (path, python) = (LocalPath(program), "\(LocalPath(program).parent.path)/python3")
@@ -179,7 +178,7 @@ package struct SoftwareChoice {
         func value(of option: String) -> String? { parts.drop { $0 != option }.dropFirst().first }
         let start = LocalPath(value(of: "--directory") ?? ".", in: folder).path
         let named = value(of: "--project") ?? variables["UV_PROJECT"] ?? "."
-        // The same option may be meant for the user's program.
+        // The path may not exist: the option may be meant for the user's program.
         let top = LocalPath(named, in: start).resolved ?? folder
         let names = LocalPath(top).names
         // The members of a workspace share the environment at its top.
@@ -192,7 +191,7 @@ package struct SoftwareChoice {
 
     /// The environments that the command resolves into, the likeliest first.
     private var usedEnvironments: [PythonEnvironment] {
-        // Many shells activate conda's own unasked, and it has common tools such as `xz`.
+        // Many shells auto-activate conda's base, which has common tools such as `xz`.
         let mentioned = command.mentioned.compactMap { program in
             PythonEnvironment(holding: program)
                 .flatMap { $0.isCondaRoot && !LocalCommand.isPython(program) ? nil : $0 }
@@ -209,7 +208,7 @@ package struct SoftwareChoice {
             || real == LocalPath("\(project)/.venv").resolved
     }
 
-    /// Whether the task does not get an environment otherwise.
+    /// Whether an environment must be sent, since no upload or volume provides it.
     private func isWanted(_ environment: PythonEnvironment) -> Bool {
         let (real, layout) = (environment.realPath, SoftwareLayout(project: project))
         return project?.lies(in: real) == false && !volumes.contains(where: real.lies(in:))

@@ -7,13 +7,13 @@ struct SoftwareFolder: Sendable {
     /// A local folder or file that a task needs.
     struct Part: Sendable {
         enum Kind {
-            /// A folder that goes as it is.
+            /// A folder that is sent unchanged.
             case plain
             /// A folder that an installer has filled, perhaps with links into its cache.
             case installed
             /// The source of an editable install, which is sent as `--here` would.
             case source
-            /// A file that goes without the rest of its folder.
+            /// A file that is sent without the rest of its folder.
             case file
         }
 
@@ -22,7 +22,7 @@ struct SoftwareFolder: Sendable {
         var kind = Kind.plain
         /// The Python that imports from it.
         var interpreter: String?
-        /// The real paths in it that stay behind.
+        /// The real paths inside this part that are not sent.
         var omitted: [String] = []
 
         /// The folder that is mounted for it.
@@ -41,7 +41,7 @@ struct SoftwareFolder: Sendable {
     let interpreter: String?
     private(set) var sources: [PackSource] = []
 
-    /// What a conda installation holds for other environments.
+    /// Conda's folders for other environments, which are not sent.
     private static let condaStores = ["pkgs", "envs"]
 
     /// Gathers those of the parts that lie at or below `path`.
@@ -53,7 +53,7 @@ struct SoftwareFolder: Sendable {
         (self.path, self.place) = (path, place)
         interpreter = parts.lazy.compactMap(\.interpreter).first
         for part in parts {
-            // Ignore rules add nothing to a folder that goes whole, or by those of an outer one.
+            // Skip a source folder that is already sent whole, or as part of an outer source.
             let isCovered = parts.contains {
                 $0.contains(part.path) && ($0.path != part.path || $0.kind != .source)
             }
@@ -75,7 +75,6 @@ struct SoftwareFolder: Sendable {
         }
     }
 
-    /// Sends other content for one of its files.
     mutating func replace(_ file: String, with content: String) throws {
         sources.append(
             PackSource(

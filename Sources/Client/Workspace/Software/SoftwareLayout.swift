@@ -2,25 +2,25 @@ import Console
 import ControlAPI
 import Model
 
-/// Where local paths are in a task's container, and the links that keep their old names working.
+/// Maps local paths into a task's container, with links that keep the local paths working.
 ///
-/// A path stays what it is, except that the project is `/work`, and no other sources are in there.
+/// Paths are unchanged, except that the project becomes `/work`, and other sources move out of it.
 struct SoftwareLayout {
     /// The real path of the folder that is sent as `/work`.
     let project: String?
-    /// The real path of each link that was passed, and of what it finally leads to.
+    /// Maps the real path of each symlink that `reach` followed to its final target.
     private var passed: [String: String] = [:]
     /// The real paths of the folders that are in `asidePlace`.
     private var moved: [String] = []
 
     private static let asidePlace = "/opt/magpie-sources"
-    /// What a container has of its own.
+    /// The folders that every container provides itself.
     static let systemFolders = ["/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc"]
     /// Directories that most containers have, so that no link can take their place.
     private static let usualFolders: Set = [
         "/home", "/media", "/mnt", "/opt", "/root", "/run", "/srv", "/var", "/var/tmp",
     ]
-    /// As many as Linux follows.
+    /// Linux's limit on symlinks in a path.
     private static let linkCountMax = 40
 
     init(project: String?) {
@@ -36,7 +36,7 @@ struct SoftwareLayout {
             && SoftwareView.isFree(project) && !isSystem(project, exceptProject: false)
     }
 
-    /// Whether the container is expected to have a real path without our help.
+    /// Whether a real path is in a system folder that the container provides itself.
     func isSystem(_ path: String, exceptProject: Bool = true) -> Bool {
         Self.systemFolders.contains(where: path.lies(in:)) && !(exceptProject && isInProject(path))
     }
@@ -50,7 +50,7 @@ struct SoftwareLayout {
         return LocalPath("\(TaskFiles.directory)/\(LocalPath(path).below(project))").normalized
     }
 
-    /// Moves those source folders that lie below `/work` here; pytest would take their tests for the project's.
+    /// Relocates source folders under the local `/work`, or pytest would collect their tests too.
     mutating func moveAside(sources: [String]) {
         guard project != nil else { return }
         moved = sources.filter { $0.lies(in: TaskFiles.directory) && !isInProject($0) }
@@ -59,7 +59,7 @@ struct SoftwareLayout {
     /// Whether import hooks name paths that the container lacks.
     var breaksHooks: Bool { project != nil && !linksProject || !moved.isEmpty }
 
-    /// Makes an absolute path work in the container too, and returns the real one.
+    /// Records the symlinks that an absolute path needs in the container; returns its real path.
     @discardableResult
     mutating func reach(_ path: String) -> String? {
         guard let real = LocalPath(path).resolved else { return nil }
@@ -81,13 +81,13 @@ struct SoftwareLayout {
         return real
     }
 
-    /// The links in `/usr` that the container must have, beside the folders with these real paths.
+    /// The links in `/usr` that the container must already have, given the sent `folders`.
     func systemLinks(beside folders: [String]) -> [String] {
         passed.filter { $0.key.lies(in: "/usr") && isSystemLink($0.key, to: $0.value, folders) }
             .keys.sorted()
     }
 
-    /// The links to make beside the folders with these real paths, outer ones first.
+    /// The links to create in the container, given the sent `folders`; outer ones first.
     func links(beside folders: [String]) -> [TaskSoftware.Link] {
         let needed = passed.filter { link, end in
             !folders.contains(where: link.lies(in:)) && !isSystemLink(link, to: end, folders)
@@ -123,7 +123,7 @@ struct SoftwareLayout {
     /// The text of a `.pth` file in the folder `site`, with absolute paths in place of the relative
     /// ones that would lead elsewhere in the container.
     func anchoring(_ text: String, in site: String) -> String {
-        /// Python applies `..` to the names, before it follows any link.
+        /// Resolves `..` lexically, before any symlink, as Python does.
         func path(_ line: String, from folder: String) -> String {
             let names = LocalPath("\(folder)/\(line)").names.reduce(into: [String]()) {
                 if $1 == ".." { _ = $0.popLast() } else { $0.append($1) }

@@ -3,23 +3,22 @@ import ControlAPI
 import Glibc
 import Model
 
-/// Gathers all that a choice needs to work in a container, by asking its interpreters.
+/// Collects the files and variables that a `SoftwareChoice` needs, by querying its interpreters.
 struct SoftwareNeeds {
     private(set) var layout: SoftwareLayout
     private(set) var parts: [SoftwareFolder.Part] = []
     private(set) var environments: [PythonEnvironment] = []
     /// The real paths that go on `PATH`.
     private(set) var searchPath: [String] = []
-    /// The real paths of the interpreters that the container must have of its own.
+    /// The real paths of the system interpreters that the container must provide.
     private(set) var systemFiles: [String] = []
-    /// The real paths of the folders on Python's path: those with sources, and those of installers.
+    /// The real paths of the source folders on Python's path; `siteFolders` has the installed ones.
     private(set) var moduleFolders: [String] = []
     private(set) var siteFolders: [String] = []
-    /// Whether a folder was named, or an interpreter goes along.
+    /// Whether the user named a folder, or an interpreter is sent.
     private(set) var sendsPrograms = false
-    /// What activation sets; an earlier environment outranks a later one.
+    /// The variables that activation sets; an earlier environment overrides a later one.
     private(set) var variables: [String: String] = [:]
-    /// What the task will lack.
     private(set) var warnings: [String] = []
 
     private let choice: SoftwareChoice
@@ -64,13 +63,12 @@ struct SoftwareNeeds {
         for name in names where LocalPath(name).resolved.map(isSent) == true { layout.reach(name) }
     }
 
-    /// The real paths into which a link of an installed folder still leads in the container.
+    /// The real paths that an installed folder's symlinks can still reach in the container.
     var linkTargets: [String] {
         parts.map(\.path) + choice.volumes + SoftwareLayout.systemFolders
             + ["/dev", "/proc", "/sys"] + [choice.project].compactMap { $0 }
     }
 
-    /// Whether a real path lies in a part.
     func isSent(_ real: String) -> Bool { parts.contains { $0.contains(real) } }
 
     private mutating func add(named folder: String) throws {
@@ -155,7 +153,7 @@ struct SoftwareNeeds {
         for prefix in report[.user] { add(userBase: prefix) }
     }
 
-    /// Of the programs in `~/.local/bin`, only Python's scripts go.
+    /// Adds the `pip install --user` prefix; from its `bin`, only Python scripts are sent.
     private mutating func add(userBase: String) {
         guard let prefix = layout.reach(userBase) else { return }
         variables["PYTHONUSERBASE"] = layout.place(of: prefix)
@@ -182,7 +180,7 @@ struct SoftwareNeeds {
             if let bin = LocalPath("\(top)/bin").resolved, isSent(bin) { searchPath.append(bin) }
         }
         for library in report[.installed] { add(installed: library, python: nil) }
-        // `~/.Renviron` may have named them, and that stays behind.
+        // Set R_LIBS, since `~/.Renviron` may have named these libraries and is not sent.
         let own = report[.installed].filter { library in
             LocalPath(library).resolved.map(isSent) == true
                 && !report[.base].contains(where: library.lies(in:))
@@ -213,7 +211,7 @@ struct SoftwareNeeds {
         parts.append(.init(path: real, kind: .installed, interpreter: python))
     }
 
-    /// The file keeps its name if it is a link.
+    /// Adds a single file; a symlink is sent under its own name.
     private mutating func add(file: String) {
         guard let name = LocalPath(file).name, let folder = needed(LocalPath(file).parent.path),
             !layout.isInProject(folder), case let path = "\(folder)/\(name)", !isSent(path),
@@ -222,7 +220,7 @@ struct SoftwareNeeds {
         parts.append(.init(path: path, kind: .file))
     }
 
-    /// The real path of something that the container gets in no other way.
+    /// The real path, or `nil` if the container already gets it in another way.
     private mutating func needed(_ path: String) -> String? {
         guard let real = LocalPath(path).resolved, !choice.volumes.contains(where: real.lies(in:)),
             !layout.isSystem(real)
@@ -231,7 +229,7 @@ struct SoftwareNeeds {
         return parts.contains { $0.kind != .source && $0.contains(real) } ? nil : real
     }
 
-    /// An empty folder makes no tree.
+    /// Whether a folder has files; an empty one cannot be sent.
     private func hasCode(_ real: String) -> Bool {
         LocalPath(real).entries.contains { !$0.hasSuffix("/__pycache__") }
     }

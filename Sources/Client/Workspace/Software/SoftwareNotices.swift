@@ -3,7 +3,7 @@ import ControlAPI
 import Glibc
 import OperatingSystem
 
-/// Says before a run where its answer may differ from the shell's, although the task need not fail.
+/// Warns before a run where its result may differ from a local run's, even if it succeeds.
 struct SoftwareNotices {
     let choice: SoftwareChoice
     let plan: SoftwarePlan?
@@ -21,14 +21,13 @@ struct SoftwareNotices {
         "--project", "--directory", "--package", "--extra", "--group", "--no-group", "--only-group",
     ]
 
-    /// The lines for a command; blocks.
     func lines(for command: [String]) -> [String] {
         [shadowedProgram, deadActivation, startFilesOfR, staleEnvironment(command)].compactMap {
             $0
         }
     }
 
-    /// A name that will mean the system's program, and not the user's own.
+    /// A warning if the node's program will replace the user's own.
     private var shadowedProgram: String? {
         let searchPath = choice.variables["PATH"]?.fields(separatedBy: ":") ?? []
         let asked = [choice.python, choice.r?.program].compactMap {
@@ -61,7 +60,7 @@ struct SoftwareNotices {
             + "poetry run or pixi run"
     }
 
-    /// Those of the home stay behind, since they may hold tokens; R prefers the current folder's.
+    /// Warns that `~/.Rprofile` and `~/.Renviron` are not sent, since they may hold tokens.
     private var startFilesOfR: String? {
         guard let r = choice.r, !r.options.contains("--vanilla"),
             let home = choice.variables["HOME"]
@@ -76,7 +75,7 @@ struct SoftwareNotices {
                 + "that it needs into a file of that name in this folder"
     }
 
-    /// At home, `uv run` would first install what has changed.
+    /// A warning if a local `uv run` would first update the environment.
     private func staleEnvironment(_ command: [String]) -> String? {
         guard let uv = choice.uv, choice.command.uv != nil, plan != nil,
             choice.variables["UV_NO_SYNC"] == nil,

@@ -7,21 +7,20 @@ import Model
 /// The installed folders that a task gets, and how its spec changes for them.
 package struct SoftwarePlan: Sendable {
     private(set) var folders: [SoftwareFolder] = []
-    /// All but the folders, whose trees are not known before the upload.
+    /// The task's software without its folders, whose trees are unknown until the upload.
     private(set) var software = TaskSoftware()
-    /// What activation sets, as `KEY=VALUE`.
+    /// The variables that activation sets, as `KEY=VALUE`.
     private(set) var variables: [String] = []
-    /// The program's path in the container, if the command names one in the folders by a path.
+    /// The program's path in the container, if the command gives a path into a sent folder.
     private(set) var program: String?
-    /// What the task will lack.
     private(set) var warnings: [String]
     /// The real paths of the folders from which Python imports sources.
     let moduleFolders: [String]
-    /// Those in which its packages are installed.
+    /// The real paths of the folders with Python's installed packages.
     let siteFolders: [String]
     let layout: SoftwareLayout
 
-    /// Where `uv` goes: its own folder, such as `~/.local/bin`, holds unrelated programs.
+    /// Where `uv` is mounted, since its local folder, such as `~/.local/bin`, has other programs.
     package static let uvPlace = "/opt/magpie-uv"
 
     /// Asks the interpreters and activates conda; there may be no folder to send.
@@ -29,7 +28,7 @@ package struct SoftwarePlan: Sendable {
     /// - Throws: `InvalidInput` or `FileTreeError` for what cannot be sent.
     init(_ choice: SoftwareChoice, command: [String]) throws {
         var needs = try SoftwareNeeds(of: choice, project: choice.project)
-        // A folder around the project has a copy of it, so that path cannot lead to /work.
+        // If a sent folder contains the project, the project's path cannot link to /work.
         if needs.parts.contains(where: { choice.project?.lies(in: $0.top) == true }) {
             needs = try SoftwareNeeds(of: choice, project: nil)
         }
@@ -50,7 +49,7 @@ package struct SoftwarePlan: Sendable {
         }
         software.links = layout.links(beside: tops)
         software.searchPath = needs.searchPath.distinct.map(layout.place)
-        // With the node's own interpreter, any node may do.
+        // Only sent programs restrict the node's architecture.
         if needs.sendsPrograms { software.architecture = Self.architecture }
         software.systemFiles = (needs.systemFiles + layout.systemLinks(beside: tops)).distinct
             .filter { file in
@@ -104,7 +103,7 @@ package struct SoftwarePlan: Sendable {
         }
     }
 
-    /// Points editable installs at their sources' places, where no link can do that.
+    /// Rewrites the source paths of editable installs, where a symlink cannot redirect them.
     private mutating func relocateHooks(of needs: SoftwareNeeds) throws {
         let hooks = needs.siteFolders.distinct.flatMap { LocalPath($0).entries }.filter {
             $0.hasSuffix(".pth") || $0.hasSuffix("_finder.py") && $0.contains("/__editable__")
@@ -150,12 +149,12 @@ package struct SoftwarePlan: Sendable {
         software.searchPath.append(Self.uvPlace)
     }
 
-    /// The last name is not resolved: a link to Python must be started by its own path.
+    /// A program's path in the container, unresolved because Python must run by its symlink.
     private func place(ofProgram path: String) -> String? {
         guard let folder = LocalPath(path).parent.resolved, let name = LocalPath(path).name,
             folders.contains(where: { $0.place != Self.uvPlace && folder.lies(in: $0.path) })
         else { return nil }
-        // The task works on the project's copy in /work, also where a folder has another.
+        // Run the project's copy in /work, even if a sent source folder has another copy.
         let isSource = folders.flatMap(\.sources).filter { folder.lies(in: $0.path) }
             .allSatisfy(\.usesIgnoreRules)
         return isSource ? nil : layout.place(of: "\(folder)/\(name)")

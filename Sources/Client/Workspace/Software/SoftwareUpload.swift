@@ -15,12 +15,11 @@ struct SoftwareUpload: Sendable {
 
     /// How many folders are sent at once.
     private static let concurrencyMax = 4
-    /// The time of every folder, 2000-01-01: running Python at home changes their own.
+    /// A fixed mtime for folders, 2000-01-01, since running Python changes the real ones.
     private static let folderNanoseconds: Int64 = 946_684_800_000_000_000
     /// How long compiling may take before the user is told.
     private static let noticeDelay: Duration = .seconds(2)
 
-    /// Uploads.
     func run() async throws -> SoftwareView {
         defer { caches?.prune() }
         var trees = [FileTree?](repeating: nil, count: plan.folders.count)
@@ -61,7 +60,7 @@ struct SoftwareUpload: Sendable {
         }
         if let cache, let interpreter {
             if await compile(modules, in: folder.path, with: interpreter, into: cache) {
-                // First, so that the folders have the modes of the user's.
+                // Insert first, so that the modes of the user's folders take precedence.
                 sources.insert(PackSource(path: cache.bytecodePath), at: 0)
             } else {
                 (sources, fingerprint) = (folder.sources, nil)

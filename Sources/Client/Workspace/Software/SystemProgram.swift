@@ -3,26 +3,26 @@ import ControlAPI
 import Model
 import OperatingSystem
 
-/// A program in this machine's `/usr` that a task has missed.
+/// A program in this machine's `/usr` that a task could not find.
 ///
-/// Nothing in there is sent, because a task without an image has its node's.
+/// `/usr` is never sent, because a task without an image uses its node's.
 struct SystemProgram {
     /// The name or path by which the task has called it.
     private let word: String
-    /// Where it is here, and the same without links.
+    /// The program's local path, and that path with symlinks resolved.
     private let path, real: String
     /// The task's variables, as `KEY=VALUE`.
     private let environment: [String]
     private let home: String?
 
-    /// The libraries that every node has, and that must be its own.
+    /// The libraries that must come from the node, and are never copied.
     private static let baseLibraries: Set = [
         "libc", "libdl", "libm", "libmvec", "libpthread", "libresolv", "librt", "libutil",
     ]
-    /// A program with more other libraries is better installed than copied.
+    /// Copying is suggested only for a program with at most this many non-base libraries.
     private static let librariesMax = 8
 
-    /// Finds the last such program in a task's output; `shell` has the variables of this machine.
+    /// Finds the last missing system program in a task's output; `shell` has the local variables.
     init?(missedIn output: String, by spec: SpecView, shell: [String: String]) {
         guard spec.image == nil, spec.rootfs == nil else { return nil }
         let folders = (shell["PATH"] ?? "").fields(separatedBy: ":").filter(\.isAbsolutePath)
@@ -40,7 +40,7 @@ struct SystemProgram {
         return nil
     }
 
-    /// The lines for the user; blocks.
+    /// Advice on providing the program; blocks.
     func advice(node: String?, typed: TypedCommand?) -> [String] {
         let (shown, folder) = (Shell.quoted(path), LocalPath(path).parent.path)
         let searchPath = value(of: "PATH") ?? Programs.usualPath
@@ -81,7 +81,7 @@ struct SystemProgram {
         if parts[0] == "FileNotFoundError" {
             return output.contains("in _execute_child") ? parts[2] : nil
         }
-        // A shell gives the number of the line.
+        // A shell's error includes a line number.
         let isOfShell =
             parts.last == "not found" && parts.dropLast(2).contains { $0.last?.isNumber == true }
         let isOfStarter =
@@ -94,7 +94,6 @@ struct SystemProgram {
         environment.compactMap(\.keyAndValue).last { $0.key == name }?.value
     }
 
-    /// The Debian package that has installed it.
     private var debianPackage: String? {
         // A package may still name /bin for what is in /usr/bin.
         let paths = [path, real].flatMap { [$0, String($0.trimmingPrefix("/usr"))] }
@@ -105,7 +104,7 @@ struct SystemProgram {
             .map { String($0.prefix { $0 != ":" }) }.first { !$0.contains(" ") }
     }
 
-    /// The command that copies it and its libraries to a folder, and the options that send that.
+    /// A command that copies the program and its libraries to a folder, and the options to send it.
     private var copying: (command: String, options: String)? {
         guard let home, home.isAbsolutePath, !word.isAbsolutePath,
             !UploadPlan.interpreters.contains(String(word.prefix(while: \.isLetter)))

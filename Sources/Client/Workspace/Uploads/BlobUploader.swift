@@ -14,9 +14,9 @@ final class BlobUploader: BlobSink, @unchecked Sendable {
     private static let windowCountMax = 4_096
     /// Enough to keep the node's hashing, its disk and the link busy at once.
     private static let requestsMax = 4
-    /// How much the blobs of one request have together, unless there is only one.
+    /// The maximum total size of the blobs in one request, unless there is only one.
     private static let batchSizeBytesMax = 2 << 20
-    /// Less than this waits for more, so that a small upload asks once.
+    /// The size to buffer, so that a small upload queries only once.
     private static let askedSizeBytesMin = 128 << 10
 
     private let api: BlobAPI
@@ -58,7 +58,7 @@ final class BlobUploader: BlobSink, @unchecked Sendable {
         }
     }
 
-    /// Starts no more requests; `put` and `finish` throw the first such error.
+    /// Stops sending; `put` and `finish` then throw the first error that was passed here.
     func fail(_ error: any Error) {
         condition.withLock {
             failure = failure ?? error

@@ -45,7 +45,7 @@ package struct EntryList: Sendable {
     }
 
     private func readLines(_ file: Descriptor) throws {
-        // Without a mark, the output of `find -print0` would pass for UTF-16.
+        // Require a BOM, or the output of `find -print0` would pass for UTF-16.
         var reader = TextLineReader(needsMark: true, lineSizeBytesMax: ArrayEntries.sizeBytesMax)
         var number = 0
         do {
@@ -86,7 +86,7 @@ package struct EntryList: Sendable {
         }
     }
 
-    /// Hands over a file's content, and then an empty block.
+    /// Calls `body` with each block of a file, and then with an empty block.
     private func forEachBlock(of file: Descriptor, _ body: ([UInt8]) throws -> Void) throws {
         var buffer = [UInt8](repeating: 0, count: Self.blockSizeBytes)
         while true {

@@ -5,12 +5,12 @@ import Model
 
 /// Which local files and installed folders go with a task, and which files come back.
 package struct FileOptions {
-    /// The switches of `client run` with these names.
+    /// The flags `--here`, `--with-env` and `--without-env`.
     package var (here, withEnv, withoutEnv) = (false, false, false)
-    /// The values of its options with these names.
+    /// The values of `--upload`, `--download` and `--with`.
     package var (upload, download, with) = ([String](), [String](), [String]())
 
-    /// The project that `here` stands for; without one, that is the current folder.
+    /// The project that `--here` sends; if `nil`, it sends the current folder.
     package var project: Project?
 
     /// Sends nothing.
@@ -22,15 +22,15 @@ package struct FileOptions {
     /// Whether an attached run copies the task's files to the current folder.
     var returnsFiles: Bool { here || !download.isEmpty }
 
-    /// The local folder that stands for `/work`, from the current one.
+    /// The local folder that becomes `/work`, relative to the current folder.
     var top: String { project?.way() ?? "." }
 
-    /// Reads the uploads, whose paths start in `folder`.
+    /// Parses the `--upload` values, whose paths are relative to `folder`.
     func sources(in folder: String) throws -> [PackSource] {
         try upload.map { try UploadSource.parse($0, in: folder, project: project) }
     }
 
-    /// What is known before the upload: which files the task keeps; `nil` if it needs no `/work`.
+    /// The spec's `files` with only the downloads; `nil` if the task needs no `/work`.
     package func view(for spec: SpecView, importsFiles: Bool) throws -> FilesView? {
         guard !(withEnv && withoutEnv) else {
             throw ClientFailure(

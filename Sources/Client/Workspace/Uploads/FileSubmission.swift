@@ -12,7 +12,7 @@ package struct FileSubmission {
     private let api: BlobAPI
     private let plan: UploadPlan
     private let files: FileOptions
-    /// Explains a failure afterwards.
+    /// Suggests unsent files if the task fails.
     package var leftBehind: LeftBehind?
     /// The entries of an array, which are uploaded too.
     package let entries: EntryList?
@@ -56,7 +56,7 @@ package struct FileSubmission {
         return local
     }
 
-    /// What brings the task's files back while it runs, if it was submitted as a desk.
+    /// The live sync that downloads files while the task runs; `nil` unless it was enabled.
     package func liveSync(of task: TaskView) -> LiveSync? {
         guard request.spec.liveSync == true else { return nil }
         let files = LiveSyncFiles(
@@ -78,7 +78,7 @@ package struct FileSubmission {
         } while hasLeftUploads
     }
 
-    /// Whether another node has taken over, which may lack what was uploaded.
+    /// Whether the connection has failed over to another node, which may lack the uploads.
     private var hasLeftUploads: Bool { uploadNode.map { $0 != api.connection.name } ?? false }
 
     private mutating func uploadEntries() async throws {
@@ -118,7 +118,7 @@ package struct FileSubmission {
         }
     }
 
-    /// The spec with its uploads, for a schedule: nobody would see its runs fail for lack of the program.
+    /// A schedule's spec with its uploads; throws without the program, as runs would fail unseen.
     package func uploadedSpec() throws -> SpecView {
         guard let omission else { return request.spec }
         throw ClientFailure("cannot upload \(plan.command[0]): \(omission)", code: 125)
@@ -139,7 +139,7 @@ package struct FileSubmission {
         }
     }
 
-    /// Has the paths of the current folder lead to `/work`, if that is what `--here` sends.
+    /// Links the folder's local paths to `/work` in the task, if `--here` sends the folder.
     package mutating func linkFolder(logicalPath: String?) {
         guard files.here, let real = LocalPath(files.top).resolved else { return }
         let above = LocalPath(files.top).names.reduce(logicalPath) { path, _ in
@@ -155,7 +155,7 @@ package struct FileSubmission {
         Output.notice(paths.lazy.compactMap(notice.text).first)
     }
 
-    /// Submits the task as a desk; a cluster that refuses only that runs it without.
+    /// Submits the task with live sync, or without it if the cluster does not support it.
     package mutating func submitWithLiveSync() async throws -> SubmitReply {
         request.spec.liveSync = true
         do {

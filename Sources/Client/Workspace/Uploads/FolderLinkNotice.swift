@@ -1,15 +1,15 @@
 import ControlAPI
 import Model
 
-/// Warns where a command uses the path of the folder that is sent, and the link to `/work` will not do.
+/// Warns if a command uses the sent folder's local path in a way that a link to `/work` breaks.
 struct FolderLinkNotice {
     let command: [String]
     let environment: [String]
 
-    /// The programs that take a link for the link itself, and do not look behind it.
+    /// Programs that do not follow a symlink given as an argument.
     private static let walkers: Set<Substring> = ["find", "tar", "du", "cp", "rsync"]
 
-    /// `nil` if the command does not use the path, or the link serves.
+    /// The warning; `nil` if the command does not use the path, or the link works.
     func text(for path: String) -> String? {
         guard path != TaskFiles.directory else { return nil }
         if path.lies(in: TaskFiles.directory) {

@@ -3,10 +3,10 @@ import ControlAPI
 import FileTrees
 import Glibc
 
-/// Decides what a task gets of the checkpoint folders on this machine, and tells the user the rest.
+/// Decides which local checkpoint files a task gets, and warns of those that are not sent.
 ///
-/// A task continues from them. The members of an array do not: their files come home to one folder, so each
-/// would start from another's state.
+/// A task resumes from them. Array members do not: their files return to one folder, so each would
+/// start from another's state.
 struct LocalCheckpoints {
     private let paths: [TreePath]
     private let isArray: Bool
@@ -29,7 +29,7 @@ struct LocalCheckpoints {
     func check(_ sources: [PackSource]) throws {
         guard isArray else { return }
         for path in paths where !path.isRoot {
-            // What the user names is meant for all members.
+            // An explicit --upload into the folder is meant for all members.
             let unnamed = sources.filter { !path.contains($0.destination) }
             guard let sent = try Self.files(.below(path), of: unnamed).text,
                 !sources.contains(where: { $0.destination == path })
@@ -44,7 +44,7 @@ struct LocalCheckpoints {
         if paths.contains(.root) { try checkWholeWork(sources) }
     }
 
-    /// With `.`, whatever comes home may be a member's state.
+    /// Checks `--checkpoint .`, where any downloaded file may be a member's state.
     private func checkWholeWork(_ sources: [PackSource]) throws {
         guard !downloads.isEmpty else {
             guard sources.contains(where: \.usesIgnoreRules) else { return }
@@ -65,7 +65,7 @@ struct LocalCheckpoints {
                 + "retry ID; to start over, move those files away or add them to .magpieignore")
     }
 
-    /// One line for each folder of which `--here` leaves something behind.
+    /// A notice for each checkpoint folder that `--here` does not send completely.
     func notices(_ sources: [PackSource]) throws -> [String] {
         guard let here = sources.first(where: \.usesIgnoreRules) else { return [] }
         return try paths.compactMap { path in
@@ -91,7 +91,7 @@ struct LocalCheckpoints {
         var sent: Set<TreePath> = []
         try Self.forEachFile(.below(path), of: sources) { sent.insert($0) }
         var left = PathTally()
-        // What is left behind may be so because it cannot be read.
+        // Ignore errors: an unsent file may be unreadable.
         try? Self.forEachFile(.below(path), of: [PackSource(path: local.path, destination: path)]) {
             if !sent.contains($0) { left.add($0) }
         }

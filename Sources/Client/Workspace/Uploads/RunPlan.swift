@@ -10,9 +10,9 @@ package struct RunPlan {
     package private(set) var spec: SpecView
     /// The files and installed folders.
     package private(set) var uploads: UploadPlan
-    /// Explains a failure afterwards.
+    /// Suggests unsent files if the task fails.
     package private(set) var leftBehind: LeftBehind
-    /// In a project, which exported variables go, and which arguments name what does not.
+    /// In a project, the exported variables that are sent or withheld.
     private(set) var variables: ExportedVariables?
     private var arguments: ArgumentPaths?
     /// The lines for the user.
@@ -24,11 +24,11 @@ package struct RunPlan {
     /// Plans a run from the absolute `folder`.
     ///
     /// - Parameters:
-    ///   - given: The spec that the options make.
-    ///   - files: The options.
+    ///   - given: The spec from the options.
+    ///   - files: The file options.
     ///   - folder: The current folder.
-    ///   - variables: Those of the shell.
-    ///   - choosesVariables: Whether any of them go along; a Slurm job has its own rules.
+    ///   - variables: The shell's variables.
+    ///   - choosesVariables: Whether to send shell variables; a Slurm job has its own rules.
     ///   - refusal: Says why the cluster cannot mount installed folders.
     ///   - nodes: Lists the nodes; most runs need not ask.
     /// - Throws: `ClientFailure`, `InvalidInput` or `FileTreeError` for what cannot be sent.
@@ -49,7 +49,7 @@ package struct RunPlan {
         }
         let choice = try SoftwareChoice(files, for: spec, in: real, variables: shell)
         var software = try Self.software(for: choice, spec.command, isNamed: files.namesSoftware)
-        // An older cluster runs the task without folders that nobody asked for.
+        // On an older cluster, run without the folders unless the user asked for them.
         if let first = software?.folders.first, let refusal = try await refusal() {
             guard !files.namesSoftware else {
                 var failure = ClientFailure(refusal, code: 125)
@@ -63,7 +63,7 @@ package struct RunPlan {
         uploads.omittedEnvironment = choice.omitted
         leftBehind = LeftBehind(
             plan: uploads, folder: real, variables: shell, hasFiles: given.files != nil)
-        // Later settings outrank earlier ones.
+        // Later settings override earlier ones.
         var environment = added + (software?.variables ?? []) + (given.environment ?? [])
         if files.here || files.namesSoftware {
             spec.localHome = shell["HOME"].flatMap { LocalPath($0).resolved }
@@ -122,7 +122,7 @@ package struct RunPlan {
         let names = (environment + (spec.grid ?? [])).compactMap { $0.keyAndValue?.key }
         let exported = ExportedVariables(
             of: shell, except: Set(names), visible, hasOwnRoot: hasOwnRoot)
-        // Not among `localVariables`, whose values are shown.
+        // Keep these out of `localVariables`, whose values are displayed.
         self.spec.environment = (exported.settings + environment).nonEmpty
         (self.variables, leftBehind.exported) = (exported, exported)
         let values =
@@ -132,7 +132,7 @@ package struct RunPlan {
             visible: visible, plan: uploads, home: shell["HOME"], values: values)
     }
 
-    /// What a project's task will miss; ask once the files have been walked.
+    /// Warnings about what a project's task will lack; call after the files have been walked.
     package func warnings(isMentioned: @escaping @Sendable (String) -> Bool) -> [String] {
         if let variables { TypedCommand.note { variables.typedSettings(isMentioned: isMentioned) } }
         let staying = uploads.project.flatMap {

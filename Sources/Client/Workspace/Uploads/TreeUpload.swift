@@ -16,10 +16,10 @@ struct TreeUpload: Sendable {
     /// The local paths that lead to `/work` in the task.
     var rootPaths: [String] = []
 
-    /// How long packing runs before a second walk adds up the total; quick uploads are spared it.
+    /// The delay before a second walk measures the total, so that quick uploads skip it.
     private static let measureDelay: Duration = .milliseconds(LiveLine.isAvailable ? 300 : 3_000)
 
-    /// Above this much new data, a project's largest folders are named.
+    /// Above this much new data, a notice lists the project's largest folders.
     private static let quietSizeBytesMax: UInt64 = 2 << 30
 
     /// Uploads; a tree without entries is not stored.

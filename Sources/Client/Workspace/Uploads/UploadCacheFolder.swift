@@ -6,10 +6,10 @@ import Glibc
 import Model
 import OperatingSystem
 
-/// What the client remembers of local files: a cache for each set of uploaded paths, what each recent
-/// task was sent, what downloads wrote, and the trees of installed folders.
+/// The client's caches about local files: one for each set of uploaded paths, each recent task's
+/// upload, the files that downloads wrote, and the trees of installed folders.
 ///
-/// It only saves time and needless copies of old files, so every failure here means that there is none.
+/// They only save time and needless copies of old files, so any error is treated as a cache miss.
 package struct UploadCacheFolder {
     /// Beyond these limits the least recently written caches are removed, and so are records of uploads.
     static let fileCountMax = 256
@@ -34,12 +34,12 @@ package struct UploadCacheFolder {
 
     /// The cache for these sources.
     func cache(for sources: [PackSource]) -> UploadCache {
-        // One more upload must not have all of a project's data read again.
+        // An extra --upload must not invalidate the cache of the whole project.
         let key = sources.first?.ignoreContext?.isProject == true ? [sources[0]] : sources
         return UploadCache(path: "\(path)/\(Self.name(for: key))")
     }
 
-    /// What is kept for the installed folder that has these sources; blocks while it is in use.
+    /// The cache for an installed folder; blocks while another client uses it.
     func softwareCache(for sources: [PackSource]) -> SoftwareCache? {
         mkdir(softwarePath, 0o700)
         defer { SoftwareCache.prune(in: softwarePath) }
@@ -51,12 +51,12 @@ package struct UploadCacheFolder {
         if let record = record(of: task) { cache.freeze(as: record) }
     }
 
-    /// Records that a retry is sent what the task before it was.
+    /// Copies a task's upload record to its retry.
     package func copyRecord(of task: String, for retry: String) {
         if let sent = record(of: task) { record(sent, for: retry) }
     }
 
-    /// What is known of local files when those of a task, an array or a member come back.
+    /// The upload and download records that are used to merge a task's files into local ones.
     package func origins(for task: String) -> FileOrigins {
         FileOrigins(upload: record(of: task), ledgerFolder: ledgerPath)
     }

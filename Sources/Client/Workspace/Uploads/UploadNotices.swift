@@ -4,7 +4,7 @@ import FileTrees
 import Glibc
 import Model
 
-/// Tells the user what a task will miss of the files that were sent.
+/// Warns of the files that an upload has omitted.
 struct UploadNotices: Sendable {
     /// The folders that the task has apart from its inputs, so that a link into them may work.
     private let providedFolders: [[String]]
@@ -12,7 +12,6 @@ struct UploadNotices: Sendable {
     private let installed: [String]
     private let project: Project?
 
-    /// How many links one line names.
     private static let linkCountMax = 3
     private static let systemFolders = [
         "/usr", "/bin", "/sbin", "/lib", "/lib64", "/etc", "/dev", "/proc", "/sys",
@@ -31,7 +30,7 @@ struct UploadNotices: Sendable {
         return skips(in: result) + (line(about: links).map { [$0] } ?? [])
     }
 
-    /// What the walk has left out without the user's word; of `--here` it tells once for each folder.
+    /// A notice of a project's unreadable files, or (once per folder) of Git-ignored ones.
     func line(about exclusions: [TreePath: Exclusion]) -> String? {
         let paths = exclusions.filter { $0.value == (project == nil ? .git : .unreadable) }.keys
             .sorted().map(\.description)

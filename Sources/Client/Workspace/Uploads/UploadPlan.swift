@@ -19,15 +19,14 @@ package struct UploadPlan: Sendable {
     let project: Project?
     /// The local folder that stands for `/work`.
     private let top: String
-    /// An environment that stays behind, though the command may need it.
+    /// An environment that is not sent, though the command may need it.
     var omittedEnvironment: String?
-    /// What the user must know about the local checkpoint folders.
     private(set) var notices: [String] = []
 
-    /// Where a program goes whose name is taken by another upload.
+    /// The folder for a program whose path is taken by another upload.
     static let spareFolder = ".magpie-program"
 
-    /// Programs whose first argument is a script, without a version such as `3.11`.
+    /// Programs whose first argument is a script, named without a version such as `3.11`.
     package static let interpreters: Set = [
         "python", "sh", "bash", "perl", "ruby", "node", "Rscript", "julia",
     ]
@@ -92,14 +91,14 @@ package struct UploadPlan: Sendable {
         }
     }
 
-    /// What the walks so far have left out of the folder that is sent, and no other source brings.
+    /// The paths excluded so far from the sent folder, unless another source provides them.
     var exclusions: [TreePath: Exclusion] {
         (sources.first?.ignoreContext?.exclusions ?? [:]).filter { path, _ in
             !sources.dropFirst().contains { $0.destination.contains(path) }
         }
     }
 
-    /// Whether the results' folder is the top of `/work`, so that a path means the same in both.
+    /// Whether the local results folder is sent as `/work`, so that relative paths match.
     var mirrorsFolder: Bool {
         let folder = LocalPath(top).resolved
         return sources.contains { $0.destination.isRoot && LocalPath($0.path).resolved == folder }
@@ -125,7 +124,7 @@ package struct UploadPlan: Sendable {
         }
     }
 
-    /// The `.git` of a project, or else those of its folders, unless the user has sent or excluded them.
+    /// The `.git` of a project, or else of its subfolders, unless the user sent or excluded it.
     private func repositories() throws -> [PackSource] {
         guard let project, let rules = sources[0].ignoreContext else { return [] }
         let folders = Files.exists("\(project.top)/.git") ? ["."] : Files.names(in: project.top)

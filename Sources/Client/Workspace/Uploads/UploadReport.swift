@@ -2,12 +2,11 @@ import Console
 import ControlAPI
 import FileTrees
 
-/// What goes with a task and what stays, with sizes, as `init` and `--dry-run` show it.
+/// The sent and excluded files of a task, with sizes, as `init` and `--dry-run` show them.
 struct UploadReport {
     let sizes: UploadSizes
     private let plan: UploadPlan
 
-    /// How many entries a list names.
     private static let shownMax = 8
     /// How many excluded entries are measured.
     private static let measuredMax = 1_000
@@ -19,7 +18,7 @@ struct UploadReport {
         (self.plan, sizes) = (plan, try UploadSizes(of: plan.sources, options: options))
     }
 
-    /// Such as `data (2.1 GiB), src (40 KiB) and 3 more`.
+    /// Formats a list such as `data (2.1 GiB), src (40 KiB) and 3 more`.
     static func list(_ parts: [(path: TreePath, sizeBytes: UInt64)]) -> String {
         parts.prefix(shownMax).map {
             "\(Shell.quoted("\($0.path)")) (\(UsageText.bytes($0.sizeBytes)))"
