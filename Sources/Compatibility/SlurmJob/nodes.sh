@@ -1,4 +1,7 @@
-# x
+# shellcheck shell=bash
+# What job.sh needs to reach a job's other nodes. The client puts it before job.sh, for jobs with several nodes only.
+#
+# shellcheck disable=SC2016,SC2154 # The other node expands its code, and job.sh sets the variables.
 
 # Saves the container's initial variables, and has mpirun use the job's slots and the script's variables.
 describe_nodes() {
